@@ -8,6 +8,7 @@ fn named(name: &str) -> Profile {
     Profile {
         name: Some(name.into()),
         photo: Some(vec![0, 255]),
+        picture_url: Some("https://cdn.example/a.png".into()),
         ..Profile::default()
     }
 }
@@ -78,6 +79,7 @@ pub async fn assigned_names_are_found_by_their_key(bench: &mut Bench) {
     let asked = ["t1@example.org".to_owned()];
     let found = s.profile_names(None, &asked).await.unwrap().remove(0);
     assert_eq!(found.in_profile, s.profile_get(teacher).await.unwrap().name);
+    assert_eq!(found.picture_url, named("").picture_url);
     assert!(!found.has_lists && found.room_config.is_none());
     assert!(s.profile_unclassified(9).await.unwrap().is_empty());
 }
