@@ -297,6 +297,8 @@ export interface TimelineOptions {
     around?: Message;
     /** Adds the messages that have an `event`. */
     events?: boolean;
+    /** Adds the messages that have `renamedTo`. */
+    renames?: boolean;
     /**
      * Has only the files and their captions, for a gallery. Their reactions and read state are incomplete. The texts between them
      * are not downloaded, except from a remote group, or if they are encrypted and long enough to be a file's link.
@@ -348,6 +350,8 @@ export interface Message {
     isUnstyled?: boolean;
     /** A change of the members of a group that announces them. Such a message has no sender and no content. */
     event?: { type: 'joined' | 'left' | 'removed'; address?: string };
+    /** The new name of a group that announces its changes. Such a message has no sender and no content either. */
+    renamedTo?: string;
     /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
     replyTo?: {
         id: string;
@@ -397,6 +401,8 @@ export interface Contact {
     presence: 'online' | 'away' | 'busy' | 'offline';
     /** Whether the user's contact request is unanswered. */
     isPending: boolean;
+    /** The contact's groups in the roster, such as a shared group. It is missing if there are none. */
+    groups?: readonly string[];
 }
 
 export interface Profile {

@@ -1,5 +1,5 @@
-//! Archived messages that say who has become a member of a private group, or has stopped being one. Presence would reach only
-//! the occupants of the moment.
+//! Archived messages that say who has become a member of a private group, or has stopped being one, and what its new name is.
+//! Presence would reach only the occupants of the moment.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -31,6 +31,14 @@ impl Room {
 
         let requester = ranks.by.as_ref().map(|input| &input.from.bare);
         let mut effects = Vec::new();
+        if let (Update::Config(new, _), Some(requester)) = (update, requester)
+            && new.name != config.name
+            && !new.name.is_empty()
+        {
+            let renamed =
+                Element::new("renamed", ns::EIDER_MEMBERSHIP).with_attr("name", new.name.as_str());
+            effects.push(self.event_message(requester, renamed));
+        }
         for row in &ranks.affiliations {
             let was_member = self.affiliations.own(&row.jid) >= Affiliation::Member;
             let is_member = Entry::from(row).affiliation >= Affiliation::Member;
@@ -53,16 +61,20 @@ impl Room {
         effects
     }
 
-    /// The account counts as the sender, so that erasing its messages removes this one too.
     fn membership_message(&self, account: &BareJid, change: &str) -> Effect {
         let membership = Element::new("membership", ns::EIDER_MEMBERSHIP)
             .with_attr("change", change)
             .with_attr("jid", account.as_str());
+        self.event_message(account, membership)
+    }
+
+    /// The account counts as the sender, so that erasing its messages removes this one too.
+    fn event_message(&self, account: &BareJid, event: Element) -> Effect {
         let message = Element::new("message", ns::CLIENT)
             .with_attr("from", self.jid.as_str())
             .with_attr("type", "groupchat")
             .with_attr("id", random_id())
-            .with_child(membership);
+            .with_child(event);
         Effect::Commit {
             stanza: Stanza::from_element(&message),
             sender: account.to_jid(),

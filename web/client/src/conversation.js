@@ -6,6 +6,7 @@ import { derive } from './live.js';
 import { infoOf } from './messages/files.js';
 import { keepMentions, mentionsUser } from './messages/mentions.js';
 import { readUpTo } from './messages/readable.js';
+import { isEvent } from './messages/record.js';
 import { Timeline } from './messages/timeline.js';
 import { Typing } from './messages/typing.js';
 import { firstUnread } from './messages/unread.js';
@@ -212,7 +213,7 @@ export class Conversation {
             timeline,
             counted + entries.arrived(this.address).length,
         );
-        if (includesUnreadable && !message.event && messages.at(-1)?.key !== message.key)
+        if (includesUnreadable && !isEvent(message) && messages.at(-1)?.key !== message.key)
             markers.markRead([message], { isPrivate: true });
         else if (messages.length > 0) markers.markRead(messages);
         if (this.#isEndingMark || !unlisted.flags(this.address)?.markedUnread) return;

@@ -2,7 +2,7 @@
 
 import { isEqual } from '../live.js';
 import { withSources } from './files.js';
-import { OWN, ROOM } from './record.js';
+import { isEvent, OWN, ROOM } from './record.js';
 
 /** @import { Message } from '../../api.js' */
 /** @import { MessageRecord } from './record.js' */
@@ -78,7 +78,7 @@ function withReaders(all) {
             lists.get(author) ??
             [...readers].flatMap(([one, reader]) => (one === author ? [] : reader));
         lists.set(author, readBy);
-        if (readBy.length === 0 || message.event) return message;
+        if (readBy.length === 0 || isEvent(message)) return message;
         if (!folded.asRead || !isEqual(folded.asRead.readBy, readBy))
             folded.asRead = { ...message, readBy };
         return folded.asRead;
@@ -393,6 +393,7 @@ function toMessage(item, index) {
         isForwarded: content?.isForwarded,
         isUnstyled: content?.isUnstyled,
         event: record.kind === 'event' ? record.event : undefined,
+        ...(record.kind === 'event' && record.renamedTo && { renamedTo: record.renamedTo }),
         elements,
         mentions,
         invitesTo,

@@ -1,5 +1,7 @@
 // Decides what `markRead` may confirm: never a message that the app could not show.
 
+import { isEvent } from './record.js';
+
 /** @import { Message } from '../../api.js' */
 
 /**
@@ -12,12 +14,12 @@
 export function readUpTo(message, timeline, unread) {
     // The list's preview of a file lacks a URL that has arrived separately.
     if (!timeline)
-        return message.event || (message.unsupported === 'encrypted' && !message.isOwn)
+        return isEvent(message) || (message.unsupported === 'encrypted' && !message.isOwn)
             ? []
             : [message];
 
     const end = timeline.findIndex(({ key }) => key === message.key) + 1;
-    const messages = timeline.slice(0, end).filter(({ event }) => !event);
+    const messages = timeline.slice(0, end).filter((one) => !isEvent(one));
     const start = messages.map((one) => !one.isOwn && isReadable(one)).lastIndexOf(true);
     const skipped = messages.slice(start + 1).filter(({ isOwn }) => !isOwn).length;
     if (skipped === 0) return start < 0 ? messages.slice(-1) : messages.slice(start);

@@ -26,7 +26,7 @@ import { readMentions } from './mentions.js';
  *     | {kind: 'reactions', target: string, emojis: string[]}
  *     | {kind: 'delivered' | 'read', target: string}
  *     | {kind: 'error', target: string, error: Reason}
- *     | {kind: 'event', event: Message['event']}
+ *     | {kind: 'event', event?: Message['event'], renamedTo?: string}
  *     | {kind: 'other'}} Payload A message with a target is an edit.
  *
  * @typedef {object} Author
@@ -133,7 +133,7 @@ export function readPayload(stanza) {
     if (stanza.getChild('x', ns.MUC_USER)?.getChild('invite')) return { kind: 'other' };
 
     const event = readEvent(stanza);
-    if (event) return { kind: 'event', event };
+    if (event) return { kind: 'event', ...event };
 
     const tombstone = stanza.getChild('retracted', ns.RETRACT);
     if (tombstone) {
@@ -185,12 +185,19 @@ export function readPayload(stanza) {
         : { kind: 'other' };
 }
 
-/** Only the group itself can announce a change of its members. @param {Element} stanza @returns {Message['event']} */
+/**
+ * Only the group itself can announce a change of its members or its name.
+ * @param {Element} stanza
+ * @returns {Pick<Message, 'event' | 'renamedTo'> | undefined}
+ */
 function readEvent(stanza) {
+    if (stanza.attrs.type !== 'groupchat' || resourceOf(stanza.attrs.from ?? '')) return undefined;
+    const renamedTo = stanza.getChild('renamed', ns.EIDER_MEMBERSHIP)?.attrs.name;
+    if (renamedTo) return { renamedTo };
+
     const { change, jid } = stanza.getChild('membership', ns.EIDER_MEMBERSHIP)?.attrs ?? {};
     const type = EVENTS.find((one) => one === change);
-    const isFromGroup = stanza.attrs.type === 'groupchat' && !resourceOf(stanza.attrs.from ?? '');
-    return type && isFromGroup ? { type, address: jid } : undefined;
+    return type && { event: { type, address: jid } };
 }
 
 /** Only the user's own server can send from a bare address of her host. @param {Element} stanza */
@@ -199,6 +206,9 @@ function isAcceptance(stanza) {
     const isFromServer = !resourceOf(from) && domainOf(from) === domainOf(to);
     return isFromServer && Boolean(stanza.getChild('accepted', ns.EIDER_INVITATION));
 }
+
+/** Whether it is a line about the group, and not somebody's message. @param {Message} message */
+export const isEvent = ({ event, renamedTo }) => Boolean(event ?? renamedTo);
 
 /** @param {Element} stanza @returns {Content | undefined} */
 function readContent(stanza) {

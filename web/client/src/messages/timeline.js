@@ -50,6 +50,7 @@ export class Timeline {
     #address;
     #around;
     #showsEvents;
+    #showsRenames;
     #onlyFiles;
     /** @type {Row[]} */
     #rows = [];
@@ -72,12 +73,18 @@ export class Timeline {
      * @param {api.TimelineOptions} options
      * @param {() => void} onClose
      */
-    constructor(parts, address, { around, events = false, onlyFiles = false }, onClose) {
+    constructor(
+        parts,
+        address,
+        { around, events = false, renames = false, onlyFiles = false },
+        onClose,
+    ) {
         const { session, feed, groups, outbox } = parts;
         this.#parts = parts;
         this.#address = address;
         this.#around = around?.ids.stanza;
         this.#showsEvents = events;
+        this.#showsRenames = renames;
         this.#onlyFiles = onlyFiles;
         this.#sync = new Job(session, (connection) =>
             this.#inTurn(() => this.#synchronise(connection)),
@@ -275,6 +282,7 @@ export class Timeline {
             messages = messages.filter((message) => ids.has(message.ids.stanza));
         }
         if (!this.#showsEvents) messages = messages.filter((message) => !message.event);
+        if (!this.#showsRenames) messages = messages.filter((message) => !message.renamedTo);
         if (this.#onlyFiles) messages = messages.filter(({ file, captionOf }) => file || captionOf);
         this.#state.set({
             ...this.#window,

@@ -119,10 +119,18 @@ export class Contacts {
     #publish() {
         this.#isPublishing = false;
         /** @type {Contact[]} */
-        const contacts = [...this.items].map(([address, { attrs }]) => {
+        const contacts = [...this.items].map(([address, item]) => {
+            const { attrs } = item;
+            const groups = item.getChildren('group').map((group) => group.text());
             const devices = [...(this.#presence.get(address)?.values() ?? [])];
             const presence = PRESENCES.find((one) => devices.includes(one)) ?? 'offline';
-            return { address, name: attrs.name, presence, isPending: attrs.ask === 'subscribe' };
+            return {
+                address,
+                name: attrs.name,
+                presence,
+                isPending: attrs.ask === 'subscribe',
+                ...(groups.length > 0 && { groups }),
+            };
         });
         this.list.set(reuse(this.list.get(), contacts, (contact) => contact.address));
     }
