@@ -91,6 +91,8 @@ export const ENGLISH = {
     install:
         'For notifications, choose Share, then Add to Home Screen. Log in there with the username “{name}”.',
     noPush: 'Notifications need an open page until an administrator turns on Web Push.',
+    soundOff: 'Turn off sounds',
+    soundOn: 'Turn on sounds',
 
     // The list
     chats: 'Chats',
@@ -108,6 +110,18 @@ export const ENGLISH = {
     mute: 'Mute',
     unmute: 'Unmute',
     muted: 'Muted',
+    mutedUntil: 'Muted until {time}',
+    muteHint:
+        'This chat will be silent on all your devices, even if somebody mentions you. For how long?',
+    muteAlways: 'Until I unmute it',
+    mentionsOnly: 'Notify only of mentions',
+    mentionsOnlyHint: 'This group now notifies you only when somebody mentions or answers you.',
+    mentionsEncrypted:
+        'This group is encrypted, so a mention notifies you only while this page is open.',
+    allMessages: 'Notify of all messages',
+    allMessagesHint: 'This group now notifies you of every message.',
+    mentioned: 'You were mentioned',
+    reacted: '{name} reacted {emoji} to your message',
     archive: 'Archive',
     unarchive: 'Unarchive',
     archived: 'Archived',
@@ -132,6 +146,8 @@ export const ENGLISH = {
     nobodyFound: 'Nobody found. Type a name, or a full address like anna@example.org.',
     typeName: 'Type a name or a username to add somebody.',
     tryAddress: 'Try {address}',
+    everybodyIn: 'Everybody in {name}',
+    peopleCount: '{count} people',
     online: 'online',
     away: 'away',
     busy: 'busy',
@@ -214,7 +230,10 @@ export const ENGLISH = {
     onlyMember: 'You are the only member.',
     deleteGroup: 'Delete group',
     deleteGroupHint: '“{name}” and all its messages will be deleted for everybody, for good.',
-    memberJoined: '{name} joined',
+    memberJoined: '{name} was added',
+    membersJoined: '{count} people were added',
+    memberChanges: '{count} changes of members',
+    groupRenamed: 'The group is now called “{name}”',
     memberLeft: '{name} left',
     memberRemoved: '{name} was removed',
     somebody: 'Somebody',
@@ -237,7 +256,6 @@ export const ENGLISH = {
         'Earlier messages are not available. New ones may be gone after you reload this page.',
     loadMore: 'Load more messages',
     unreadMessages: 'Unread messages',
-    manyUnread: 'Your latest 100 unread messages',
     toNewest: 'Go to the newest message',
     typing: 'typing…',
     nameTyping: '{name} is typing…',
@@ -263,6 +281,7 @@ export const ENGLISH = {
     groupInvitation: 'Invitation to a group',
     unknownContent: 'This message needs another app',
     earlierMessage: 'Earlier message',
+    readMore: 'Read more',
     originalMissing: 'The original message was not found.',
     messageOptions: 'Message options',
     reply: 'Reply',
@@ -296,6 +315,8 @@ export const ENGLISH = {
     pause: 'Pause',
     position: 'Position',
     speed: 'Speed',
+    nowPlaying: 'Now playing',
+    stopPlaying: 'Stop playing',
 
     // Encryption
     encryption: 'Encryption',

@@ -9,6 +9,7 @@ const DAY_CHECK_MS = 10_000;
 const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: 'short' });
 const WEEKDAY = new Intl.DateTimeFormat(LOCALE, { weekday: 'long' });
 const SHORT_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'short' });
+const DAY_AND_TIME = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'medium', timeStyle: 'short' });
 const LONG_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'long' });
 
 /** @param {number} time */
@@ -39,6 +40,9 @@ export function dayName(time, dateFormat = LONG_DATE) {
 /** @param {number} time */
 export const listTime = (time) =>
     daysAgo(time) === 0 ? clockTime(time) : dayName(time, SHORT_DATE);
+
+/** @param {number} time */
+export const dayAndTime = (time) => (daysAgo(time) === 0 ? CLOCK : DAY_AND_TIME).format(time);
 
 /** @param {number} seconds */
 export const minutesAndSeconds = (seconds) =>
