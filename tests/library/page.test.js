@@ -1,6 +1,10 @@
 // The state of the web client in web/chat. It needs neither a browser nor a server.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { foldEvents, isLongText } from "../../web/chat/conversation/folding.js";
+import { isTyping } from "../../web/chat/conversation/keyboard.js";
+import { Unread } from "../../web/chat/conversation/unread.js";
+import { mutedMentions, NewReactions, signalFor } from "../../web/chat/notifications/rules.js";
 import { Layers } from "../../web/chat/state/layers.js";
 import { FakeTab } from "./support/fake-history.js";
 
@@ -94,5 +98,197 @@ describe("layers", () => {
     await tab.settle();
     const { followed } = await start(tab);
     assert.deepEqual([followed, tab.stepsBack], [["#chat=bert"], 0]);
+  });
+});
+
+describe("unread messages", () => {
+  /** A chat whose screen holds ten messages. A message's key is its number, and the server counts from `read`. */
+  class Screen {
+    unread = new Unread();
+    all = [];
+    /** The range of `all` that is loaded, and the number of messages that the list knows. */
+    loaded = { from: 0, to: Infinity };
+    listed = Infinity;
+    read = 0;
+    top = 0;
+    isFollowing = true;
+    isAttentive = true;
+    needs;
+
+    add(count, fields) {
+      for (const end = this.all.length + count; this.all.length < end;) {
+        const number = this.all.length;
+        this.all.push({ key: `${number}`, ids: {}, time: number + 1, ...fields });
+      }
+      return this;
+    }
+
+    /** Draws the chat, after the user has scrolled to `top`. */
+    draw(top) {
+      const messages = this.all.slice(this.loaded.from, this.loaded.to);
+      const lastTop = Math.max(0, this.loaded.from + messages.length - 10);
+      if (top !== undefined) Object.assign(this, { top, isFollowing: top >= lastTop });
+
+      const known = this.all.slice(0, this.listed);
+      const count = known.slice(this.read).filter((one) => !one.isOwn && !one.retracted).length;
+      const { isAttentive, isFollowing } = this;
+      const { needs, target, goesToEnd } = this.unread.update(
+        { messages, isLoading: false, hasOlder: this.loaded.from > 0, hasNewer: false },
+        { unread: Math.min(count, 100), latest: known.at(-1) },
+        { isAttentive, isFollowing, mayLoad: true, topKey: `${this.top}` },
+      );
+      if (target) this.top = Math.min(Number(target), lastTop);
+      else if (isFollowing || goesToEnd) this.top = lastTop;
+      this.isFollowing = this.top === lastTop;
+      this.needs = needs;
+
+      const bottom = Math.min(this.top + 9, Number(messages.at(-1).key));
+      const seen = isAttentive && this.unread.see(`${bottom}`);
+      if (seen) this.read = Number(seen.message.key) + 1;
+      return this;
+    }
+
+    get state() {
+      return { line: this.unread.line, top: this.top, read: this.read };
+    }
+  }
+  const caughtUp = (count) => Object.assign(new Screen().add(count), { read: count }).draw();
+
+  test("a chat opens at its line, and only the messages on the screen are read", () => {
+    const screen = Object.assign(new Screen().add(60), { read: 20 });
+    assert.deepEqual(screen.draw().state, { line: "20", top: 20, read: 30 });
+    assert.deepEqual(screen.draw(25).state, { line: "20", top: 25, read: 35 });
+    assert.deepEqual(screen.draw(0).state, { line: "20", top: 0, read: 35 });
+    assert(screen.unread.isLineBelow("9"));
+    assert.deepEqual(screen.draw(50).state, { line: "20", top: 50, read: 60 });
+  });
+
+  test("the line survives a look into another chat, and goes after a long absence or a reply", () => {
+    const screen = Object.assign(new Screen().add(60), { read: 20 }).draw();
+    screen.unread.reopen(true);
+    assert.deepEqual(screen.draw().state, { line: "20", top: 20, read: 30 });
+    screen.draw(50).unread.reopen(true);
+    assert.equal(screen.draw().state.line, "20");
+    screen.unread.reopen(false);
+    assert.equal(screen.draw().state.line, "");
+    assert.equal(screen.add(3).draw().state.line, "60");
+    assert.equal(screen.add(1, { isOwn: true }).draw().state.line, "");
+  });
+
+  test("messages that are seen as they arrive get no line", () => {
+    const screen = caughtUp(20);
+    for (let count = 0; count < 40; count++) screen.add(1).draw();
+    assert.deepEqual(screen.state, { line: "", top: 50, read: 60 });
+  });
+
+  test("a hidden window stops at the first new message, and reads nothing", () => {
+    const screen = Object.assign(caughtUp(20), { isAttentive: false });
+    for (let count = 0; count < 40; count++) screen.add(1).draw();
+    assert.deepEqual(screen.state, { line: "20", top: 20, read: 20 });
+    screen.isAttentive = true;
+    assert.deepEqual(screen.draw().state, { line: "20", top: 20, read: 30 });
+  });
+
+  test("a hidden window follows what another device reads", () => {
+    const screen = Object.assign(caughtUp(20), { isAttentive: false }).add(40).draw();
+    screen.read = 35;
+    assert.deepEqual(screen.draw().state, { line: "35", top: 35, read: 35 });
+    screen.read = 60;
+    assert.deepEqual(screen.draw().state, { line: "", top: 50, read: 60 });
+  });
+
+  test("after a reconnection, it does not matter whether the list or the history is first", () => {
+    const historyFirst = Object.assign(caughtUp(20), { listed: 20 }).add(40).draw();
+    assert.deepEqual(historyFirst.state, { line: "20", top: 20, read: 30 });
+
+    const listFirst = caughtUp(20).add(40);
+    listFirst.loaded.to = 20;
+    assert.deepEqual(listFirst.draw().state, { line: "", top: 10, read: 20 });
+    listFirst.loaded.to = Infinity;
+    assert.deepEqual(listFirst.draw().state, { line: "20", top: 20, read: 30 });
+  });
+
+  test("a message for a reader amid the history gets a line, and moves nothing", () => {
+    assert.deepEqual(caughtUp(40).draw(5).add(1).draw().state, { line: "40", top: 5, read: 40 });
+  });
+
+  test("a deleted message is not counted", () => {
+    const screen = Object.assign(new Screen().add(22), { read: 20 });
+    assert.equal(screen.add(1, { retracted: {} }).add(1).draw().state.line, "20");
+  });
+
+  test("of more than the server counts, nothing is read until the first is loaded", () => {
+    const screen = Object.assign(new Screen().add(320), { read: 20 });
+    screen.loaded.from = 270;
+    assert.deepEqual([screen.draw().needs, screen.read], ["oldestKey", 20]);
+    screen.unread.oldestKey = "20";
+    screen.loaded.from = 150;
+    assert.deepEqual([screen.draw().needs, screen.read], ["older", 20]);
+    screen.loaded.from = 0;
+    assert.deepEqual(screen.draw().state, { line: "20", top: 20, read: 30 });
+    assert.equal(Object.assign(new Screen().add(320), { read: 20 }).draw().needs, "oldestKey");
+  });
+});
+
+describe("folding", () => {
+  test("three or more events of one day are one row, with the key of the last", () => {
+    const joined = (key, time = 0) => ({ key, time, event: { type: "joined" } });
+    const nextDay = 86_400_000;
+    const messages = [...["a", "b", "c"].map((key) => joined(key)), { key: "text", time: 0 }];
+    messages.push(joined("d"), joined("e"), joined("f", nextDay));
+    assert.deepEqual(
+      foldEvents(messages).map(({ key, run }) => [key, run?.length]),
+      [["c", 3], ...["text", "d", "e", "f"].map((key) => [key, undefined])],
+    );
+  });
+
+  test("a text is long by its lines, of which Chinese needs twice as many", () => {
+    for (const text of ["word ".repeat(2000), "\n".repeat(20), "字".repeat(700)])
+      assert(isLongText(text));
+    for (const text of ["x".repeat(700), "line\n".repeat(10)]) assert(!isLongText(text));
+  });
+});
+
+describe("typing", () => {
+  test("characters and pasting are for the message field, and shortcuts are not", () => {
+    const typed = [{ key: "s" }, { key: " " }, { key: "Dead" }, { key: "v", metaKey: true }];
+    typed.push({ key: "@", ctrlKey: true, altKey: true });
+    for (const event of typed) assert(isTyping(event, false), event.key);
+    for (const event of [
+      { key: "c", ctrlKey: true },
+      { key: "PageUp" },
+      { key: "Enter" },
+      { key: " " },
+    ])
+      assert(!isTyping(event, true), event.key);
+  });
+});
+
+describe("notifications", () => {
+  const elsewhere = { hasFocus: true, isChatOpen: false, mayNotify: true };
+  const away = { ...elsewhere, hasFocus: false, isChatOpen: true };
+
+  test("another chat makes a sound, and a page without the focus notifies if it may", () => {
+    assert.equal(signalFor({}, false, elsewhere), "sound");
+    assert.equal(signalFor({}, false, { ...elsewhere, isChatOpen: true }), undefined);
+    assert.equal(signalFor({}, false, away), "notification");
+    assert.equal(signalFor({}, false, { ...away, mayNotify: false }), "sound");
+  });
+
+  test("a mention gets through to a group for mentions only, but not through a mute", () => {
+    assert.equal(signalFor({ mentionsOnly: true }, false, away), undefined);
+    assert.equal(signalFor({ mentionsOnly: true }, true, away), "notification");
+    for (const situation of [elsewhere, away])
+      assert.equal(signalFor({ muted: true }, true, situation), undefined);
+    assert.equal(
+      mutedMentions([{ muted: true, mentioned: true }, { muted: true }, { mentioned: true }]),
+      1,
+    );
+  });
+
+  test("a reaction is announced once, unless the first list has it", () => {
+    const reactions = new NewReactions();
+    const count = (id) => reactions.find([{}, { reaction: { id } }]).length;
+    assert.deepEqual(["old", "new", "new", "old"].map(count), [0, 1, 0, 0]);
   });
 });

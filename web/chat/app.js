@@ -4,6 +4,7 @@ import { LoginPage } from './account/login-page.js';
 import { ChatPane } from './conversation/pane.js';
 import { FirstSteps } from './list/new-chat.js';
 import { Sidebar } from './list/sidebar.js';
+import { Player } from './messages/playback.js';
 import { useNotifications, useUnreadBadge } from './notifications/page.js';
 import { subscribeToPush } from './notifications/push.js';
 import { loadInvitationRight } from './people/invitation.js';
@@ -67,6 +68,7 @@ function Messenger() {
             <h1 class="unseen">${texts.title}</h1>
             <${Sidebar} />
             ${summary ? html`<${ChatPane} key=${address} summary=${summary} around=${around} />` : html`<${Welcome} />`}
+            <${Player} />
         </main>
     `;
 }

@@ -1,5 +1,6 @@
 // Where the user writes, replies, edits and attaches.
 
+import { useTypingAnywhere } from '../conversation/keyboard.js';
 import { askBeforeSending } from '../encryption/consent.js';
 import { ComposerNotes, LockButton } from '../encryption/signs.js';
 import { isEncrypted, useEncryption } from '../encryption/state.js';
@@ -115,6 +116,7 @@ export function Composer(props) {
     const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
     const latestSubmit = useRef(submit);
     latestSubmit.current = submit;
+    useTypingAnywhere(field);
 
     const cancel = () => intentOf(address).set(undefined);
     // Back leaves the chat, where a reply, an edit and a recording wait for the user.

@@ -3,6 +3,7 @@
 import { encryptionItem } from '../encryption/signs.js';
 import { showGroupInfo } from '../groups/details.js';
 import { chatActions } from '../list/actions.js';
+import { MuteSign } from '../list/muting.js';
 import { showChatSearch } from '../list/search.js';
 import { typingText } from '../messages/preview.js';
 import { confirmBlock, showContactInfo } from '../people/details.js';
@@ -12,7 +13,7 @@ import { isSelf, memberName, membersOf } from '../state/members.js';
 import { closeChat } from '../state/route.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
-import { Icon, IconButton } from '../ui/basics.js';
+import { IconButton } from '../ui/basics.js';
 import { useIsOffline } from '../ui/connection.js';
 import { MenuButton, showMenu } from '../ui/menu.js';
 import { html } from '../vendor/preact.js';
@@ -74,7 +75,7 @@ export function ChatHeader({ summary }) {
                     <${Person} address=${address} name=${name} isGroup=${isGroup} detail=${useSubtitle(summary)} />
                 </button>
             </h2>
-            ${summary.muted && html`<${Icon} name="BellOff" label=${texts.muted} />`}
+            <${MuteSign} summary=${summary} />
             <${IconButton} icon="Search" label=${texts.searchChat} onClick=${() => showChatSearch(address)} />
             <${MenuButton} label=${texts.chatOptions} onClick=${openMenu} />
         </div>

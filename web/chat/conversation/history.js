@@ -1,7 +1,7 @@
 // The scrolling history of a chat.
 
 import { WaysToAdd } from '../groups/details.js';
-import { UnreadBadge } from '../list/chat-list.js';
+import { MentionBadge, UnreadBadge } from '../list/chat-list.js';
 import { useLive, useRedraw } from '../state/live.js';
 import { membersOf, obstacleIn } from '../state/members.js';
 import { client } from '../state/session.js';
@@ -11,16 +11,17 @@ import { classes, IconButton, Placeholder, Spinner } from '../ui/basics.js';
 import { arrowKeys } from '../ui/input.js';
 import { attempt } from '../ui/toast.js';
 import { html, useMemo } from '../vendor/preact.js';
+import { foldEvents } from './folding.js';
 import { usePaging } from './paging.js';
-import { useFirstUnread, useReadMarker } from './reading.js';
+import { useReading } from './reading.js';
 import { rows } from './rows.js';
 
 /** @import { ConversationSummary, Message, Timeline, TimelineState } from '../../client/api.js' */
-/** @import { Scroller } from './scroller.js' */
+/** @import { Place } from './places.js' */
 
 /** How far back a click on a quotation looks for its original. */
 const ORIGINAL_PAGES_MAX = 20;
-const moveFocus = arrowKeys('[aria-haspopup]');
+const moveFocus = arrowKeys('[aria-haspopup], .event button');
 
 /** @param {Timeline} timeline @param {Message} reply */
 async function findOriginal(timeline, reply) {
@@ -50,26 +51,30 @@ function usePermitted(timeline, left) {
 /**
  * @param {object} props
  * @param {ConversationSummary} props.summary
- * @param {Timeline} props.timeline
- * @param {Scroller} props.scroller
- * @param {Message} [props.around]
+ * @param {Place} props.place
  * @param {() => void} props.onShowNewest
  */
-export function MessageHistory({ summary, timeline, scroller, around, onShowNewest }) {
+export function MessageHistory({ summary, place, onShowNewest }) {
+    const { timeline, scroller, unread } = place;
     const redraw = useRedraw();
     const permitted = usePermitted(timeline, summary.left);
-    const { state, firstUnread } = useFirstUnread(
-        timeline,
-        permitted,
-        around || summary.markedUnread ? 0 : summary.unread,
+    if (place.destination && !permitted.isLoading) {
+        scroller.goTo(nearestKey(permitted.messages, place.destination), true);
+        place.destination = undefined;
+    }
+    const reading = useReading(place, summary, permitted);
+    const state = useMemo(
+        () => ({ ...reading.state, messages: foldEvents(reading.state.messages) }),
+        [reading.state],
     );
-    useMemo(() => firstUnread.key && scroller.goTo(firstUnread.key, false), [firstUnread.key]);
-    useMemo(
-        () => around && scroller.goTo(nearestKey(state.messages, around), true),
-        [state.isLoading],
-    );
-    const paging = usePaging(timeline, state, scroller);
-    useReadMarker(summary, state, scroller.isAtEnd);
+    const paging = usePaging(timeline, state, scroller, reading.markSeen);
+
+    /** Going straight to the end would read the messages between. */
+    function goDown() {
+        if (!unread.isLineBelow(scroller.bottomKey)) return onShowNewest();
+        scroller.goTo(unread.line, false);
+        redraw();
+    }
 
     const onShowOriginal = useMemo(
         () => (/** @type {Message} */ reply) => {
@@ -98,7 +103,7 @@ export function MessageHistory({ summary, timeline, scroller, around, onShowNewe
                 <div class="log-content">
                     ${state.hasOlder && html`<${Edge} ...${paging} />`}
                     <${HistoryNotice} state=${state} left=${summary.left} />
-                    ${rows(state.messages, paging, firstUnread, shared)}
+                    ${rows(state.messages, paging, unread.line, shared)}
                     ${
                         members.length === 1 &&
                         !summary.left &&
@@ -114,8 +119,11 @@ export function MessageHistory({ summary, timeline, scroller, around, onShowNewe
                 !scroller.isAtEnd &&
                 html`
                 <div class="to-newest">
-                    ${summary.unread > 0 && html`<${UnreadBadge} count=${summary.unread} />`}
-                    <${IconButton} icon="ChevronDown" label=${texts.toNewest} onClick=${onShowNewest} />
+                    <span class="badges">
+                        ${summary.mentioned && html`<${MentionBadge} />`}
+                        ${summary.unread > 0 && html`<${UnreadBadge} count=${summary.unread} />`}
+                    </span>
+                    <${IconButton} icon="ChevronDown" label=${texts.toNewest} onClick=${goDown} />
                 </div>
             `
             }

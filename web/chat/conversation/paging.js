@@ -3,13 +3,18 @@
 import { useRedraw } from '../state/live.js';
 import { useWhenOnline } from '../state/session.js';
 import { dayName } from '../texts/time.js';
-import { useLayoutEffect, useState } from '../vendor/preact.js';
+import { useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 
 /** @import { Timeline, TimelineState } from '../../client/api.js' */
 /** @import { Scroller } from './scroller.js' */
 
-/** @param {Timeline} timeline @param {TimelineState} state @param {Scroller} scroller */
-export function usePaging(timeline, state, scroller) {
+/**
+ * @param {Timeline} timeline
+ * @param {TimelineState} state
+ * @param {Scroller} scroller
+ * @param {() => void} onMoved It runs whenever other messages may be on the screen.
+ */
+export function usePaging(timeline, state, scroller, onMoved) {
     const { start, end } = scroller.beforeDrawing(state);
     const { isAtEnd } = scroller;
     const [progress, setProgress] = useState(/** @type {'idle' | 'loading' | 'failed'} */ ('idle'));
@@ -33,6 +38,7 @@ export function usePaging(timeline, state, scroller) {
         const topmost = state.messages.slice(start, end).find(({ key }) => key === scroller.topKey);
         setDay(topmost ? dayName(topmost.time) : '');
         if (scroller.isAtEnd !== isAtEnd) redraw();
+        onMoved();
     }
 
     function onScroll() {
@@ -42,14 +48,17 @@ export function usePaging(timeline, state, scroller) {
         else followPosition();
     }
 
-    useWhenOnline(retry);
-    useLayoutEffect(() => {
+    const settle = useRef(() => {});
+    settle.current = () => {
         scroller.restore();
         followPosition();
-    });
+    };
+
+    useWhenOnline(retry);
+    useLayoutEffect(() => settle.current());
     useLayoutEffect(() => {
         const view = scroller.element.current;
-        const observer = new ResizeObserver(() => scroller.restore());
+        const observer = new ResizeObserver(() => settle.current());
         if (view) [view, ...view.children].forEach((element) => observer.observe(element));
         return () => observer.disconnect();
     }, []);

@@ -1,6 +1,7 @@
 // The open chat: its header, history and composer.
 
 import { Composer } from '../composer/composer.js';
+import { PlaybackBar } from '../messages/playback.js';
 import { unblock } from '../people/blocking.js';
 import { useLive, useRedraw } from '../state/live.js';
 import { loadMembers, membersOf, obstacleIn } from '../state/members.js';
@@ -10,12 +11,12 @@ import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { ConnectionNotice } from '../ui/connection.js';
 import { attempt } from '../ui/toast.js';
-import { html, useLayoutEffect, useMemo, useRef } from '../vendor/preact.js';
+import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
 import { ChatHeader } from './header.js';
 import { MessageHistory } from './history.js';
+import { tabThroughOneRow } from './keyboard.js';
+import { forgetPlace, usePlace } from './places.js';
 import { Announcer } from './reading.js';
-import { Scroller } from './scroller.js';
-import { useTimeline } from './timelines.js';
 
 /** @import { ConversationSummary, Message } from '../../client/api.js' */
 
@@ -68,27 +69,30 @@ function useFocusWhileOpen() {
 /** @param {{summary: ConversationSummary, around?: Message}} props */
 export function ChatPane({ summary, around }) {
     const { address } = summary;
-    const timeline = useTimeline(address, around);
-    const scroller = useMemo(() => new Scroller(), [timeline]);
+    const place = usePlace(address, around);
+    const { timeline, scroller } = place;
     useLive(client().people.blocked);
     const redraw = useRedraw();
     const element = useFocusWhileOpen();
     useMembers(summary);
 
     function showNewest() {
-        if (timeline.get().hasNewer) return openChat(address);
-        scroller.measure();
-        scroller.isAtEnd = true;
+        if (timeline.get().hasNewer) {
+            forgetPlace(address);
+            return openChat(address);
+        }
+        scroller.goToEnd();
         redraw();
     }
 
     const obstacle = obstacleIn(address);
     const shared = { timeline, onShowNewest: showNewest };
     return html`
-        <section ref=${element} class="chat" tabindex="-1" aria-label=${useName(address, summary.name)}>
+        <section ref=${element} class="chat" tabindex="-1" aria-label=${useName(address, summary.name)} onKeyDown=${tabThroughOneRow}>
             <${ChatHeader} summary=${summary} />
             <${ConnectionNotice} />
-            <${MessageHistory} key=${timeline} summary=${summary} scroller=${scroller} around=${around} ...${shared} />
+            <${PlaybackBar} />
+            <${MessageHistory} key=${place} summary=${summary} place=${place} onShowNewest=${showNewest} />
             ${
                 obstacle
                     ? html`<${ReadOnly} summary=${summary} obstacle=${obstacle} />`

@@ -1,90 +1,105 @@
-// Where the unread messages begin, and when they count as read.
+// Connects a chat's unread messages to its view: loads as far as they reach, and marks those on the screen as read.
 
 import { previewOf } from '../messages/preview.js';
 import { closeNotifications } from '../notifications/push.js';
-import { useEvent, useLive } from '../state/live.js';
+import { useEvent, useLive, useRedraw } from '../state/live.js';
 import { authorOf } from '../state/members.js';
-import { client } from '../state/session.js';
-import { texts } from '../texts/texts.js';
+import { client, session } from '../state/session.js';
+import { useIsCovered } from '../ui/overlays.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 
-/** @import { ConversationSummary, Message, Timeline, TimelineState } from '../../client/api.js' */
+/** @import { ConversationSummary, Message, TimelineState } from '../../client/api.js' */
+/** @import { Place } from './places.js' */
 
-/** The server stops counting here. */
-const UNREAD_MAX = 100;
+/** Each marker is a stored message, so one is sent only when the scrolling pauses for this long. */
+const MARK_DELAY_MS = 500;
 /** @type {TimelineState} */
 const LOADING = { messages: [], isLoading: true, hasOlder: false, hasNewer: false };
 
-/** @param {Message} message */
-const isIncoming = ({ isOwn, event }) => !isOwn && !event;
+/** Whether the user can be looking at the chat. Opening it shows that, even in a window without the focus. @param {boolean} isOpening */
+function useAttention(isOpening) {
+    const redraw = useRedraw();
+    useEvent(window, 'focus', redraw);
+    useEvent(window, 'blur', redraw);
+    useEvent(document, 'visibilitychange', redraw);
+    const isCovered = useIsCovered();
+    const isOnline = useLive(client().status).state === 'online';
+    // Another device may have read further while this one was offline.
+    const isCatchingUp = !useLive(client().isListCurrent) && isOnline;
+    return !document.hidden && !isCovered && !isCatchingUp && (isOpening || document.hasFocus());
+}
 
-/**
- * Finds the first message that was unread when the chat was opened. The history counts as loading until it reaches that far.
- * @param {Timeline} timeline
- * @param {TimelineState} state
- * @param {number} unread
- */
-export function useFirstUnread(timeline, state, unread) {
-    const { messages, isLoading, hasOlder } = state;
-    const [hasFailed, setFailed] = useState(false);
-    const canLoad = useLive(client().status).state === 'online' && hasOlder && !hasFailed;
-    const search = useRef({
-        count: unread,
-        key: '',
-        label: unread < UNREAD_MAX ? texts.unreadMessages : texts.manyUnread,
+/** @param {ConversationSummary} summary */
+function useMarker({ address, markedUnread }) {
+    const conversation = client().conversation(address);
+    const pending = useRef({
+        timer: 0,
+        message: /** @type {Message | undefined} */ (undefined),
     }).current;
-    if (search.count > 0 && !isLoading) {
-        const incoming = messages.filter(isIncoming);
-        if (incoming.length >= search.count || !canLoad) {
-            search.key = incoming.slice(-search.count)[0]?.key ?? '';
-            search.count = 0;
-        }
+
+    function send() {
+        clearTimeout(pending.timer);
+        if (pending.message && session.get()) conversation.markRead(pending.message);
+        pending.message = undefined;
     }
+
     useLayoutEffect(() => {
-        if (search.count > 0 && hasOlder)
-            timeline.loadOlder().then(
-                () => setFailed(timeline.get() === state),
-                () => setFailed(true),
-            );
-    }, [state]);
-    return { firstUnread: search, state: search.count > 0 ? LOADING : state };
+        if (markedUnread) conversation.setFlags({ markedUnread: false }).catch(console.warn);
+        return send;
+    }, []);
+    useEvent(document, 'visibilitychange', send);
+
+    return (/** @type {{message: Message, isNewest: boolean}} */ { message, isNewest }) => {
+        if (!pending.message) closeNotifications(address).catch(console.warn);
+        pending.message = message;
+        clearTimeout(pending.timer);
+        if (isNewest) send();
+        else pending.timer = setTimeout(send, MARK_DELAY_MS);
+    };
 }
 
 /**
- * Opening a chat reads it. A later message is read once the user is at the end, in a window that has the focus.
+ * A history that is being opened counts as loading until it reaches the first unread message.
+ * @param {Place} place
  * @param {ConversationSummary} summary
  * @param {TimelineState} state
- * @param {boolean} isAtEnd
  */
-export function useReadMarker(
-    { address, markedUnread },
-    { messages, isLoading, hasNewer },
-    isAtEnd,
-) {
-    const conversation = client().conversation(address);
-    const isOpening = useRef(true);
-    const markedVersion = useRef('');
+export function useReading({ timeline, scroller, unread }, summary, state) {
+    const redraw = useRedraw();
+    const [hasFailed, setFailed] = useState(false);
+    const status = useLive(client().status).state;
+    const isAttentive = useAttention(unread.isOpening);
+    const mark = useMarker(summary);
 
-    function mark() {
-        if (isLoading || hasNewer || document.hidden) return;
-        if (!isOpening.current && !(isAtEnd && document.hasFocus())) return;
-        isOpening.current = false;
+    scroller.measure();
+    const { isFollowing, anchorKey } = scroller;
+    const mayLoad = status === 'online' && !hasFailed;
+    const view = { isAttentive, isFollowing, mayLoad, topKey: anchorKey };
+    const { needs, target, goesToEnd } = unread.update(state, summary, view);
+    if (target) scroller.goTo(target, false);
+    if (goesToEnd) scroller.goToEnd();
 
-        const newest = messages.filter(isIncoming).at(-1);
-        // An announced file can be read only once it has its URL.
-        const version = newest && `${newest.key} ${newest.file?.url}`;
-        if (!version || version === markedVersion.current) return;
-        markedVersion.current = version;
-        conversation.markRead(newest);
-        closeNotifications(address).catch(console.warn);
+    async function fetchNeeded() {
+        if (needs === 'oldestKey') {
+            const oldest = await client().conversation(summary.address).firstUnread();
+            unread.oldestKey = oldest?.key ?? '';
+            return redraw();
+        }
+        await timeline.loadOlder();
+        setFailed(timeline.get() === state);
     }
 
-    useLayoutEffect(mark, [messages, isLoading, hasNewer, isAtEnd]);
-    useEvent(window, 'focus', mark);
-    useEvent(document, 'visibilitychange', mark);
+    useLayoutEffect(() => setFailed(false), [status]);
     useLayoutEffect(() => {
-        if (markedUnread) conversation.setFlags({ markedUnread: false }).catch(console.warn);
-    }, []);
+        if (needs) fetchNeeded().catch(() => setFailed(true));
+    }, [needs, needs === 'older' && state]);
+
+    function markSeen() {
+        const seen = isAttentive && unread.see(scroller.bottomKey);
+        if (seen) mark(seen);
+    }
+
+    return { state: needs && unread.isOpening && isFollowing ? LOADING : state, markSeen };
 }
 
 /**

@@ -6,10 +6,12 @@ import { EventLine } from '../groups/events.js';
 import { Bubble } from '../messages/bubble.js';
 import { captionOf, filesOf, isOwnPhoto, mediaOf, ratioOf } from '../messages/media.js';
 import { authorOf } from '../state/members.js';
+import { texts } from '../texts/texts.js';
 import { dayName, startOfDay } from '../texts/time.js';
 import { Avatar, hueOf } from '../ui/avatar.js';
 import { classes } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
+import { isEvent } from './unread.js';
 
 /** @import { Message } from '../../client/api.js' */
 /** @import { SharedProps } from '../messages/bubble.js' */
@@ -26,7 +28,8 @@ const ROW_RATIO_MIN = 1.2;
 
 /** @param {Message | undefined} previous @param {Message} message */
 function isSameRun(previous, { isOwn, nickname, sender, time }) {
-    if (!previous || previous.event || startOfDay(previous.time) !== startOfDay(time)) return false;
+    if (!previous || isEvent(previous) || startOfDay(previous.time) !== startOfDay(time))
+        return false;
     const isSameAuthor =
         previous.isOwn === isOwn &&
         (isOwn || (previous.nickname === nickname && previous.sender === sender));
@@ -81,7 +84,7 @@ function captionIn(message, next) {
 /**
  * @param {readonly Message[]} messages
  * @param {{start: number, end: number}} range
- * @param {{key: string, label: string}} firstUnread
+ * @param {string} firstUnread The key of the message below the unread line.
  * @param {SharedProps} shared
  */
 export function rows(messages, { start, end }, firstUnread, shared) {
@@ -91,7 +94,7 @@ export function rows(messages, { start, end }, firstUnread, shared) {
             isTile(message) &&
             isTile(previous) &&
             isSameRun(previous, message) &&
-            message.key !== firstUnread.key
+            message.key !== firstUnread
         );
     };
     let first = start;
@@ -99,7 +102,7 @@ export function rows(messages, { start, end }, firstUnread, shared) {
 
     const tabStop = messages
         .slice(first, end)
-        .filter(({ retracted, event }) => !retracted && !event)
+        .filter((message) => !message.retracted && !isEvent(message))
         .at(-1);
     /** @param {Message} message @param {boolean} isFirst @param {Message} [caption] @param {Message} [next] */
     function bubble(message, isFirst, caption, next) {
@@ -128,12 +131,12 @@ export function rows(messages, { start, end }, firstUnread, shared) {
         if (!previous || startOfDay(previous.time) !== startOfDay(time)) {
             views.push(html`<h3 key="day ${key}" class="day">${dayName(time)}</h3>`);
         }
-        const isFirstUnread = key === firstUnread.key || caption?.key === firstUnread.key;
+        const isFirstUnread = key === firstUnread || caption?.key === firstUnread;
         if (isFirstUnread)
-            views.push(html`<h3 key="unread" class="unread-line">${firstUnread.label}</h3>`);
+            views.push(html`<h3 key="unread" class="unread-line">${texts.unreadMessages}</h3>`);
 
         const isFirst = isFirstUnread || !isSameRun(previous, message);
-        if (message.event) {
+        if (isEvent(message)) {
             views.push(html`<${EventLine} key=${key} message=${message} />`);
         } else if (tiles.length === 1) {
             views.push(bubble(message, isFirst, caption, messages[next]));

@@ -1,11 +1,11 @@
 // Keeps the histories of recent chats open, so that they show at once and stay readable offline.
 
 import { client, session } from '../state/session.js';
-import { useLayoutEffect, useMemo } from '../vendor/preact.js';
 
-/** @import { Message, Timeline } from '../../client/api.js' */
+/** @import { Timeline } from '../../client/api.js' */
 
-const KEPT_MAX = 20;
+export const KEPT_MAX = 20;
+export const WITH_EVENTS = { events: true, renames: true };
 
 /** The most recently used is last. @type {Map<string, Timeline>} */
 const kept = new Map();
@@ -13,32 +13,16 @@ session.subscribe(() => kept.clear());
 
 /** @param {string} address */
 export function newestTimeline(address) {
-    const timeline = kept.get(address) ?? client().conversation(address).timeline({ events: true });
+    const timeline = kept.get(address) ?? client().conversation(address).timeline(WITH_EVENTS);
     kept.delete(address);
     kept.set(address, timeline);
 
-    if (kept.size > KEPT_MAX) {
-        const [oldest] = kept.keys();
-        kept.get(oldest)?.close();
-        kept.delete(oldest);
-    }
+    if (kept.size > KEPT_MAX) forgetTimeline([...kept.keys()][0]);
     return timeline;
 }
 
-/** @param {string} address @param {Message} [around] */
-export function useTimeline(address, around) {
-    const open = () =>
-        around
-            ? client().conversation(address).timeline({ around, events: true })
-            : newestTimeline(address);
-    const timeline = useMemo(open, [address, around]);
-    useLayoutEffect(
-        () => () => {
-            if (!around && !timeline.get().error) return;
-            if (!around) kept.delete(address);
-            timeline.close();
-        },
-        [timeline],
-    );
-    return timeline;
+/** @param {string} address */
+export function forgetTimeline(address) {
+    kept.get(address)?.close();
+    kept.delete(address);
 }

@@ -1,5 +1,6 @@
 // Asks before anything leaves an encrypted chat in the clear.
 
+import { isEvent } from '../conversation/unread.js';
 import { nameOf } from '../state/profiles.js';
 import { client, perAddress, summaryOf } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
@@ -60,7 +61,7 @@ export const chatName = (address) => nameOf(address, summaryOf(address).name);
 export function othersEncrypt(address, messages) {
     const { latest } = summaryOf(address);
     const written = [...messages, ...(latest ? [latest] : [])].filter(
-        ({ event, retracted }) => !event && !retracted,
+        (message) => !isEvent(message) && !message.retracted,
     );
     const newest = new Map(written.map((message) => [message.isOwn || message.nickname, message]));
     // The stored list can have a preview that an earlier visit has decrypted.

@@ -58,7 +58,7 @@ function NewGroup() {
     return html`
         <${Form} action=${texts.createGroup} onSubmit=${create}>
             <${NameField} label=${texts.groupName} />
-            <${PeoplePicker} selected=${selected} onChange=${select} />
+            <${PeoplePicker} offersTeams selected=${selected} onChange=${select} />
         <//>
     `;
 }
@@ -117,7 +117,7 @@ function AddMembers({ group, close }) {
 
     return html`
         <${Form} action=${texts.add} onSubmit=${add}>
-            <${PeoplePicker} selected=${selected} onChange=${select} suggested=${suggested} excluded=${members} />
+            <${PeoplePicker} offersTeams selected=${selected} onChange=${select} suggested=${suggested} excluded=${members} />
         <//>
     `;
 }

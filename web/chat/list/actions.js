@@ -6,13 +6,14 @@ import { closeChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { confirmAction } from '../ui/dialog.js';
+import { notificationItems } from './muting.js';
 
 /** @import { ConversationSummary } from '../../client/api.js' */
 /** @import { MenuItem } from '../ui/menu.js' */
 
 /** @param {ConversationSummary} summary @returns {MenuItem[]} */
 export function chatActions(summary) {
-    const { address, name, pinned, muted, archived, markedUnread, unread, latest, isGroup, left } =
+    const { address, name, pinned, archived, markedUnread, unread, latest, isGroup, left } =
         summary;
     const conversation = client().conversation(address);
     const closeIfOpen = () => route.get().address === address && closeChat();
@@ -44,11 +45,7 @@ export function chatActions(summary) {
             label: pinned ? texts.unpin : texts.pin,
             run: () => conversation.setFlags({ pinned: !pinned }),
         },
-        {
-            icon: muted ? 'Bell' : 'BellOff',
-            label: muted ? texts.unmute : texts.mute,
-            run: () => conversation.setFlags({ muted: !muted }),
-        },
+        ...notificationItems(summary),
         isListed && {
             icon: archived ? 'ArchiveRestore' : 'Archive',
             label: archived ? texts.unarchive : texts.archive,

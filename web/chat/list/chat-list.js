@@ -2,7 +2,7 @@
 
 import { trayOf } from '../composer/attachments.js';
 import { mediaOf } from '../messages/media.js';
-import { DeliveryState, Preview, typingText } from '../messages/preview.js';
+import { DeliveryState, Preview, reactionText, typingText } from '../messages/preview.js';
 import { useLive } from '../state/live.js';
 import { authorOf, membersOf } from '../state/members.js';
 import { useName } from '../state/profiles.js';
@@ -16,6 +16,7 @@ import { contextGestures } from '../ui/input.js';
 import { MenuButton, showMenu } from '../ui/menu.js';
 import { html, useEffect, useMemo, useState } from '../vendor/preact.js';
 import { chatActions } from './actions.js';
+import { MuteSign } from './muting.js';
 
 /** @import { ConversationSummary } from '../../client/api.js' */
 
@@ -57,8 +58,9 @@ function ChatRow({ summary, isOpen }) {
                     </span>
                     <span class="line">
                         <span class="detail"><${Latest} summary=${summary} isOpen=${isOpen} /></span>
-                        ${muted && html`<${Icon} name="BellOff" label=${texts.muted} />`}
+                        <${MuteSign} summary=${summary} />
                         ${pinned && html`<${Icon} name="Pin" label=${texts.pinned} />`}
+                        ${summary.mentioned && html`<${MentionBadge} />`}
                         ${(unread > 0 || markedUnread) && html`<${UnreadBadge} count=${markedUnread ? 0 : unread} />`}
                     </span>
                 </span>
@@ -75,8 +77,13 @@ export function UnreadBadge({ count }) {
     return html`<span class="badge" role="img" aria-label=${fill(texts.unreadCount, { count: shown }).trim()}>${shown}</span>`;
 }
 
+export function MentionBadge() {
+    return html`<span class="badge mentioned"><${Icon} name="AtSign" label=${texts.mentioned} /></span>`;
+}
+
 /** @param {{summary: ConversationSummary, isOpen: boolean}} props */
-function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
+function Latest({ summary, isOpen }) {
+    const { address, latest, isGroup, left, reaction } = summary;
     const conversation = client().conversation(address);
     const typing = useLive(conversation.typing);
     const [file] = useLive(trayOf(address)).files;
@@ -92,6 +99,7 @@ function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
             ${` ${draft}`}
         `;
     if (!latest) return texts.noMessages;
+    if (reaction && !summary.unread) return reactionText(summary);
     return html`
         ${
             latest.isOwn &&

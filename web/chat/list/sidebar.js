@@ -3,7 +3,9 @@
 import { accountUrl, confirmLogout, showOwnProfile } from '../account/profile.js';
 import { EncryptionFailure } from '../encryption/signs.js';
 import { showNewGroup } from '../groups/forms.js';
+import { PlaybackBar } from '../messages/playback.js';
 import { PushOffer } from '../notifications/push.js';
+import { hasSound, toggleSound } from '../notifications/sound.js';
 import { PeopleList } from '../people/finder.js';
 import { mayInvite, showInvitation } from '../people/invitation.js';
 import { useLayer } from '../state/layers.js';
@@ -37,6 +39,11 @@ function showMainMenu(event) {
         mayInvite.get() && { icon: 'UserPlus', label: texts.invite, run: showInvitation },
         { icon: 'Smile', label: texts.profile, run: showOwnProfile },
         {
+            icon: hasSound() ? 'BellOff' : 'Bell',
+            label: hasSound() ? texts.soundOff : texts.soundOn,
+            run: toggleSound,
+        },
+        {
             icon: 'KeyRound',
             label: texts.account,
             run: () => open(accountUrl(), '_blank', 'noopener'),
@@ -61,6 +68,7 @@ export function Sidebar() {
             </div>
             <${SearchField} label=${texts.search} value=${query} onChange=${setQuery} />
             <${ConnectionNotice} />
+            <${PlaybackBar} />
             <${EncryptionFailure} />
             <div class="sidebar-content">
                 ${

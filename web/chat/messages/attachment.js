@@ -84,7 +84,7 @@ export function Attachment({ file, message, timeline }) {
     if (!src)
         return html`<div class=${look} style=${shape}>${describe(loading || texts.loading)}</div>`;
     if (!shape)
-        return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${src} onError=${onError} />`;
+        return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${src} origin=${{ message, file, timeline }} onError=${onError} />`;
     if (media.kind === 'video') {
         // A browser that lacks the picture's codec, such as HEVC, plays the sound without an error.
         const check = (/** @type {{target: HTMLVideoElement}} */ { target }) =>

@@ -85,7 +85,7 @@ export function Bubble(props) {
                         replyTo &&
                         html`
                         <button class="quote" onClick=${() => onShowOriginal(message)}>
-                            <${Quotation} message=${original} caption=${originalCaption} replyTo=${replyTo} />
+                            <${Quotation} message=${original} caption=${originalCaption} reply=${message} />
                         </button>
                     `
                     }

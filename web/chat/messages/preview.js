@@ -10,7 +10,7 @@ import { Icon } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
 import { mediaOf } from './media.js';
 
-/** @import { FileInfo, Message } from '../../client/api.js' */
+/** @import { ConversationSummary, FileInfo, Message } from '../../client/api.js' */
 /** @import { IconName } from '../ui/basics.js' */
 
 /** XEP-0245 */
@@ -78,4 +78,11 @@ export function typingText(names, { address, isGroup }) {
     return names.length > 1
         ? texts.severalTyping
         : fill(texts.nameTyping, { name: nameInGroup(address, names[0]) });
+}
+
+/** @param {ConversationSummary} summary */
+export function reactionText({ address, name, reaction }) {
+    const { nickname, emojis = [] } = reaction ?? {};
+    const author = nickname ? nameInGroup(address, nickname) : nameOf(address, name);
+    return fill(texts.reacted, { name: author, emoji: emojis.join('') });
 }

@@ -1,5 +1,7 @@
 // The text of a message, with its styling, links and mentions. Nothing in it is read as HTML.
 
+import { isLongText } from '../conversation/folding.js';
+import { useUnfolded } from '../conversation/places.js';
 import { openGroup } from '../groups/forms.js';
 import { isAddress, typedAddress } from '../state/address.js';
 import { openChat } from '../state/route.js';
@@ -78,6 +80,8 @@ function draw(message, parts) {
 /** @param {{message: Message}} props */
 export function MessageText({ message }) {
     const { text, isUnstyled } = message;
+    const [isUnfolded, setUnfolded] = useUnfolded(message);
+    const isFolded = !isUnfolded && isLongText(text);
     const start = text.startsWith(ME) ? ME.length : 0;
     const content = isUnstyled
         ? withMentions(message, [start, text.length])
@@ -86,6 +90,21 @@ export function MessageText({ message }) {
         'large-emoji': EMOJI_ONLY.test(text),
         'two-way': RIGHT_TO_LEFT.test(text),
         me: start,
+        folded: isFolded,
     });
-    return html`<div class=${look} dir="auto">${start > 0 && html`<b>${actorOf(message)} </b>`}${content}</div>`;
+
+    /** The button disappears, and the focus stays in its message. @param {{currentTarget: HTMLElement}} event */
+    function unfold({ currentTarget }) {
+        const menu = currentTarget.closest('article')?.querySelector('[aria-haspopup]');
+        if (menu instanceof HTMLElement) menu.focus({ preventScroll: true });
+        setUnfolded(true);
+    }
+
+    /** Tab can reach a link in the hidden part. @param {{target: Element}} event */
+    const reveal = ({ target }) =>
+        isFolded && target.matches(':focus-visible') && setUnfolded(true);
+    return html`
+        <div class=${look} dir="auto" onFocusIn=${reveal}>${start > 0 && html`<b>${actorOf(message)} </b>`}${content}</div>
+        ${isFolded && html`<button class="link" onClick=${unfold}>${texts.readMore}</button>`}
+    `;
 }

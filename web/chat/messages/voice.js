@@ -1,62 +1,44 @@
-// Plays a voice message.
+// The controls of a voice message. Its own element only reads the length, and playback.js plays it.
 
-import { liveValue, useLive, useRedraw } from '../state/live.js';
+import { useLive } from '../state/live.js';
 import { LOCALE, texts } from '../texts/texts.js';
 import { minutesAndSeconds } from '../texts/time.js';
 import { IconButton } from '../ui/basics.js';
-import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
+import { html, useLayoutEffect, useState } from '../vendor/preact.js';
+import { playback, seek, speed, SPEEDS, stopPlayback, togglePlayback } from './playback.js';
 
-const SPEEDS = [1, 1.5, 2];
-/** All players share it. */
-const speed = liveValue(1);
-/** @type {HTMLAudioElement | undefined} */
-let lastPlayed;
-
-/** @param {{url: string, onError?(): void}} props */
-export function VoicePlayer({ url, onError }) {
-    const element = useRef(/** @type {HTMLAudioElement | null} */ (null));
-    const redraw = useRedraw();
-    const { paused = true, currentTime = 0, duration = 0 } = element.current ?? {};
-    // Some recordings do not state their length.
-    const length = Number.isFinite(duration) ? duration : 0;
+/** @param {import('./playback.js').Track & {onError?(): void}} props */
+export function VoicePlayer({ onError, ...track }) {
+    const [length, setLength] = useState(0);
+    const current = useLive(playback);
+    const { paused = true, seconds = 0 } = current?.track.url === track.url ? current : {};
     const rate = useLive(speed);
     const rateText = `${rate.toLocaleString(LOCALE)}×`;
     const changeSpeed = () => speed.set(SPEEDS[SPEEDS.indexOf(rate) + 1] ?? 1);
-    useLayoutEffect(() => {
-        if (element.current)
-            element.current.playbackRate = element.current.defaultPlaybackRate = rate;
-    }, [rate]);
+    useLayoutEffect(
+        () => () => {
+            if (!track.origin && playback.get()?.track.url === track.url) stopPlayback();
+        },
+        [track.url],
+    );
 
-    function toggle() {
-        lastPlayed?.pause();
-        if (!paused || !element.current) return;
-        lastPlayed = element.current;
-        lastPlayed.play().catch(console.warn);
-    }
-
+    /** Some recordings do not state their length. @param {{target: HTMLAudioElement}} event */
+    const readLength = ({ target }) =>
+        setLength(Number.isFinite(target.duration) ? target.duration : 0);
     /** @param {{target: HTMLInputElement}} event */
-    function seek({ target }) {
-        if (element.current) element.current.currentTime = target.valueAsNumber;
-    }
+    const move = ({ target }) => seek(track, target.valueAsNumber);
 
-    const events = {
-        onPlay: redraw,
-        onPause: redraw,
-        onTimeUpdate: redraw,
-        onDurationChange: redraw,
-        onError,
-    };
     return html`
         <div class="voice" role="group" aria-label=${texts.voice}>
-            <audio ref=${element} src=${url} preload="metadata" ...${events}></audio>
+            <audio src=${track.url} preload="metadata" onDurationChange=${readLength} onError=${onError}></audio>
             <${IconButton}
                 icon=${paused ? 'Play' : 'Pause'}
                 label=${paused ? texts.play : texts.pause}
                 look="primary"
-                onClick=${toggle}
+                onClick=${() => togglePlayback(track)}
             />
-            <input type="range" aria-label=${texts.position} max=${length} step="any" value=${currentTime} onInput=${seek} />
-            <small>${minutesAndSeconds(currentTime || length)}</small>
+            <input type="range" aria-label=${texts.position} max=${Math.max(length, seconds)} step="any" value=${seconds} onInput=${move} />
+            <small>${minutesAndSeconds(seconds || length)}</small>
             <button class="chip" aria-label="${texts.speed} ${rateText}" title=${texts.speed} onClick=${changeSpeed}>
                 ${rateText}
             </button>

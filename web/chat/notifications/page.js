@@ -1,31 +1,27 @@
 // Notifications and the unread count while the page is open. The server sends no push to a connected page.
 
-import { previewOf } from '../messages/preview.js';
+import { previewOf, reactionText } from '../messages/preview.js';
 import { useEvent, useLive, useLoaded } from '../state/live.js';
-import { authorOf, ownMember } from '../state/members.js';
+import { authorOf } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
+import { route } from '../state/route.js';
 import { client, session, summaryOf } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
+import { showToast } from '../ui/toast.js';
 import { useLayoutEffect } from '../vendor/preact.js';
 import { closeNotifications, inTurn, subscribeToPush } from './push.js';
+import { mutedMentions, NewReactions, signalFor } from './rules.js';
+import { playSound, prepareSound } from './sound.js';
 
-/** @import { Message } from '../../client/api.js' */
+/** @import { ConversationSummary, Message } from '../../client/api.js' */
 
-/** @param {Message} message */
-function mentionsUser({ conversation, mentions, text }) {
-    const { address } = client();
-    const nickname = ownMember(conversation)?.nickname ?? nameOf(address);
-    return (
-        text.includes(nickname) ||
-        mentions.some((mention) => mention.address === address || mention.nickname === nickname)
-    );
-}
+/** The system keeps notifications after the user of a shared computer has left. */
+const mayNotify = () =>
+    globalThis.Notification?.permission === 'granted' && Boolean(session.get()?.isTrusted);
 
 /** @param {string} title @param {NotificationOptions & {renotify?: boolean}} options */
 async function notify(title, options) {
-    if (document.hasFocus() || globalThis.Notification?.permission !== 'granted') return;
-    // The system keeps notifications after the user of a shared computer has left.
-    if (!session.get()?.isTrusted) return;
+    if (document.hasFocus() || !mayNotify()) return;
 
     await inTurn(async (worker) => {
         await worker.showNotification(title, { icon: 'icon.png', ...options });
@@ -35,20 +31,44 @@ async function notify(title, options) {
     });
 }
 
-/** @param {Message} message */
-async function notifyOfMessage(message) {
-    const { address, name, muted, isGroup, isPublic } = summaryOf(message.conversation);
-    // As with push, a public group notifies only for mentions.
-    if (muted || (isPublic && !mentionsUser(message))) return;
-
-    const { text } = previewOf(message);
-    const body = isGroup ? `${authorOf(message).name}: ${text}` : text;
-    await notify(nameOf(address, name), {
-        body,
-        tag: address,
-        renotify: true,
-        data: { jid: address, isRoom: isGroup },
+/** Returns the signal that it has given. @param {ConversationSummary} summary @param {boolean} isMention @param {string} body */
+function signal(summary, isMention, body) {
+    const { address, name, isGroup } = summary;
+    const kind = signalFor(summary, isMention, {
+        hasFocus: document.hasFocus(),
+        isChatOpen: route.get().address === address,
+        mayNotify: mayNotify(),
     });
+    const options = { body, tag: address, renotify: true, data: { jid: address, isRoom: isGroup } };
+    if (kind === 'sound') playSound();
+    if (kind === 'notification') notify(nameOf(address, name), options).catch(console.warn);
+    return kind;
+}
+
+/** @param {Message} message */
+function notifyOfMessage(message) {
+    const summary = summaryOf(message.conversation);
+    const { text } = previewOf(message);
+    const isMention = client().conversation(summary.address).mentionsUser(message);
+    signal(summary, isMention, summary.isGroup ? `${authorOf(message).name}: ${text}` : text);
+}
+
+function watchReactions() {
+    const { conversations, isListCurrent } = client();
+    const reactions = new NewReactions();
+    function check() {
+        if (!isListCurrent.get()) return;
+        for (const summary of reactions.find(conversations.get() ?? [])) {
+            // A reaction must not replace the notification of an unread message.
+            if (summary.unread > 0 && !document.hasFocus()) continue;
+            const text = reactionText(summary);
+            if (signal(summary, false, text) === 'sound') showToast(text);
+        }
+    }
+
+    check();
+    const stops = [conversations.subscribe(check), isListCurrent.subscribe(check)];
+    return () => stops.forEach((stop) => stop());
 }
 
 function watchInvitations() {
@@ -80,20 +100,20 @@ function watchContactRequests() {
 }
 
 export function useNotifications() {
-    useLayoutEffect(
-        () => client().onMessage((message) => notifyOfMessage(message).catch(console.warn)),
-        [],
-    );
+    useLayoutEffect(() => client().onMessage(notifyOfMessage), []);
     useLayoutEffect(
         () => client().onRetraction((chat) => closeNotifications(chat).catch(console.warn)),
         [],
     );
+    useLayoutEffect(watchReactions, []);
     useLayoutEffect(watchInvitations, []);
     useLayoutEffect(watchContactRequests, []);
     const { value: permission } = useLoaded(
         () => navigator.permissions.query({ name: 'notifications' }),
         [],
     );
+    useEvent(window, 'click', prepareSound);
+    useEvent(window, 'keypress', prepareSound);
     useEvent(permission, 'change', () => subscribeToPush().catch(console.warn));
 }
 
@@ -105,10 +125,12 @@ export function useUnreadBadge() {
         (sum, { muted, unread }) => sum + (muted ? 0 : unread),
         unanswered,
     );
+    const inTitle = count + mutedMentions(conversations);
     // Ordinary effects wait for a frame, which a background tab does not draw.
     useLayoutEffect(() => {
-        document.title = count > 0 ? `(${count > 99 ? '99+' : count}) ${texts.title}` : texts.title;
+        document.title =
+            inTitle > 0 ? `(${inTitle > 99 ? '99+' : inTitle}) ${texts.title}` : texts.title;
         navigator.setAppBadge?.(count).catch(console.warn);
         return () => void (document.title = texts.title);
-    }, [count]);
+    }, [count, inTitle]);
 }

@@ -5,7 +5,8 @@ import { useLive, useLoaded } from '../state/live.js';
 import { matchesName, nameOf } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
 import { client } from '../state/session.js';
-import { fill, texts } from '../texts/texts.js';
+import { fill, LOCALE, texts } from '../texts/texts.js';
+import { Avatar } from '../ui/avatar.js';
 import { Icon, Placeholder, Spinner } from '../ui/basics.js';
 import { SearchField } from '../ui/form.js';
 import { html, useState } from '../vendor/preact.js';
@@ -39,7 +40,7 @@ export function usePeople(query) {
     /** @type {Found[]} */
     const found = [...names].map(([address, name]) => ({ address, name }));
     found.sort((one, other) =>
-        (one.name ?? one.address).localeCompare(other.name ?? other.address),
+        nameOf(one.address, one.name).localeCompare(nameOf(other.address, other.name), LOCALE),
     );
     return { found, isLoading };
 }
@@ -85,12 +86,51 @@ export function NobodyFound({ query, isLoading, onTry }) {
 }
 
 /**
+ * The groups in the user's contact list, such as a school's classes, with their people.
+ * @param {string} query
+ * @param {readonly (string | undefined)[]} excluded
+ */
+function teamsFor(query, excluded) {
+    const contacts = client()
+        .people.contacts.get()
+        .filter(({ address }) => !excluded.includes(address));
+    const names = [...new Set(contacts.flatMap(({ groups = [] }) => groups))];
+    return names
+        .filter((name) => matchesName(name, query.trim()))
+        .sort((one, other) => one.localeCompare(other, LOCALE, { numeric: true }))
+        .map((name) => ({ name, people: contacts.filter(({ groups }) => groups?.includes(name)) }))
+        .filter(({ people }) => people.length > 1);
+}
+
+/** @param {{query: string, selected: Found[], excluded: readonly (string | undefined)[], onChange(selected: Found[]): void}} props */
+function Teams({ query, selected, excluded, onChange }) {
+    return teamsFor(query, excluded).map(({ name, people }) => {
+        const others = selected.filter(
+            (one) => !people.some(({ address }) => address === one.address),
+        );
+        const isSelected = selected.length - others.length === people.length;
+        const added = people.map(({ address, name }) => ({ address, name }));
+        return html`
+            <label key="team ${name}" class="row">
+                <${Avatar} name=${name} isGroup size="medium" />
+                <span class="row-text">
+                    <bdi class="name">${fill(texts.everybodyIn, { name })}</bdi>
+                    <span class="detail">${fill(texts.peopleCount, { count: people.length })}</span>
+                </span>
+                <input type="checkbox" checked=${isSelected} onChange=${() => onChange(isSelected ? others : [...others, ...added])} />
+            </label>
+        `;
+    });
+}
+
+/**
  * @param {object} props
  * @param {Found[]} props.selected
  * @param {(selected: Found[]) => void} props.onChange
  * @param {readonly (string | undefined)[]} [props.excluded]
  * @param {readonly Found[]} [props.suggested] They are offered before the people.
  * @param {string} [props.label]
+ * @param {boolean} [props.offersTeams]
  */
 export function PeoplePicker({
     selected,
@@ -98,6 +138,7 @@ export function PeoplePicker({
     excluded = [],
     suggested = [],
     label = texts.members,
+    offersTeams,
 }) {
     const [query, setQuery] = useState('');
     const { found, isLoading } = usePeople(query.trim());
@@ -111,19 +152,24 @@ export function PeoplePicker({
     const isSelected = (/** @type {Found} */ person) =>
         selected.some(({ address }) => address === person.address);
 
+    /** @param {Found[]} people */
+    function choose(people) {
+        onChange(people);
+        setQuery('');
+    }
+
     /** @param {Found} person */
-    function toggle(person) {
-        onChange(
+    const toggle = (person) =>
+        choose(
             isSelected(person)
                 ? selected.filter(({ address }) => address !== person.address)
                 : [...selected, person],
         );
-        setQuery('');
-    }
 
     return html`
         <${SearchField} label=${texts.nameOrUsername} value=${query} onChange=${setQuery} />
         <div class="picker" role="group" aria-label=${label}>
+            ${offersTeams && html`<${Teams} ...${{ query, selected, excluded }} onChange=${choose} />`}
             ${offered.map(
                 (person) => html`
                 <label key=${person.address} class="row">
@@ -132,7 +178,7 @@ export function PeoplePicker({
                 </label>
             `,
             )}
-            ${offered.length === 0 && html`<${NobodyFound} query=${query} isLoading=${isLoading} onTry=${setQuery} />`}
+            ${offered.length === 0 && !(offersTeams && teamsFor(query, excluded).length > 0) && html`<${NobodyFound} query=${query} isLoading=${isLoading} onTry=${setQuery} />`}
         </div>
         <div class="chips">
             ${selected.map(

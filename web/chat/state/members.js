@@ -1,6 +1,6 @@
 // The members of groups, and who has written a message.
 
-import { texts } from '../texts/texts.js';
+import { LOCALE, texts } from '../texts/texts.js';
 import { isLocal } from './address.js';
 import { liveValue } from './live.js';
 import { nameOf } from './profiles.js';
@@ -20,12 +20,19 @@ export async function loadMembers(group) {
         client().groups.rights(group),
     ]);
     rightsOf(group).set(rights);
-    membersOf(group).set(members);
+    membersOf(group).set(members.sort(byRankAndName));
 }
 
 /** @param {Member} member */
 export const memberName = ({ name, nickname, address }) =>
     name || nickname || nameOf(address ?? '');
+
+/** @param {Member} member */
+const rankOf = ({ role }) => ['admin', 'owner'].indexOf(role);
+
+/** @param {Member} one @param {Member} other */
+const byRankAndName = (one, other) =>
+    rankOf(other) - rankOf(one) || memberName(one).localeCompare(memberName(other), LOCALE);
 
 /** @param {Member} member */
 export const isSelf = (member) => member.address === client().address;
@@ -55,6 +62,24 @@ export function authorOf({ conversation, sender, nickname, isOwn }) {
         name: members.find(({ address }) => address === sender)?.name || nickname,
         address: sender,
     };
+}
+
+/** The author whom a reply names, for an original that is not loaded. @param {Message} reply */
+export function quotedName({ conversation, replyTo }) {
+    const { isGroup, name } = summaryOf(conversation);
+    const [address, ...resource] = replyTo?.author?.split('/') ?? [];
+    if (address === client().address) return texts.you;
+    if (!isGroup) return address === conversation ? nameOf(conversation, name) : undefined;
+    if (address !== conversation) {
+        const member = membersOf(conversation)
+            .get()
+            .find((one) => one.address === address);
+        return member && isLocal(conversation) ? memberName(member) : undefined;
+    }
+    const nickname = resource.join('/');
+    return nickname === ownMember(conversation)?.nickname
+        ? texts.you
+        : nameInGroup(conversation, nickname);
 }
 
 /** Previews, reactions and typing notices have only a nickname. @param {string} group @param {string} nickname */

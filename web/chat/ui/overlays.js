@@ -29,6 +29,9 @@ export function showOverlay(overlay) {
     stack.set([...stack.get().filter((other) => !other.at), overlay]);
 }
 
+/** Whether a dialog hides the page. A menu does not. */
+export const useIsCovered = () => useLive(stack).some(({ at }) => !at);
+
 export function Overlays() {
     const overlays = useLive(stack);
     if (overlays.length === 0) return html`<${Toast} />`;
