@@ -35,6 +35,7 @@ mod hosts;
 mod import_batches;
 mod import_command;
 mod invitations;
+mod listener_rules;
 mod load_figures;
 mod login_reads;
 mod loss;

@@ -1,14 +1,15 @@
-//! The `[access]` section: rules that allow or deny actions by account, host and network.
+//! The `[access]` section: rules that allow or deny actions by account, host, network and listener.
 
 use ipnet::IpNet;
 
+use crate::listeners::ListenerKind;
 use crate::schema::{choice, section};
 
 section! {
     /// Access rules. For each action, the first matching rule decides.
     pub struct Access {
-        /// The rules, in order. A rule matches if each selector that it sets (`accounts`, `hosts`, `networks`) has a matching
-        /// entry. A rule without selectors matches everyone.
+        /// The rules, in order. A rule matches if each selector that it sets (`accounts`, `hosts`, `networks`, `listeners`)
+        /// has a matching entry. A rule without selectors matches everyone.
         pub rules: Vec<AccessRule> = Vec::new(),
     }
 }
@@ -27,6 +28,8 @@ section! {
         pub hosts: Vec<String> = Vec::new(),
         /// Matches clients that connect from these networks.
         pub networks: Vec<IpNet> = Vec::new(),
+        /// Matches connections to these kinds of listener. `connect` must then be the only action.
+        pub listeners: Vec<ListenerKind> = Vec::new(),
     }
 }
 

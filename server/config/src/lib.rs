@@ -101,8 +101,9 @@ pub use keepalive::{Keepalive, ProbeKind};
 pub use layers::{host_secret_keys, secret_keys};
 pub use limits::Limits;
 pub use listeners::{
-    C2sListener, ComponentListener, HealthListener, HttpListener, Listener, ListenerOptions,
-    Listeners, PlainListener, ProxyHeader, S2sListener, TlsMode, WebListener, WebTls,
+    C2sListener, ComponentListener, HealthListener, HttpListener, Listener, ListenerKind,
+    ListenerOptions, Listeners, PlainListener, ProxyHeader, S2sListener, TlsMode, WebListener,
+    WebTls,
 };
 pub use load::{Error, Problem, Secrets, Sources};
 pub use logging::{Level, LogFormat, Logging};

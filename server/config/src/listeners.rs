@@ -159,6 +159,22 @@ pub struct ListenerOptions {
     pub max_connections_per_address: u32,
 }
 
+choice! {
+    /// The kinds of listener that an access rule can select.
+    pub enum ListenerKind {
+        /// XMPP clients, including those that use a web listener (WebSocket, BOSH or direct TLS).
+        C2s = "c2s",
+        /// Remote servers.
+        S2s = "s2s",
+        /// External components.
+        Component = "component",
+        /// Everything on the web listeners: pages, uploads and XMPP clients.
+        Web = "web",
+        /// The file transfer proxy.
+        FileProxy = "file-proxy",
+    }
+}
+
 /// Identifies a listener by its kind and index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Listener {
@@ -170,6 +186,18 @@ pub enum Listener {
     S2s(usize),
     /// One of `listeners.component`.
     Component(usize),
+}
+
+impl Listener {
+    /// Its kind, as access rules name it.
+    pub fn kind(self) -> ListenerKind {
+        match self {
+            Listener::C2s(_) => ListenerKind::C2s,
+            Listener::Web(_) => ListenerKind::Web,
+            Listener::S2s(_) => ListenerKind::S2s,
+            Listener::Component(_) => ListenerKind::Component,
+        }
+    }
 }
 
 impl std::fmt::Display for Listener {

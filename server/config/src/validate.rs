@@ -10,7 +10,9 @@ use std::ops::RangeInclusive;
 use crate::aliases::current_key;
 use crate::load::Problem;
 use crate::schema::{Describe, Field};
-use crate::{Config, acme, address_syntax, components, federation, first_account, ranges, uploads};
+use crate::{
+    Action, Config, acme, address_syntax, components, federation, first_account, ranges, uploads,
+};
 
 /// Every problem of a configuration whose types are right. `place` says where a key was set.
 pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<Problem> {
@@ -252,6 +254,12 @@ fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         if rule.actions.is_empty() {
             let what = "must list at least one action, for example actions = [\"login\"]";
             found.add(&format!("access.rules.{i}.actions"), &rule.actions, what);
+        }
+        let is_other = |action: &Action| *action != Action::Connect;
+        if !rule.listeners.is_empty() && rule.actions.iter().any(is_other) {
+            let what = "can only be used with actions = [\"connect\"]";
+            let key = format!("access.rules.{i}.listeners");
+            found.add(&key, &rule.listeners, what);
         }
         found.accounts(&format!("access.rules.{i}.accounts"), &rule.accounts);
         found.known_hosts(&format!("access.rules.{i}.hosts"), &rule.hosts, config);

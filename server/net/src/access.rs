@@ -13,18 +13,18 @@ mod rules;
 mod traffic;
 
 use std::collections::HashSet;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 pub use admission::{
     Admission, ConnectionPermit, ListenerLimits, PreLoginPermit, Refusal, SessionPermit,
 };
 pub use attempts::{Attempt, AttemptLimits, Attempts, Mark, RepeatedFailures, Windows};
-use eider_config::{Action, Config};
+use eider_config::{Action, Config, ListenerKind};
 pub use gate::{GatePermit, QueueFull, WeightedGate};
 pub use isolation::Barriers;
 use parking_lot::RwLock;
-pub use rules::{Rules, Subject, within};
+pub use rules::{Denial, Rules, Subject, within};
 pub use traffic::{Class, Classes, Meter, Verdict};
 
 /// The current access rules and traffic classes.
@@ -66,13 +66,14 @@ impl Policy {
         self.current.read().rules.allows(action, subject)
     }
 
-    /// Whether the rules let this address connect.
-    pub fn may_connect(&self, address: IpAddr) -> bool {
-        let subject = Subject {
-            address: Some(address),
-            ..Subject::default()
-        };
-        self.allows(Action::Connect, &subject)
+    /// Whether the rules let `peer` connect to this kind of listener. If not, the log names the rule.
+    pub fn may_connect(&self, listener: ListenerKind, peer: SocketAddr) -> bool {
+        let denial = self.current.read().rules.denial(listener, peer.ip());
+        if let Some(error) = denial {
+            // The log drops repetitions of one `error`, so a flood of connections does not fill it.
+            tracing::warn!(%peer, %error, "a connection was refused");
+        }
+        denial.is_none()
     }
 
     /// Whether an account may administer a host; see [`Rules::may_administer`].

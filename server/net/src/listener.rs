@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use eider_base::metrics::Counted;
-use eider_config::{Listener, ListenerOptions, TlsMode};
+use eider_config::{Listener, ListenerKind, ListenerOptions, TlsMode};
 use futures_util::FutureExt as _;
 pub use tcp::{Bound, bind, bind_address};
 use tokio::net::TcpStream;
@@ -90,7 +90,7 @@ pub async fn serve<B, N, S, F>(
         let session = Box::pin(async move {
             parts.metrics.connections_accepted.inc();
             let negotiating = async {
-                let admitting = connection.admit(&parts, &settings);
+                let admitting = connection.admit(&parts, listener.kind(), &settings);
                 let connection = parts.stop.run_until_cancelled(admitting).await??;
                 begin(parts.clone(), connection).await
             };
@@ -176,8 +176,13 @@ pub struct Admitted {
 
 impl Admitted {
     /// Determines the client's address, then applies the limits and access rules for it.
-    async fn admit(mut self, parts: &StreamParts, settings: &ListenerOptions) -> Option<Self> {
-        let refused = match self.check(parts, settings).await {
+    async fn admit(
+        mut self,
+        parts: &StreamParts,
+        kind: ListenerKind,
+        settings: &ListenerOptions,
+    ) -> Option<Self> {
+        let refused = match self.check(parts, kind, settings).await {
             Ok(()) => return Some(self),
             Err(refused) => refused,
         };
@@ -191,6 +196,7 @@ impl Admitted {
     async fn check(
         &mut self,
         parts: &StreamParts,
+        kind: ListenerKind,
         settings: &ListenerOptions,
     ) -> Result<(), Refused> {
         self.socket.set_nodelay(true)?;
@@ -204,7 +210,7 @@ impl Admitted {
             return Ok(());
         }
         self.permit.from_address(address, settings, self.at)?;
-        if parts.policy.may_connect(address) {
+        if parts.policy.may_connect(kind, self.peer) {
             Ok(())
         } else {
             Err(Refused::Rule)

@@ -20,7 +20,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
-use eider_config::{Config, ConfigWatch, Host, WebTls};
+use eider_config::{Config, ConfigWatch, Host, ListenerKind, WebTls};
 use eider_tls::{ClientSocket, TlsInfo, TlsKind};
 use eider_xmpp::sasl::ChannelBindings;
 use futures_util::future::BoxFuture;
@@ -31,8 +31,12 @@ use tokio_rustls::server::TlsStream;
 
 pub use self::bosh::{Bosh, BoshForwarder};
 use self::connection::Http;
+use crate::access::Policy;
 use crate::listener::Admitted;
 use crate::stream::{self, Accepted, Authenticated, Secured, Start, StreamParts};
+
+/// The response to a request from an address that the access rules deny.
+const DENIED: &str = "No access rule allows this address.\n";
 
 /// The sender of a request. Every request has this extension.
 #[derive(Debug, Clone, Copy)]
@@ -69,6 +73,7 @@ pub fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host>
 #[derive(Debug, Clone)]
 struct UpgradeHandle {
     client: Client,
+    policy: Arc<Policy>,
     /// Shared with the connection, which switches to WebSocket if a handler has set it.
     upgraded_client: Arc<OnceLock<Client>>,
 }
@@ -119,13 +124,15 @@ pub fn begin(
                     open(&parts, connection.socket, connection.peer).await?;
                 if speaks_http {
                     http.serve(socket, connection.permit, tls, bindings).await
-                } else {
+                } else if parts.policy.may_connect(ListenerKind::C2s, connection.peer) {
                     Some(Accepted {
                         start: Start::Secured(Secured::Tls(socket), tls, bindings),
                         peer: connection.peer,
                         at: connection.at,
                         connection: connection.permit,
                     })
+                } else {
+                    None
                 }
             }
         };

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use eider_config::Config;
+use eider_config::{Config, ListenerKind};
 use eider_net::access::within;
 use eider_xep::file_proxy::public_name;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use super::listeners::{PROBE_TIMEOUT, check_bind, probe_address};
+use super::listeners::{PROBE_TIMEOUT, check_bind, denied_probe, probe_address};
 
 const NO_ADDRESS: Kind = Kind {
     id: "file-proxy-no-address",
@@ -62,6 +62,10 @@ pub async fn check(config: &Config, running: bool) -> Vec<Finding> {
         return findings;
     };
     let address = probe_address(*first, false);
+    if let Some(denied) = denied_probe(config, ListenerKind::FileProxy, address) {
+        findings.push(denied);
+        return findings;
+    }
     let greeted = timeout(PROBE_TIMEOUT, greet(address, config)).await;
     if let Err(reason) = greeted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
         findings.push(UNRESPONSIVE.finding(&[("address", &address), ("reason", &reason)]));

@@ -10,7 +10,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use eider_base::dns::is_public;
-use eider_config::{C2sListener, Config, Listener, TlsMode, WebTls};
+use eider_config::{C2sListener, Config, Listener, ListenerKind, TlsMode, WebTls};
+use eider_net::access::Rules;
 use eider_xmpp::ns;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -153,6 +154,15 @@ const HTTP_OPEN: Kind = Kind {
     remedy: "set `listeners.http.address = \"127.0.0.1\"` and restart the server, or block the port in the firewall",
 };
 
+const DENIED: Kind = Kind {
+    id: "listener-not-checked",
+    severity: Severity::Note,
+    symptom: Symptom::Ports,
+    what: "{address} was not checked, because the rule access.rules.{rule} denies connections from {source}",
+    effect: "none, but this check cannot find problems of that listener",
+    remedy: "allow {source} in an earlier `[[access.rules]]` entry, then run `eider reload`",
+};
+
 pub const KINDS: &[&Kind] = &[
     &NOT_RUNNING,
     &STATUS_UNAVAILABLE,
@@ -168,6 +178,7 @@ pub const KINDS: &[&Kind] = &[
     &S2S_PORT_TAKEN,
     &COMPONENT_PORT_TAKEN,
     &HTTP_OPEN,
+    &DENIED,
 ];
 
 /// Reports a server that is running but cannot be queried.
@@ -263,6 +274,25 @@ pub(super) fn probe_address(address: SocketAddr, ipv6_alone: bool) -> SocketAddr
     SocketAddr::new(ip, address.port())
 }
 
+/// Reports that the access rules would refuse a probe of `address`, which must not count as a fault of the listener.
+pub(super) fn denied_probe(
+    config: &Config,
+    kind: ListenerKind,
+    address: SocketAddr,
+) -> Option<Finding> {
+    // A connection to a local address comes from that address, except that all of 127.0.0.0/8 is reached from 127.0.0.1.
+    let source = match address.ip() {
+        IpAddr::V4(ip) if ip.is_loopback() => IpAddr::V4(Ipv4Addr::LOCALHOST),
+        ip => ip,
+    };
+    let denial = Rules::new(config).denial(kind, source)?;
+    Some(DENIED.finding(&[
+        ("address", &address),
+        ("rule", &denial.rule),
+        ("source", &source),
+    ]))
+}
+
 /// Connects to the listener as a client of each host would, stopping before authentication.
 async fn probe_listener(
     config: &Config,
@@ -290,6 +320,10 @@ async fn probe_listener(
         // This listener sends nothing until it receives a component's name.
         Listener::Component(_) => None,
     };
+    // A probe that only opens a TCP connection succeeds in spite of the access rules.
+    if let Some(denied) = mode.and_then(|_| denied_probe(config, listener.kind(), address)) {
+        return vec![denied];
+    }
     let (namespace, protocol) = match listener {
         Listener::S2s(_) => (ns::SERVER, XMPP_SERVER),
         _ => (ns::CLIENT, XMPP),

@@ -209,6 +209,10 @@ fn keys_that_must_fit_each_other_are_checked() {
             "access.rules.0.hosts",
         ),
         (
+            "[[access.rules]]\nactions = [\"login\"]\nlisteners = [\"c2s\"]",
+            "access.rules.0.listeners",
+        ),
+        (
             "[[traffic.assign]]\nclass = \"gold\"",
             "traffic.assign.0.class",
         ),

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
-use eider_config::{AccessRule, Action, Config};
+use eider_config::{AccessRule, Action, Config, ListenerKind};
 use eider_xmpp::jid::BareJid;
 use ipnet::IpNet;
 
@@ -74,6 +74,18 @@ struct Rule {
     actions: Vec<Action>,
     allow: bool,
     selector: Selector,
+    /// Empty for all listeners. Only a rule for `connect` can have entries.
+    listeners: Vec<ListenerKind>,
+}
+
+/// The rule that denies a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the rule access.rules.{rule} denies {listener} connections from this address")]
+pub struct Denial {
+    /// The rule's index in the configuration.
+    pub rule: usize,
+    /// The kind of listener that the connection has reached.
+    pub listener: ListenerKind,
 }
 
 /// The rules in order, and who administers which host.
@@ -93,6 +105,7 @@ impl Rules {
             actions: rule.actions.clone(),
             allow: rule.allow,
             selector: Selector::new(&rule.accounts, &rule.hosts, &rule.networks),
+            listeners: rule.listeners.clone(),
         };
         let admins = config.hosts.iter();
         let admins = admins.map(|host| (host.name.clone(), host.admins.iter().cloned().collect()));
@@ -103,8 +116,26 @@ impl Rules {
         }
     }
 
-    /// Whether the action is allowed. The first matching rule decides. Without one, everyone may connect, log in, register and
-    /// send to remote domains, and only a host's `admins` may administer.
+    /// Returns the rule that denies connections from `address` to this kind of listener. Without a matching rule, everyone may
+    /// connect.
+    pub fn denial(&self, listener: ListenerKind, address: IpAddr) -> Option<Denial> {
+        let subject = Subject {
+            address: Some(address),
+            ..Subject::default()
+        };
+        let index = self.rules.iter().position(|rule| {
+            rule.actions.contains(&Action::Connect)
+                && (rule.listeners.is_empty() || rule.listeners.contains(&listener))
+                && rule.selector.matches(&subject)
+        })?;
+        (!self.rules[index].allow).then_some(Denial {
+            rule: index,
+            listener,
+        })
+    }
+
+    /// Whether the action is allowed. The first matching rule decides. Without one, everyone may log in, register and send to
+    /// remote domains, and only a host's `admins` may administer. For `connect`, use [`Rules::denial`].
     pub fn allows(&self, action: Action, subject: &Subject<'_>) -> bool {
         let rule = self
             .rules
@@ -252,16 +283,17 @@ mod tests {
             .collect()
     }
 
+    fn denying(rules: &Rules, listener: ListenerKind, address: &str) -> Option<usize> {
+        let denial = rules.denial(listener, address.parse().expect("an address"));
+        denial.map(|denial| denial.rule)
+    }
+
     #[test]
     fn defaults() {
         let rules = Rules::new(&config(Vec::new()));
         let user = subject(Some("user@a.example"), "192.0.2.1");
-        for action in [
-            Action::Connect,
-            Action::Login,
-            Action::Register,
-            Action::SendOutside,
-        ] {
+        assert_eq!(denying(&rules, ListenerKind::C2s, "192.0.2.1"), None);
+        for action in [Action::Login, Action::Register, Action::SendOutside] {
             assert!(rules.allows(action, &user), "{action}");
         }
         assert!(!rules.allows(Action::Administer, &user));
@@ -378,12 +410,35 @@ mod tests {
             accounts: vec!["user@a.example".to_owned()],
             ..AccessRule::default()
         };
-        let (inside, outside) = (subject(None, "192.0.2.9"), subject(None, "198.51.100.1"));
+        let (inside, outside) = ("192.0.2.9", "198.51.100.1");
         let rules = Rules::new(&config(vec![by_account, home.clone(), everyone.clone()]));
-        assert!(rules.allows(Action::Connect, &inside));
-        assert!(!rules.allows(Action::Connect, &outside));
-        assert!(rules.allows(Action::Login, &outside), "another action");
+        assert_eq!(denying(&rules, ListenerKind::C2s, inside), None);
+        assert_eq!(denying(&rules, ListenerKind::S2s, outside), Some(2));
+        let stranger = subject(None, outside);
+        assert!(rules.allows(Action::Login, &stranger), "another action");
         let rules = Rules::new(&config(vec![everyone, home]));
-        assert!(!rules.allows(Action::Connect, &inside));
+        assert_eq!(denying(&rules, ListenerKind::C2s, inside), Some(0));
+    }
+
+    #[test]
+    fn a_rule_for_one_listener_leaves_the_others_to_later_rules() {
+        let rule = |allow: bool, listeners: &[ListenerKind], from: &[&str]| AccessRule {
+            actions: vec![Action::Connect],
+            allow,
+            listeners: listeners.to_vec(),
+            networks: networks(from),
+            ..AccessRule::default()
+        };
+        let rules = Rules::new(&config(vec![
+            rule(true, &[ListenerKind::C2s], &["192.0.2.0/24"]),
+            rule(false, &[ListenerKind::C2s, ListenerKind::Component], &[]),
+            rule(false, &[], &["192.0.2.0/24"]),
+        ]));
+        let (inside, outside) = ("192.0.2.9", "198.51.100.1");
+        assert_eq!(denying(&rules, ListenerKind::C2s, inside), None);
+        assert_eq!(denying(&rules, ListenerKind::C2s, outside), Some(1));
+        assert_eq!(denying(&rules, ListenerKind::Component, inside), Some(1));
+        assert_eq!(denying(&rules, ListenerKind::S2s, outside), None);
+        assert_eq!(denying(&rules, ListenerKind::S2s, inside), Some(2));
     }
 }

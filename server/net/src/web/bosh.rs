@@ -14,7 +14,7 @@ use axum::routing::post;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use eider_base::{random, tasks};
-use eider_config::Listener;
+use eider_config::{Listener, ListenerKind};
 use eider_tls::TlsInfo;
 use eider_xmpp::limits::Limits;
 use eider_xmpp::payload::bosh::{Created, Request, Termination, answer};
@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use self::session::{INACTIVITY, PAUSE, REQUESTS, Session, Stream};
-use super::Client;
+use super::{Client, DENIED};
 use crate::access::ListenerLimits;
 use crate::stream::{Accepted, Secured, Start, StreamParts, limits_after_login};
 
@@ -191,6 +191,11 @@ async fn handle_request(
             "TLS is required. Use an https:// URL.\n",
         )
             .into_response();
+    }
+    // Each request is checked, because the requests of one session can come from different addresses.
+    let policy = &bosh.parts.policy;
+    if !policy.may_connect(ListenerKind::C2s, client.address) {
+        return (StatusCode::FORBIDDEN, DENIED).into_response();
     }
     let max_bytes = bosh.request_limits().stanza_bytes;
     let body = match timeout(REQUEST_TIMEOUT, to_bytes(body, max_bytes)).await {

@@ -13,7 +13,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, header};
 use axum::response::IntoResponse as _;
 use eider_base::lifecycle::close_promptly;
-use eider_config::{Config, Listener};
+use eider_config::{Config, Listener, ListenerKind};
 use eider_tls::TlsInfo;
 use eider_xmpp::sasl::ChannelBindings;
 use futures_util::FutureExt as _;
@@ -27,7 +27,7 @@ use tokio::time::timeout;
 
 use super::stalled::{WatchedBody, Working};
 use super::websocket::WebSocket;
-use super::{Client, UpgradeHandle, cors, forwarded};
+use super::{Client, DENIED, UpgradeHandle, cors, forwarded};
 use crate::access::ConnectionPermit;
 use crate::stream::{Accepted, Bytes, Secured, Start, StreamParts};
 
@@ -157,6 +157,7 @@ impl Http {
                 request.extensions_mut().insert(client);
                 request.extensions_mut().insert(UpgradeHandle {
                     client,
+                    policy: self.parts.policy.clone(),
                     upgraded_client,
                 });
                 let answer = TowerToHyperService::new(self.router.clone()).call(request);
@@ -194,14 +195,14 @@ impl Http {
         let proxies = listener.map_or(&[][..], |listener| &listener.http_proxy_networks);
         let trusted = listener.and_then(|listener| listener.http_proxy_header);
         let (address, in_the_clear) = forwarded::client(headers, trusted, self.peer, proxies);
-        if self.parts.policy.may_connect(address.ip()) {
+        if self.parts.policy.may_connect(ListenerKind::Web, address) {
             Ok(Client {
                 address,
                 has_tls: !in_the_clear,
                 listener: self.listener_index,
             })
         } else {
-            Err("No access rule allows this address.\n")
+            Err(DENIED)
         }
     }
 }

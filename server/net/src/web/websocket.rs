@@ -16,7 +16,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use eider_config::ConfigWatch;
+use eider_config::{ConfigWatch, ListenerKind, Web};
 use eider_xmpp::error::StreamError;
 use eider_xmpp::stream::{StreamHeader, stream_error};
 use eider_xmpp::web_framing::{FRAMED_CLOSE, Incoming, Outgoing, Written, write_open};
@@ -24,7 +24,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
 use self::frames::{Event, Fault, Opcode, Reader};
-use super::{UpgradeHandle, cors};
+use super::{DENIED, UpgradeHandle, cors};
 use crate::stream::Bytes;
 
 /// The path of the WebSocket endpoint.
@@ -60,6 +60,27 @@ pub fn routes(config: ConfigWatch) -> Router {
         router.route(path, get(handshake))
     });
     router.with_state(config)
+}
+
+/// Checks the client's origin, its use of TLS and its address. The error is the text of the response.
+fn check_client(
+    web: &Web,
+    handle: &UpgradeHandle,
+    headers: &HeaderMap,
+) -> Result<(), &'static str> {
+    if !cors::allows(web, headers.get(header::ORIGIN)) && !cors::is_own_origin(headers) {
+        return Err("This page's origin is not listed in web.allowed_origins.\n");
+    }
+    if !handle.client.has_tls {
+        return Err("TLS is required. Use a wss:// URL.\n");
+    }
+    if !handle
+        .policy
+        .may_connect(ListenerKind::C2s, handle.client.address)
+    {
+        return Err(DENIED);
+    }
+    Ok(())
 }
 
 /// Validates the opening handshake and accepts the upgrade (RFC 6455 §4.2).
@@ -105,18 +126,9 @@ async fn handshake(
     let Some(key) = headers.get(header::SEC_WEBSOCKET_KEY) else {
         return refused(StatusCode::BAD_REQUEST, "Sec-WebSocket-Key is missing.\n");
     };
-    let is_listed = cors::allows(&config.borrow().web, headers.get(header::ORIGIN));
-    if !is_listed && !cors::is_own_origin(&headers) {
-        return refused(
-            StatusCode::FORBIDDEN,
-            "This page's origin is not listed in web.allowed_origins.\n",
-        );
-    }
-    if !upgrade_handle.client.has_tls {
-        return refused(
-            StatusCode::FORBIDDEN,
-            "TLS is required. Use a wss:// URL.\n",
-        );
+    let checked = check_client(&config.borrow().web, &upgrade_handle, &headers);
+    if let Err(why) = checked {
+        return refused(StatusCode::FORBIDDEN, why);
     }
     let accept = digest(
         &SHA1_FOR_LEGACY_USE_ONLY,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use eider_base::lifecycle::Lifecycle;
 use eider_base::tasks;
-use eider_config::ListenerOptions;
+use eider_config::{ListenerKind, ListenerOptions};
 use eider_core::peers::payload::Activation;
 use eider_net::access::{ConnectionPermit, ListenerLimits, within};
 use eider_net::listener::{bind_address, proxy_protocol};
@@ -198,7 +198,7 @@ impl FileProxy {
             self.metrics.refused(limit);
             return Err(io::Error::other(format!("the limit {limit} was exceeded")));
         }
-        if !self.policy.may_connect(address) {
+        if !self.policy.may_connect(ListenerKind::FileProxy, peer) {
             return Err(io::Error::other("no access rule allows this address"));
         }
         socks::handshake(socket).await
