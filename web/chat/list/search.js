@@ -3,6 +3,7 @@
 import { searchesHere, SearchNote } from '../encryption/signs.js';
 import { previewOf } from '../messages/preview.js';
 import { PeopleList, SEARCH_DELAY_MS, usePeople } from '../people/finder.js';
+import { isLocal } from '../state/address.js';
 import { useLive, useLoaded } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { matchesName, nameOf, useName } from '../state/profiles.js';
@@ -15,10 +16,12 @@ import { Avatar } from '../ui/avatar.js';
 import { Placeholder, Spinner } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
 import { SearchField } from '../ui/form.js';
-import { html, useLayoutEffect, useState } from '../vendor/preact.js';
+import { attempt } from '../ui/toast.js';
+import { html, useLayoutEffect, useMemo, useState } from '../vendor/preact.js';
 import { ChatList } from './chat-list.js';
+import { matchIn } from './excerpt.js';
 
-/** @import { Message } from '../../client/api.js' */
+/** @import { ConversationSummary, Message, SearchResults as Found } from '../../client/api.js' */
 
 /** How many characters of a message are shown before the first match. */
 const LEAD = 16;
@@ -29,12 +32,15 @@ function useMessages(query, conversation) {
         conversation,
         onDevice: conversation ? searchesHere(conversation) : false,
     });
-    const search = async () => (query ? client().search(query, options()) : []);
+    const search = async () => (query ? client().searchInPages(query, options()) : undefined);
     const [retractions, setRetractions] = useState(0);
     useLayoutEffect(() => client().onRetraction(() => setRetractions((count) => count + 1)), []);
-    const { value = [], ...progress } = useLoaded(search, [query, retractions], SEARCH_DELAY_MS);
-    return { messages: value, ...progress };
+    const { value, ...progress } = useLoaded(search, [query, retractions], SEARCH_DELAY_MS);
+    return { first: value, ...progress };
 }
+
+/** @param {ConversationSummary} summary */
+const isRemoteGroup = ({ address, isGroup }) => isGroup && !isLocal(address);
 
 /** @param {{query: string, onOpen(): void}} props */
 export function SearchResults({ query, onOpen }) {
@@ -58,6 +64,7 @@ export function SearchResults({ query, onOpen }) {
         <${PeopleList} people=${people} onOpen=${onOpen} />
         <${MessageResults} query=${query} ...${result} hasOthers=${isLoading || chats.length + people.length > 0} />
         <${SearchNote} />
+        ${conversations.some(isRemoteGroup) && html`<small class="search-note">${texts.remoteNotSearched}</small>`}
     `;
 }
 
@@ -72,47 +79,83 @@ function ChatSearch({ address }) {
     return html`
         <${SearchField} label=${texts.search} value=${query} onChange=${setQuery} autofocus />
         <div class="picker">
-            <${SearchNote} address=${address} />
+            ${
+                isRemoteGroup(summaryOf(address))
+                    ? html`<small class="search-note">${texts.remoteGroup} ${texts.searchedHere}</small>`
+                    : html`<${SearchNote} address=${address} />`
+            }
             ${query.trim() && html`<${MessageResults} query=${query.trim()} ...${result} />`}
         </div>
     `;
 }
 
 /** @param {ReturnType<typeof useMessages> & {query: string, hasOthers?: boolean}} props */
-function MessageResults({ query, messages, isLoading, error, hasOthers }) {
+function MessageResults({ query, first, isLoading, error, hasOthers }) {
     if (isLoading) return html`<${Spinner} />`;
     if (error) return html`<${Placeholder} icon="CircleAlert" text=${explain(error)} />`;
-    if (messages.length === 0)
-        return !hasOthers && html`<${Placeholder} icon="Search" text=${texts.nothingFound} />`;
+    return first && html`<${Pages} key=${first} ...${{ query, first, hasOthers }} />`;
+}
+
+/** @param {{query: string, first: Found, hasOthers?: boolean}} props */
+function Pages({ query, first, hasOthers }) {
+    const [{ messages, loadOlder }, setFound] = useState(first);
+    const [isBusy, setBusy] = useState(false);
+
+    async function searchOlder() {
+        if (isBusy || !loadOlder) return;
+        setBusy(true);
+        await attempt(loadOlder().then(setFound));
+        setBusy(false);
+    }
+
+    const nothing = loadOlder ? texts.nothingFoundYet : texts.nothingFound;
     return html`
-        <h3>${texts.messages}</h3>
-        <ul aria-label=${texts.messages}>
-            ${messages.map((message) => html`<${Result} message=${message} query=${query} />`)}
-        </ul>
+        ${
+            messages.length > 0
+                ? html`
+            <h3>${texts.messages}</h3>
+            <ul aria-label=${texts.messages}>
+                ${messages.map((message) => html`<${Result} message=${message} query=${query} />`)}
+            </ul>
+        `
+                : !hasOthers && html`<${Placeholder} icon="Search" text=${nothing} />`
+        }
+        ${
+            loadOlder &&
+            html`
+            <div class="search-older">
+                <button class="button" aria-disabled=${isBusy} onClick=${searchOlder}>
+                    ${isBusy && html`<span class="spinner"></span>`}${texts.searchOlder}
+                </button>
+            </div>
+        `
+        }
     `;
 }
 
 /** @param {Message} message @param {string} query */
 function excerpt(message, query) {
-    const [word] = query.toLowerCase().split(/\s+/);
     const own = previewOf(message).text;
-    const text = [own, message.file?.name].find((one) => one?.toLowerCase().includes(word));
-    if (!text) return own;
+    for (const text of [own, message.file?.name ?? '']) {
+        const match = matchIn(text, query);
+        if (!match) continue;
 
-    const start = text.toLowerCase().indexOf(word);
-    const before = [...text.slice(0, start)];
-    const lead = (before.length > LEAD ? '…' : '') + before.slice(-LEAD).join('');
-    return html`
-        ${lead}
-        <mark>${text.slice(start, start + word.length)}</mark>
-        ${text.slice(start + word.length)}
-    `;
+        const before = [...text.slice(0, match.start)];
+        const lead = (before.length > LEAD ? '…' : '') + before.slice(-LEAD).join('');
+        return html`
+            ${lead}
+            <mark>${text.slice(match.start, match.end)}</mark>
+            ${text.slice(match.end)}
+        `;
+    }
+    return own;
 }
 
 /** @param {{message: Message, query: string}} props */
 function Result({ message, query }) {
     const { address, isGroup, name: known } = summaryOf(message.conversation);
     const name = useName(address, known);
+    const shown = useMemo(() => excerpt(message, query), [message, query]);
     return html`
         <li>
             <button class="row" onClick=${() => openChat(address, { ...message })}>
@@ -123,7 +166,7 @@ function Result({ message, query }) {
                         <time>${listTime(message.time)}</time>
                     </span>
                     <span class="detail">
-                        ${(isGroup || message.isOwn) && `${authorOf(message).name}: `} ${excerpt(message, query)}
+                        ${(isGroup || message.isOwn) && `${authorOf(message).name}: `} ${shown}
                     </span>
                 </span>
             </button>

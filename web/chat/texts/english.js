@@ -132,7 +132,10 @@ export const ENGLISH = {
         'The chat “{name}” will be deleted on all your devices, for good. Others keep their copy.',
     search: 'Search',
     searchChat: 'Search this chat',
-    nothingFound: 'Nothing found. To find a message, type whole words.',
+    nothingFound: 'Nothing found.',
+    nothingFoundYet: 'Nothing found in the latest messages.',
+    searchOlder: 'Search older messages',
+    remoteNotSearched: 'To search a group on another server, open it and search there.',
     requests: 'Invitations and requests',
     wantsContact: '{address} wants to add you as a contact',
     invitedBy: '{name} has invited you to this group',
@@ -240,6 +243,10 @@ export const ENGLISH = {
     notMember: 'You are no longer in this group.',
     youAreMuted: 'You can write here only when an admin allows it.',
     privateGroup: 'Only invited people can join',
+    remoteGroup: 'This group is on another server.',
+    remotePrivate:
+        'If notifications are on, they continue for a few days after you close this page, and you appear online. The app’s icon counts this group only while the page is open.',
+    remotePublic: 'While this page is closed, it may not notify you of mentions.',
     publicGroup: 'Anybody with the address can join',
     makePublic: 'Make group public',
     makePublicHint:
@@ -298,6 +305,24 @@ export const ENGLISH = {
     delete: 'Delete',
     deleteForAll: 'Delete for everyone',
     deleteHint: 'The others will see that a message was deleted. They may have read it already.',
+    select: 'Select',
+    selectMessage: 'Message: {name}',
+    selectAlbum: 'Album: {name}',
+    selectedCount: '{count} selected',
+    tooManySelected: 'You can select up to {count} messages.',
+    cannotForwardAll: 'Only texts and uploaded files can be forwarded.',
+    cannotDeleteAll: 'You can delete only your own messages, in a chat where you still take part.',
+    deleteSelectedHint:
+        'The others will see that the selected messages ({count}) were deleted. They may have read them already.',
+    tooMuchToSave: 'Up to {size} can be saved at once. Select fewer files.',
+    notSaved:
+        'Some files could not be downloaded ({count}), such as “{name}”. Try them one by one.',
+    gallery: 'Photos and files',
+    photosAndVideos: 'Photos and videos',
+    files: 'Files',
+    noMedia: 'This chat has no photos or videos.',
+    noFiles: 'This chat has no other files.',
+    showInChat: 'Show in chat',
     photo: 'Photo',
     voice: 'Voice message',
     video: 'Video',
@@ -385,7 +410,7 @@ export const ENGLISH = {
         'Encryption is not working in this browser. Your other chats still work. Try reloading the page.',
     siteRefuses: 'The other server does not let this page load the file. Open it in an app.',
     searchedHere:
-        'This browser searches the latest messages itself, up to 1,000. The server does not see your words.',
+        'This browser searches the messages itself, 1,000 at a time. The server does not see your words.',
     keysUnreachable: 'The keys of {names} cannot be loaded, because their server does not answer.',
     turnOnHint:
         'The server can then no longer read the messages that you send here. The search across chats will not find them, ' +

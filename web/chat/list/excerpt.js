@@ -1,0 +1,28 @@
+// Finds the place in a search result that has matched.
+
+import { simplify } from '../../client/src/messages/search.js';
+
+/**
+ * The part of a text that is the first word of a query, whatever their case and accents. The start of a word is preferred.
+ * @param {string} text
+ * @param {string} query
+ * @returns {{start: number, end: number} | undefined}
+ */
+export function matchIn(text, query) {
+    const word = simplify(query).match(/[\p{L}\p{M}\p{N}]+/u)?.[0];
+    if (!word) return undefined;
+
+    let plain = '';
+    /** For each code unit of `plain`, where its character starts in the text. */
+    const starts = [];
+    for (const { 0: character, index } of text.matchAll(/./gsu)) {
+        plain += simplify(character);
+        while (starts.length < plain.length) starts.push(index);
+    }
+
+    const found = [...plain.matchAll(new RegExp(word, 'g'))].map(({ index }) => index);
+    const at = found.find((index) => !/[\p{L}\p{N}]/u.test(plain[index - 1] ?? '')) ?? found[0];
+    if (at === undefined) return undefined;
+    const last = starts[at + word.length - 1];
+    return { start: starts[at], end: starts.find((start) => start > last) ?? text.length };
+}
