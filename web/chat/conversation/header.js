@@ -5,6 +5,7 @@ import { showGroupInfo } from '../groups/details.js';
 import { chatActions } from '../list/actions.js';
 import { MuteSign } from '../list/muting.js';
 import { showChatSearch } from '../list/search.js';
+import { openGallery } from '../messages/open-gallery.js';
 import { typingText } from '../messages/preview.js';
 import { confirmBlock, showContactInfo } from '../people/details.js';
 import { Person } from '../people/person.js';
@@ -56,6 +57,7 @@ export function ChatHeader({ summary }) {
         const mayBlock = !isGroup && !client().people.blocked.get().includes(address);
         showMenu(event, texts.chatOptions, [
             { icon: 'Info', label: infoLabel, run: showInfo },
+            { icon: 'Image', label: texts.gallery, run: () => openGallery(address) },
             encryptionItem(address),
             ...chatActions(summary),
             mayBlock && {

@@ -21,7 +21,9 @@ import { rows } from './rows.js';
 
 /** How far back a click on a quotation looks for its original. */
 const ORIGINAL_PAGES_MAX = 20;
-const moveFocus = arrowKeys('[aria-haspopup], .event button');
+const moveFocus = arrowKeys(
+    '.select input, .message:not(:has(.select)) [aria-haspopup], .event button',
+);
 
 /** @param {Timeline} timeline @param {Message} reply */
 async function findOriginal(timeline, reply) {

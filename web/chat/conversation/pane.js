@@ -3,6 +3,7 @@
 import { Composer } from '../composer/composer.js';
 import { PlaybackBar } from '../messages/playback.js';
 import { unblock } from '../people/blocking.js';
+import { SelectionBar } from '../selection/selection.js';
 import { useLive, useRedraw } from '../state/live.js';
 import { loadMembers, membersOf, obstacleIn } from '../state/members.js';
 import { useName } from '../state/profiles.js';
@@ -89,7 +90,7 @@ export function ChatPane({ summary, around }) {
     const shared = { timeline, onShowNewest: showNewest };
     return html`
         <section ref=${element} class="chat" tabindex="-1" aria-label=${useName(address, summary.name)} onKeyDown=${tabThroughOneRow}>
-            <${ChatHeader} summary=${summary} />
+            <${SelectionBar} timeline=${timeline}><${ChatHeader} summary=${summary} /><//>
             <${ConnectionNotice} />
             <${PlaybackBar} />
             <${MessageHistory} key=${place} summary=${summary} place=${place} onShowNewest=${showNewest} />

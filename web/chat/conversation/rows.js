@@ -5,6 +5,7 @@ import { isEncrypted } from '../encryption/state.js';
 import { EventLine } from '../groups/events.js';
 import { Bubble } from '../messages/bubble.js';
 import { captionOf, filesOf, isOwnPhoto, mediaOf, ratioOf } from '../messages/media.js';
+import { SelectionBox } from '../selection/selection.js';
 import { authorOf } from '../state/members.js';
 import { texts } from '../texts/texts.js';
 import { dayName, startOfDay } from '../texts/time.js';
@@ -143,6 +144,7 @@ export function rows(messages, { start, end }, firstUnread, shared) {
         } else {
             views.push(html`
                 <div key="album ${key}" class=${classes('album', { own: isOwn, first: isFirst })}>
+                    <${SelectionBox} messages=${tiles} timeline=${shared.timeline} />
                     ${shared.isGroup && isFirst && !isOwn && html`<${AlbumAuthor} message=${message} />`}
                     ${albumRows(tiles).map((row) => html`<div class="album-row">${row.map((tile) => bubble(tile, false))}</div>`)}
                 </div>

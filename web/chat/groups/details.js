@@ -1,5 +1,6 @@
 // The details of a group: its name, picture and members, and what moderators can do with them.
 
+import { GalleryRow } from '../messages/open-gallery.js';
 import { mayInvite, showInvitation } from '../people/invitation.js';
 import { Person, ProfileCard } from '../people/person.js';
 import { isLocal } from '../state/address.js';
@@ -151,6 +152,10 @@ function Details({ group }) {
         ${
             !summary.left &&
             html`
+            <div class="section">
+                <${GalleryRow} address=${group} />
+                ${!isLocal(group) && html`<small class="search-note">${texts.remoteGroup} ${summary.isPublic ? texts.remotePublic : texts.remotePrivate}</small>`}
+            </div>
             <${Members} group=${group} />
             <div class="section">
                 <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>

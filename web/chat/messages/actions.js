@@ -3,6 +3,7 @@
 import { beginEdit, beginReply } from '../composer/intent.js';
 import { ReportChoice } from '../encryption/signs.js';
 import { hasBlockedNickname } from '../people/blocking.js';
+import { startSelection } from '../selection/selection.js';
 import { authorOf, obstacleIn, rightsOf } from '../state/members.js';
 import { openChat } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
@@ -66,8 +67,12 @@ function showReport(message) {
     });
 }
 
-/** @param {Message[]} parts A message and its caption. */
-async function remove(parts) {
+/** @param {Message} message */
+export const mayDelete = ({ conversation, isOwn }) =>
+    !summaryOf(conversation).left && Boolean(isOwn || rightsOf(conversation).get()?.mayModerate);
+
+/** @param {Message[]} parts Messages and their captions. */
+export async function deleteMessages(parts) {
     for (const part of parts) {
         await (part.isOwn
             ? client().conversation(part.conversation).retract(part)
@@ -75,15 +80,21 @@ async function remove(parts) {
     }
 }
 
-/** @param {MouseEvent} event @param {Message} message @param {Message} [caption] It is shown in the same bubble. */
-export function showMessageMenu(event, message, caption, file = filesOf(message)[0]) {
+/**
+ * @param {MouseEvent} event
+ * @param {Message} message
+ * @param {Message} [caption] It is shown in the same bubble.
+ * @param {{file: NonNullable<Message['file']>, hasReactions: boolean}} [viewed] Set in the gallery and the viewer.
+ */
+export function showMessageMenu(event, message, caption, viewed) {
     const { conversation, isOwn, retracted } = message;
     if (retracted) return;
-    const { isGroup, left } = summaryOf(conversation);
+    const { isGroup } = summaryOf(conversation);
+    const { file = filesOf(message)[0], hasReactions = true } = viewed ?? {};
     const parts = caption ? [message, caption] : [message];
     const written = caption ?? message;
     const text = hasBlockedNickname(message) ? '' : written.text;
-    const reactions = parts.flatMap((part) => part.reactions);
+    const reactions = hasReactions ? parts.flatMap((part) => part.reactions) : [];
     const author = authorOf(message).address ?? '';
     const mayWrite = !obstacleIn(conversation);
     const mayAnswer = mayWrite && isAnswerable(message, isGroup);
@@ -94,8 +105,15 @@ export function showMessageMenu(event, message, caption, file = filesOf(message)
         isForwardable(message) && {
             icon: 'Forward',
             label: texts.forward,
-            run: () => showForward(message, caption),
+            run: () => showForward([{ message, caption }]),
         },
+        viewed
+            ? {
+                  icon: 'Search',
+                  label: texts.showInChat,
+                  run: () => openChat(conversation, { ...message }),
+              }
+            : { icon: 'Check', label: texts.select, run: () => startSelection(message) },
         reactions.length > 0 && {
             icon: 'Smile',
             label: texts.reactions,
@@ -127,13 +145,13 @@ export function showMessageMenu(event, message, caption, file = filesOf(message)
                 label: texts.writePrivately,
                 run: () => openChat(author),
             },
-        !left &&
-            Boolean(isOwn || rightsOf(conversation).get()?.mayModerate) && {
-                icon: 'Trash2',
-                label: texts.delete,
-                isDanger: true,
-                run: () => confirmAction(texts.deleteForAll, texts.deleteHint, () => remove(parts)),
-            },
+        mayDelete(message) && {
+            icon: 'Trash2',
+            label: texts.delete,
+            isDanger: true,
+            run: () =>
+                confirmAction(texts.deleteForAll, texts.deleteHint, () => deleteMessages(parts)),
+        },
         !isOwn && {
             icon: 'Flag',
             label: texts.report,
@@ -145,6 +163,9 @@ export function showMessageMenu(event, message, caption, file = filesOf(message)
         event,
         texts.messageOptions,
         items,
-        (close) => mayAnswer && html`<${QuickReactions} message=${message} close=${close} />`,
+        (close) =>
+            mayAnswer &&
+            hasReactions &&
+            html`<${QuickReactions} message=${message} close=${close} />`,
     );
 }

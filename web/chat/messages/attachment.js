@@ -13,21 +13,13 @@ import { mediaOf, shapeOf } from './media.js';
 import { OutgoingPhoto, useOutgoingPhoto } from './outgoing-photos.js';
 import { fileLabel } from './preview.js';
 import { saveFile } from './saving.js';
+import { siteOf } from './sites.js';
 import { showViewer } from './viewer.js';
 import { VoicePlayer } from './voice.js';
 
 /** @import { Message, Timeline } from '../../client/api.js' */
 
 const NO_DOWNLOAD = liveValue(undefined);
-
-/** @param {string} url */
-function siteOf(url) {
-    try {
-        return new URL(url).host;
-    } catch {
-        return url;
-    }
-}
 
 /** @param {{file: NonNullable<Message['file']>, message: Message, timeline: Timeline}} props */
 export function Attachment({ file, message, timeline }) {
@@ -104,7 +96,7 @@ export function Attachment({ file, message, timeline }) {
         `;
     }
     return html`
-        <button class="frame" style=${shape} onClick=${() => showViewer(timeline, { key: message.key, url })}>
+        <button class="frame" style=${shape} onClick=${() => showViewer({ chat: timeline }, { key: message.key, url })}>
             <img loading="lazy" decoding="async" src=${src} alt=${texts.photo} onError=${onError} />
         </button>
     `;

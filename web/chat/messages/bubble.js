@@ -10,6 +10,7 @@ import {
 } from '../encryption/signs.js';
 import { openGroup } from '../groups/forms.js';
 import { hasBlockedNickname } from '../people/blocking.js';
+import { SelectionBox } from '../selection/selection.js';
 import { useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { client } from '../state/session.js';
@@ -75,6 +76,7 @@ export function Bubble(props) {
             data-key=${key}
             data-caption=${caption?.key}
         >
+            <${SelectionBox} messages=${[message]} timeline=${timeline} />
             ${showsAuthor && html`<${Avatar} address=${address} name=${name} size="small" />`}
             <div class="message-body">
                 <div class=${classes('bubble', { 'has-file': file })} onClick=${tap} ...${contextGestures(openMenu)}>

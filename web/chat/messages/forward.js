@@ -10,7 +10,7 @@ import { texts } from '../texts/texts.js';
 import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { showToast } from '../ui/toast.js';
-import { html, useState } from '../vendor/preact.js';
+import { html, useMemo, useState } from '../vendor/preact.js';
 
 /** @import { Message } from '../../client/api.js' */
 /** @import { Found } from '../people/finder.js' */
@@ -31,22 +31,25 @@ export function isForwardable(message) {
     );
 }
 
-/** @param {Message} first @param {Message} [caption] It can be encrypted although its file is not. */
-export function showForward(first, caption = first) {
-    const message = {
-        ...first,
+/** @param {import('../selection/keys.js').Selected[]} chosen @param {() => void} [onSent] */
+export function showForward(chosen, onSent) {
+    // A caption can be encrypted although its file is not.
+    const messages = chosen.map(({ message, caption = message }) => ({
+        ...message,
         text: caption.text,
-        encryption: first.encryption ?? caption.encryption,
-    };
+        encryption: message.encryption ?? caption.encryption,
+    }));
     showDialog(
         texts.forward,
-        (close) => html`<${Forward} message=${message} close=${close} />`,
+        (close) => html`<${Forward} messages=${messages} close=${close} onSent=${onSent} />`,
         'tall',
     );
 }
 
-/** @param {{message: Message, close(): void}} props */
-function Forward({ message, close }) {
+/** @param {{messages: Message[], close(): void, onSent?(): void}} props */
+function Forward({ messages, close, onSent }) {
+    /** By chat, how many it has got. After an error, the next attempt must not repeat those. */
+    const sent = useMemo(() => /** @type {Map<string, number>} */ (new Map()), []);
     const [selected, select] = useState(/** @type {Found[]} */ ([]));
     const chats = client()
         .conversations.get()
@@ -60,22 +63,26 @@ function Forward({ message, close }) {
     async function send() {
         if (selected.length === 0) throw new ExplainedError(texts.chooseChat);
         for (const [index, { address }] of selected.entries()) {
-            const consent = await forwardOptions(message, address);
+            const encrypted = messages.find(({ encryption }) => encryption);
+            const consent = await forwardOptions(encrypted ?? messages[0], address);
             if (!consent) return;
-            await client()
-                .conversation(address)
-                .forward(message, { ...SEND_OPTIONS, ...consent });
-            // After an error, the next attempt must not repeat these.
+            // Several messages keep their order.
+            const options = { ...SEND_OPTIONS, mayBeOvertaken: messages.length === 1, ...consent };
+            for (const message of messages.slice(sent.get(address))) {
+                await client().conversation(address).forward(message, options);
+                sent.set(address, (sent.get(address) ?? 0) + 1);
+            }
             select(selected.slice(index + 1));
         }
         close();
+        onSent?.();
         showToast(texts.forwarded);
     }
 
     return html`
         <${Form} action=${texts.send} onSubmit=${send}>
             <${PeoplePicker} selected=${selected} onChange=${select} ...${choice} />
-            ${message.file && html`<small>${texts.locationForwarded}</small>`}
+            ${messages.some(({ file }) => file) && html`<small>${texts.locationForwarded}</small>`}
         <//>
     `;
 }

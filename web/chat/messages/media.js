@@ -33,6 +33,9 @@ export const filesOf = (message) =>
 export const captionOf = ({ key, file }, messages) =>
     file && messages.find((other) => other.captionOf === key);
 
+/** Whether the viewer can show it. @param {FileInfo} file */
+export const isViewable = (file) => ['photo', 'video'].includes(mediaOf(file)?.kind ?? '');
+
 /** Whether it is a photo that the page may load without asking. @param {FileInfo & {url?: string} | undefined} file */
 export const isOwnPhoto = (file) =>
     Boolean(file?.url && isOwnSite(file.url) && mediaOf(file)?.kind === 'photo');
@@ -45,8 +48,5 @@ export const ratioOf = (file) =>
 
 /** The style of a photo's or a video's frame, which must have its size before it loads. @param {FileInfo} file */
 export function shapeOf(file) {
-    const kind = mediaOf(file)?.kind;
-    return kind === 'photo' || kind === 'video'
-        ? { '--ratio': ratioOf(file).toFixed(4) }
-        : undefined;
+    return isViewable(file) ? { '--ratio': ratioOf(file).toFixed(4) } : undefined;
 }

@@ -11,7 +11,7 @@ import { isOwnPhoto } from './media.js';
 const DOWNLOAD_MS = 60_000;
 
 /** @param {SharedFile} file */
-async function fetchFile({ url = '' }) {
+export async function fetchFile({ url = '' }) {
     if (isEncryptedUrl(url)) return decryptedFile(url);
     const response = await fetch(url, { credentials: 'omit' });
     if (!response.ok) throw new Error(`The download has failed with status ${response.status}.`);

@@ -1,5 +1,6 @@
 // The details of a person.
 
+import { GalleryRow } from '../messages/open-gallery.js';
 import { useLive } from '../state/live.js';
 import { nameOf } from '../state/profiles.js';
 import { client } from '../state/session.js';
@@ -36,6 +37,7 @@ function Details({ address }) {
     return html`
         <${ProfileCard} address=${address} name=${contact?.name} onName=${contact && rename} />
         <div class="section">
+            <${GalleryRow} address=${address} />
             <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(address)} />
             ${
                 contact
