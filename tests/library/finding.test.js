@@ -1,6 +1,10 @@
-// Searching, timelines of files, and what the library does about other servers. It needs no server.
+// Searches, files and selections in the library and the page, and what they do about other servers. It needs no server or browser.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { matchIn } from "../../web/chat/list/excerpt.js";
+import { Slides } from "../../web/chat/messages/slides.js";
+import { extendedTo, selectedIn, toggled } from "../../web/chat/selection/keys.js";
+import { zip } from "../../web/chat/selection/zip.js";
 import { createChat, memoryStore } from "../../web/client/index.js";
 import { parse } from "../../web/client/vendor/xmpp.js";
 import { FakeClock } from "./support/fake-clock.js";
@@ -219,4 +223,128 @@ test("a new contact has the name from the request, and the profile once it is re
   await clock.pass(100);
   assert.deepEqual(changed, [ROMEO]);
   assert.equal(await nameOf(ROMEO), "Romeo Montague");
+});
+
+test("a result marks its match, whatever the accents", () => {
+  for (const [text, query, marked] of [
+    ["🎂 Im Café", "cafe tea", "Café"],
+    ["Mu\u0308ller, Mu\u0308", "mu", "Mu\u0308"],
+    ["Die Straße", "strass", "Straß"],
+    ["a birthday, a Day", "(day", "Day"],
+    ["我买了手机", "手机", "手机"],
+    ["Tea", "cafe", undefined],
+    ["Tea?", "?", undefined],
+  ]) {
+    const match = matchIn(text, query);
+    assert.equal(match && text.slice(match.start, match.end), marked, text);
+  }
+});
+
+describe("the viewer", () => {
+  /** The chat has loaded only the photo `second.jpg`, which has more texts on each side than a timeline loads. */
+  async function open(t) {
+    const world = await start(t);
+    const { clock, server, chat } = world;
+    const ids = {};
+    for (const name of ["first.jpg", "second.jpg", "third.jpg"]) {
+      for (let count = 0; count < 70; count++) server.write(BERT, "bert", body("Small talk"));
+      ids[name] = server.write(BERT, "bert", photo(name));
+    }
+    const conversation = chat.conversation(BERT);
+    const { row } = server.conversation(BERT).messages.find(({ id }) => id === ids["second.jpg"]);
+    const timeline = conversation.timeline({ around: { ids: { stanza: row.id } } });
+    await clock.pass(1000);
+
+    const withFiles = timeline.get().messages.filter(({ file }) => file);
+    assert.equal(withFiles.length, 1);
+    const slides = new Slides(
+      {
+        chat: timeline,
+        openFiles: (around) => conversation.timeline({ around, onlyFiles: true }),
+        viewableIn: ({ file }) => (file ? [file] : []),
+      },
+      { key: withFiles[0].key, url: withFiles[0].file.url },
+    );
+    return { ...world, ids, slides, timeline };
+  }
+
+  test("reaches both ends without extending the chat", async (t) => {
+    const { clock, slides, timeline } = await open(t);
+    const { messages } = timeline.get();
+    const shown = [];
+    for (const direction of [-1, -1, 1, 1, 1]) {
+      await clock.wait(slides.move(direction));
+      const { file, hasReactions, isSeeking } = slides.shown.get();
+      assert.equal(hasReactions, file.name === "second.jpg");
+      assert.equal(isSeeking, false);
+      shown.push(file.name);
+    }
+    assert.deepEqual(shown, ["first.jpg", "first.jpg", "second.jpg", "third.jpg", "third.jpg"]);
+    assert.deepEqual([slides.shown.get().hasPrevious, slides.shown.get().hasNext], [true, false]);
+    assert.deepEqual(timeline.get().messages, messages);
+  });
+
+  test("follows only the latest step, and ends with a deleted photo", async (t) => {
+    const { clock, server, slides, ids } = await open(t);
+    const steps = [slides.move(-1), slides.move(1)];
+    assert.equal(slides.shown.get().isSeeking, true);
+    await clock.wait(Promise.all(steps));
+    assert.equal(slides.shown.get().file.name, "third.jpg");
+
+    const retraction = `<retract xmlns='urn:xmpp:message-retract:1' id='${ids["third.jpg"]}'/>`;
+    server.write(BERT, "bert", retraction);
+    await clock.pass(100);
+    assert.equal(slides.shown.get(), undefined);
+  });
+});
+
+describe("a selection", () => {
+  const messages = [
+    { key: "photo" },
+    { key: "caption", captionOf: "photo" },
+    { key: "joined", event: {} },
+    { key: "deleted", retracted: {} },
+    { key: "one" },
+    { key: "two" },
+  ];
+
+  test("takes or drops a whole album, and extends to a range", () => {
+    assert.deepEqual(toggled(["one"], ["one", "two"]), ["one", "two"]);
+    assert.deepEqual(toggled(["photo", "one", "two"], ["one", "two"]), ["photo"]);
+    assert.deepEqual(extendedTo(["two"], "photo", messages), ["two", "one", "photo"]);
+    assert.deepEqual(extendedTo(["gone"], "one", messages), ["gone", "one"]);
+  });
+
+  test("has the chat's order, and a caption once with its file", () => {
+    const keysOf = (keys) =>
+      selectedIn(keys, messages).map(({ message, caption }) => [message.key, caption?.key]);
+    assert.deepEqual(keysOf(["two", "caption", "deleted", "photo"]), [
+      ["photo", "caption"],
+      ["two", undefined],
+    ]);
+    assert.deepEqual(keysOf(["caption"]), [["caption", undefined]]);
+  });
+
+  test("is saved as an archive whose names are safe and distinct", async () => {
+    const names = ["Café.jpg", "café.jpg", "../../.profile", ""];
+    const blob = new Blob(["123456789"]);
+    const archive = await zip(names.map((name) => ({ name, time: Date.now(), blob })));
+    const bytes = Buffer.from(await archive.arrayBuffer());
+
+    // Reads it as other programs do, from the directory at its end.
+    const found = [];
+    let at = bytes.readUInt32LE(bytes.length - 6);
+    while (bytes.readUInt32LE(at) === 0x02014b50) {
+      const [nameBytes, local] = [bytes.readUInt16LE(at + 28), bytes.readUInt32LE(at + 42)];
+      const content = local + 30 + bytes.readUInt16LE(local + 26);
+      assert.equal(bytes.readUInt32LE(at + 16), 0xcbf43926);
+      assert.equal(
+        bytes.toString("utf8", content, content + bytes.readUInt32LE(at + 20)),
+        "123456789",
+      );
+      found.push(bytes.toString("utf8", at + 46, at + 46 + nameBytes));
+      at += 46 + nameBytes;
+    }
+    assert.deepEqual(found, ["Café.jpg", "café (2).jpg", "_.._.profile", "_"]);
+  });
 });

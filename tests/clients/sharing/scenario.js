@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { ORIGIN, TIMEOUT_MS, checkWindows, env, finish, step } from "./browser.js";
 import { CHATS, MESSAGES, items, login } from "./chat.js";
+import { findThings } from "./finding.js";
 
 // Red, 2 by 2.
 const PICTURE =
@@ -508,5 +509,14 @@ await step("she blocks him, and deletes the chat", async () => {
   await juliet.press("Chat options", "Delete chat", "Delete chat");
   await juliet.lacks(CHATS, "Romeo");
 });
+let pictureUrl;
+await step("she unblocks him, and their chat is empty", async () => {
+  pictureUrl = await romeo.page.$eval(".album img", ({ src }) => src);
+  await juliet.page.evaluate((chat) => (location.hash = `chat=${chat}`), env.EIDER_ROMEO);
+  await juliet.press("Unblock");
+  await juliet.control("Message");
+  await juliet.sees("[role=status]", "No messages yet");
+});
+await findThings(juliet, pictureUrl);
 await checkWindows();
 await finish();
