@@ -432,7 +432,7 @@ await step(
 await step(
   "she mutes Romeo, allows notifications, closes the page, and is notified of the group",
   async () => {
-    await juliet.press("Chat options", "Mute");
+    await juliet.press("Chat options", "Mute", "1 hour");
     await juliet.sees(CHATS, NAME, "Muted");
     const offer = await juliet.control("Turn on notifications");
     await allowNotifications();

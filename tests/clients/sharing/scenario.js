@@ -200,11 +200,8 @@ await step(
     await romeo.press("Send");
     await juliet.press("Speed 1×");
     await juliet.page.waitForFunction(() => document.querySelector("audio").duration > 0);
-    const { src, playbackRate } = await juliet.page.$eval("audio", ({ src, playbackRate }) => ({
-      src,
-      playbackRate,
-    }));
-    assert.equal(playbackRate, 1.5);
+    const src = await juliet.page.$eval("[role=log] audio", (audio) => audio.src);
+    assert.equal(await juliet.page.$eval("audio.player", (player) => player.playbackRate), 1.5);
     // Debian's Chromium cannot write AAC, and older iPhones cannot play its Opus.
     assert.match(src, /\.wav$/);
     await juliet.inspect("sharing-media");
@@ -335,7 +332,7 @@ await step(
     await romeo.press("Chat options", "Group info", "Add members", env.EIDER_JULIET, "Add");
     await romeo.press("Options for Juliet", "Allow to write", "Close");
     await juliet.control("Message");
-    await romeo.sees("[role=log] .event", "Juliet joined");
+    await romeo.sees("[role=log] .event", "Juliet was added");
     await romeo.say("Welcome");
     await juliet.reads("Welcome");
     await romeo.reads("Welcome", "Read");

@@ -1,0 +1,326 @@
+// Ida reads in /chat: her place and the unread line, the keyboard, Back and Escape, mutes, mentions, sounds and folded rows.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { checkWindows, env, finish, step } from "./browser.js";
+import { CHATS, MESSAGES, items, login } from "./chat.js";
+import { address, person, xml } from "./people.js";
+
+// This file runs as a copy in another directory.
+const { succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
+
+const NAMES = { ida: "Ida Berg", bert: "Bert Olsen", carla: "Carla Ruiz", dora: "Adler Dora" };
+const [IDA, ...OTHERS] = Object.keys(NAMES).map((name) => address(`reading-${name}`));
+const [CLASS, ROOM] = [address("Readers"), `readers@conference.${env.EIDER_HOST}`];
+const PICTURE =
+  "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP4z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==";
+const LINE = "Unread messages";
+
+for (const [user, name] of Object.entries(NAMES)) {
+  await succeed("user", "add", address(`reading-${user}`));
+  await succeed("user", "profile", address(`reading-${user}`), "--name", name);
+}
+await succeed("group", "add", CLASS, IDA, ...OTHERS, "--room", ROOM);
+const [bert, carla] = [await person("reading-bert"), await person("reading-carla")];
+await bert.join(ROOM, NAMES.bert);
+await bert.say(ROOM, "Welcome", "groupchat");
+await bert.say(IDA, "Hello");
+await carla.say(IDA, "Hi");
+
+const ida = await login("reading-ida");
+const { page } = ida;
+await (await page.createCDPSession()).send("Emulation.setFocusEmulationEnabled", { enabled: true });
+
+const send = (from, to, id, ...children) =>
+  from.client.send(
+    xml(
+      "message",
+      { to, type: to === ROOM ? "groupchat" : "chat", id },
+      ...children,
+      xml("store", "urn:xmpp:hints"),
+    ),
+  );
+const mention = (text) =>
+  send(
+    bert,
+    ROOM,
+    text,
+    xml("body", {}, text),
+    xml("reference", {
+      xmlns: "urn:xmpp:reference:0",
+      type: "mention",
+      uri: `xmpp:${IDA}`,
+      begin: 0,
+      end: 3,
+    }),
+  );
+async function chatter(word, count) {
+  for (let number = 0; number < count; number++) await bert.say(IDA, `${word} ${number}`);
+}
+const hasTitle = (title) =>
+  until(`the title is "${title}"`, async () => (await page.title()) === title);
+/** The texts of the rows on the screen. */
+const inView = () =>
+  page.$eval("[role=log]", (log) => {
+    const { top, bottom } = log.getBoundingClientRect();
+    return [...log.querySelectorAll("article, h3")]
+      .filter(
+        (row) =>
+          row.getBoundingClientRect().bottom > top && row.getBoundingClientRect().top < bottom,
+      )
+      .map((row) => (row.querySelector(".text") ?? row).textContent);
+  });
+const showsLineAbove = (text) =>
+  until(`the line is above "${text}"`, async () =>
+    (await inView()).join("|").includes(`${LINE}|${text}|`),
+  );
+const setHidden = (hidden) =>
+  page.evaluate((value) => {
+    Object.defineProperty(document, "hidden", { value, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"));
+  }, hidden);
+/** The page has added or removed its entries once their number is right. */
+async function goBack(depth) {
+  await page.waitForFunction((wanted) => history.state.depth === wanted, { polling: 50 }, depth);
+  await page.evaluate(() => history.back());
+}
+
+await step(
+  "a mute and a choice of mentions are silent, a mention is marked, and a second device agrees",
+  async () => {
+    await ida.sees(CHATS, "Readers", "Welcome");
+    await ida.open(NAMES.bert);
+    await ida.open(NAMES.carla);
+    await ida.open("Readers");
+    await hasTitle("Chat");
+    await page.evaluate(() => {
+      const { start } = OscillatorNode.prototype;
+      window.tones = 0;
+      OscillatorNode.prototype.start = function (time) {
+        window.tones++;
+        start.call(this, time);
+      };
+    });
+    const tones = () => page.evaluate(() => window.tones);
+
+    await ida.press("Chat options", "Notify only of mentions");
+    await ida.sees("[role=status]", "only when somebody mentions");
+    await ida.press("Chat options", "Mute");
+    await ida.control("8 hours");
+    await ida.inspect("reading-mute");
+    await ida.press("8 hours");
+    await ida.sees(CHATS, "Readers", "Muted until");
+    await ida.open(NAMES.carla);
+    await mention("Ida, are you coming?");
+    await bert.say(ROOM, "Anybody?", "groupchat");
+    await ida.sees(CHATS, "Readers", "You were mentioned", "2 unread");
+    await hasTitle("(1) Chat");
+    await ida.inspect("reading-mention");
+
+    const second = await login("reading-ida");
+    await second.sees(CHATS, "Readers", "Muted until", "You were mentioned");
+    await second.press("Options for Readers", "Unmute");
+    await second.lacks(CHATS, "Readers", "Muted");
+    await second.press("Options for Readers");
+    await second.control("Notify of all messages");
+    await second.page.close();
+    await ida.lacks(CHATS, "Readers", "Muted");
+    await bert.say(ROOM, "Nobody?", "groupchat");
+    await ida.sees(CHATS, "Readers", "Nobody?");
+
+    await ida.press("Menu", "Turn off sounds");
+    await bert.say(IDA, "Quietly");
+    await ida.sees(CHATS, NAMES.bert, "Quietly");
+    assert.equal(await tones(), 0);
+
+    // Turning them on plays a sample, and a sound that follows at once is left out.
+    await ida.press("Menu", "Turn on sounds");
+    const afterSample = await tones();
+    await until("a mention makes a sound", async () => {
+      await mention("Ida!");
+      return (await tones()) > afterSample;
+    });
+    await ida.open("Readers");
+    await page.$eval("[role=log]", (log) => (log.scrollTop = log.scrollHeight));
+    await ida.lacks(CHATS, "You were mentioned");
+    await ida.open(NAMES.bert);
+    await hasTitle("Chat");
+  },
+);
+await step("she sees that somebody has reacted to her message", async () => {
+  await ida.open(NAMES.carla);
+  await ida.say("I have passed");
+  const { id } = (await carla.hears("I have passed")).attrs;
+  await ida.open("Readers");
+  await send(
+    carla,
+    IDA,
+    "cheer",
+    xml("reactions", { xmlns: "urn:xmpp:reactions:0", id }, xml("reaction", {}, "🎉")),
+  );
+  await ida.sees(".toast", `${NAMES.carla} reacted 🎉`);
+  await page.reload();
+  await ida.sees(CHATS, `${NAMES.carla} reacted 🎉`);
+});
+await step(
+  "only what is on the screen is read, and her place and the line survive another chat",
+  async () => {
+    await ida.open(NAMES.carla);
+    await chatter("morning", 60);
+    await ida.sees(CHATS, NAMES.bert, "60 unread");
+    await ida.open(NAMES.bert);
+    await showsLineAbove("morning 0");
+    const shown = await inView();
+    const seen = shown.filter((text) => text.startsWith("morning")).length;
+    // The lowest row may be too little of a message to count.
+    await until("the rest is unread", async () =>
+      [`(${60 - seen}) Chat`, `(${61 - seen}) Chat`].includes(await page.title()),
+    );
+
+    await ida.open(NAMES.carla);
+    await ida.open(NAMES.bert);
+    assert.deepEqual(await inView(), shown);
+    await ida.inspect("reading-line");
+    await ida.press("Go to the newest message");
+    await hasTitle("Chat");
+  },
+);
+await step(
+  "a hidden window stops at the first new message, also of more than the server counts",
+  async () => {
+    await setHidden(true);
+    await chatter("evening", 120);
+    await ida.sees(CHATS, NAMES.bert, "evening 119", "99+ unread");
+    await showsLineAbove("evening 0");
+    await page.reload();
+    await ida.reads("evening 0");
+    await showsLineAbove("evening 0");
+    await ida.say("Read them all");
+    await hasTitle("Chat");
+    await ida.lacks("[role=log] h3", LINE);
+  },
+);
+await step(
+  "typing reaches the message field after a click on the history or a reaction",
+  async () => {
+    const typed = async () => {
+      await page.keyboard.type(" so good");
+      return page.$eval(".composer textarea", (field) => field.value);
+    };
+    await page.click("[role=log]");
+    assert.equal(await typed(), " so good");
+    await page.click(`${MESSAGES}:last-child [aria-haspopup]`);
+    await ida.press("👍");
+    await ida.reads("Read them all", "👍");
+    assert.equal(await typed(), " so good so good");
+    await ida.lacks("dialog[open]");
+    await ida.fill("Message", "");
+  },
+);
+await step("Back and Escape close one layer at a time", async () => {
+  writeFileSync(`${env.HOME}/lake.png`, Buffer.from(PICTURE, "base64"));
+  await ida.chooseFile("Attach a photo or file", `${env.HOME}/lake.png`);
+  await ida.sees(`${items("Attachments")} img`);
+  await ida.press("Send");
+  await (await ida.sees(`${MESSAGES} button.frame`)).evaluate((frame) => frame.click());
+  await ida.control("Zoom in");
+  await ida.press("Message options");
+  await goBack(3);
+  await ida.lacks("[role=menu]");
+  await ida.control("Zoom in");
+  await goBack(2);
+  await ida.lacks("dialog[open]");
+
+  await ida.onMessage("Read them all", "Reply");
+  await ida.press("Chat options");
+  await ida.control("Mute");
+  await page.keyboard.press("Escape");
+  await ida.lacks("dialog[open]");
+  await ida.sees(".intent");
+  await page.keyboard.press("Escape");
+  await ida.lacks(".intent");
+  await ida.sees("[role=log]");
+  await page.keyboard.press("Escape");
+  await ida.lacks("[role=log]");
+  await page.waitForFunction(() => history.state.depth === 0 && !location.hash, { polling: 50 });
+});
+await step("a voice message plays on in another chat, and Shift+Tab passes over it", async () => {
+  await ida.open(NAMES.carla);
+  await ida.press("Record a voice message");
+  await ida.sees("[role=timer]", "Recording");
+  await ida.lacks("[role=timer]", "0:00");
+  await ida.lacks("[role=timer]", "0:01");
+  await ida.press("Send");
+  await page.waitForFunction(() => document.querySelector("[role=log] audio")?.duration > 0, {
+    polling: 50,
+  });
+  await ida.say("That was me");
+  await ida.reads("That was me", "Sent");
+
+  await page.focus(".composer textarea");
+  await page.keyboard.down("Shift");
+  const stops = [];
+  while (stops.at(-1) !== "Messages" && stops.length < 10) {
+    await page.keyboard.press("Tab");
+    stops.push(await page.evaluate(() => document.activeElement.ariaLabel));
+  }
+  await page.keyboard.up("Shift");
+  assert.deepEqual(stops.slice(stops.indexOf("Message options")), ["Message options", "Messages"]);
+
+  // The recording would otherwise end before a slow machine has changed the chat.
+  await page.$eval("audio.player", (player) => (player.loop = true));
+  await ida.press("Play");
+  await ida.open(NAMES.bert);
+  await ida.sees(".playback", "Voice message", "Pause");
+  await ida.inspect("reading-playback");
+  await ida.press("Stop playing");
+  await ida.lacks(".playback");
+  assert(await page.$eval("audio.player", (player) => player.paused));
+});
+await step(
+  "a long message is folded, and a quotation names an author whose message is not loaded",
+  async () => {
+    const height = async () => (await (await ida.reads("Once upon")).boundingBox()).height;
+    await ida.open(NAMES.carla);
+    await send(carla, IDA, "story", xml("body", {}, "Once upon a time. ".repeat(550)));
+    await ida.control("Read more");
+    await ida.inspect("reading-folded");
+    const folded = await height();
+    assert(folded < 400, `${folded} pixels`);
+    await ida.press("Read more");
+    await ida.lacks(MESSAGES, "Read more");
+    assert((await height()) > 3 * folded);
+
+    const reply = xml("reply", { xmlns: "urn:xmpp:reply:0", id: "last year", to: IDA });
+    await send(carla, IDA, "answer", xml("body", {}, "As you said"), reply);
+    const message = await ida.reads("As you said");
+    assert.equal(await message.$eval(".quote .name", (name) => name.textContent), "You");
+  },
+);
+await step(
+  "she chooses a class for a group, whose history has one line for it and one for a new name",
+  async () => {
+    await ida.press("Menu", "New group", "Everybody in Readers");
+    await ida.fill("Name of the group", "Trip");
+    await ida.inspect("reading-class");
+    await ida.press("Create group", "3 people were added");
+    await ida.sees("[role=log] .event p", `${NAMES.dora} was added`);
+
+    await ida.press("Chat options", "Group info");
+    await ida.sees(items("Members"), NAMES.dora);
+    assert.deepEqual((await ida.texts(`${items("Members")} .name`)).slice(1), [
+      NAMES.dora,
+      NAMES.bert,
+      NAMES.carla,
+    ]);
+    await ida.press("Change name");
+    await ida.fill("Name", "Hike");
+    await ida.press("Save");
+    await ida.sees(".profile-name", "Hike");
+    await ida.press("Close");
+    await ida.sees("[role=log] .event", "The group is now called “Hike”");
+    await ida.inspect("reading-events");
+  },
+);
+await checkWindows();
+await succeed("group", "remove", CLASS);
+await finish();
