@@ -16,7 +16,7 @@ use crate::{
 const COMPARED_ROWS_MAX: u32 = 50_000;
 const COMPARED_BYTES_MAX: u64 = 16 << 20;
 /// The first step is small, because a common word fills the page early.
-const FIRST_STEP_ROWS: u32 = 500;
+const FIRST_STEP_ROWS: u32 = 200;
 const STEP_ROWS_MAX: u32 = 5_000;
 const STEP_BYTES_MAX: u64 = 1 << 20;
 
