@@ -13,6 +13,8 @@ const NEW_PASSWORD: &str = "second-password";
 const ROSTER: &str = "jabber:iq:roster";
 const DONE: &str = "iq result";
 const INVALID: &str = "iq error cancel item-not-found";
+/// The tests read the inviter's notices from her archive.
+const CONFIG: &str = "archive.admin_access = true";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What a command prints about a new invitation.
@@ -116,7 +118,7 @@ async fn until_told(server: &Server, inviter: &str, invitee: &str) -> Result<()>
 }
 
 async fn with_anna() -> Result<Server> {
-    let server = Server::start(Kind::Eider, "")?;
+    let server = Server::start(Kind::Eider, CONFIG)?;
     server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
     Ok(server)
 }
@@ -251,10 +253,15 @@ async fn a_link_into_a_room_keeps_its_other_uses_after_a_crash() -> Result<()> {
     Ok(())
 }
 
-/// Each invitee uses the same link at the same time, on its own server. Exactly one must become a contact of the inviter.
+/// Each invitee uses the same link at the same time, on its own server. The link admits all but one, who become contacts of the
+/// inviter.
 async fn race(inviter: &str, invitees: &[(&Server, &str)]) -> Result<()> {
     let (server, from) = (invitees[0].0, format!("{inviter}@localhost"));
-    let link = create(server, &["invite", "--from", &from])?;
+    let uses = invitees.len() - 1;
+    let link = create(
+        server,
+        &["invite", "--from", &from, "--uses", &uses.to_string()],
+    )?;
     let mut clients = Vec::new();
     for (server, _) in invitees {
         clients.push(admitted(server, &link).await?);
@@ -263,7 +270,7 @@ async fn race(inviter: &str, invitees: &[(&Server, &str)]) -> Result<()> {
     let attempts = attempts.map(|(client, (_, name))| register(client, name, PASSWORD));
     let answers = try_join_all(attempts).await?;
     let accepted = answers.iter().filter(|answer| *answer == DONE).count();
-    ensure!(accepted == 1, "{answers:?}");
+    ensure!(accepted == uses, "{answers:?}");
 
     let mut host = log_in(server, inviter, PASSWORD).await?;
     for (answer, (server, name)) in answers.iter().zip(invitees) {
@@ -300,14 +307,14 @@ async fn on_different_homes(cluster: &Cluster, prefix: &str) -> Result<[String; 
 
 #[tokio::test]
 async fn links_work_across_three_members() -> Result<()> {
-    let cluster = Cluster::start(3, "")?;
+    let cluster = Cluster::start(3, CONFIG)?;
     let member = |turn: usize| &*cluster.members[turn % 3];
     let users = on_different_homes(&cluster, "user").await?;
     member(0).add_accounts(&users, PASSWORD).await?;
 
-    // The inviter and the two invitees have three different homes.
-    let [_, second, third] = on_different_homes(&cluster, "guest").await?;
-    let invitees = [(member(1), second.as_str()), (member(2), third.as_str())];
+    // Three invitees with different homes compete for two uses.
+    let guests = on_different_homes(&cluster, "guest").await?;
+    let invitees = [0, 1, 2].map(|turn| (member(turn), guests[turn].as_str()));
     race(&users[0], &invitees).await?;
 
     // XEP-0379: an existing account uses a link.
