@@ -189,14 +189,18 @@ impl Router {
                 };
                 wait_for_commits(&writer).await?;
                 let window = resends.load(account, suspicion).await?;
-                // A message in another lane may have loaded the window meanwhile, and used some of it.
-                let mut check = session.resends.lock();
-                if !matches!(*check, DuplicateCheck::Loaded(_)) {
-                    *check = window;
-                }
+                keep_first_window(&session, window);
                 Ok(())
             }
         })
+    }
+}
+
+/// A message in another lane may have loaded the window meanwhile, and used some of it.
+fn keep_first_window(session: &SessionHandle, window: DuplicateCheck) {
+    let mut check = session.resends.lock();
+    if !matches!(*check, DuplicateCheck::Loaded(_)) {
+        *check = window;
     }
 }
 
@@ -216,7 +220,7 @@ async fn is_stored(
         && writer.settled().await
         && let Ok(window) = resends.load(account, suspicion).await
     {
-        *from.resends.lock() = window;
+        keep_first_window(from, window);
     }
     match (&mut *from.resends.lock(), stanza.to()) {
         (DuplicateCheck::Loaded(window), Some(to)) => {
