@@ -29,13 +29,15 @@ const NAME = "Romeo Montague";
 const REQUESTS = items("Invitations and requests");
 const MUC_USER = "http://jabber.org/protocol/muc#user";
 const BUDGET_BYTES = 150_000;
+/** A default login publishes keys, so it also loads the encryption. */
+const WITH_ENCRYPTION_BYTES = 250_000;
 /** Browsers open six connections to a host, and the style sheet needs one. */
 const SCRIPTS_MAX = 5;
 const TRANSLATIONS = readdirSync(`${process.cwd()}/../../../web/chat/texts`)
   .filter((name) => name.endsWith(".json"))
   .map((name) => name.replace(".json", ""));
 
-/** Checks the files that a page has loaded, except for the encryption, and returns their size. */
+/** Checks the files that a page has loaded, and describes their size without and with the encryption. */
 async function checkFirstLoad(page) {
   const entries = await page.evaluate(() =>
     performance.getEntries().map((entry) => [entry.name, entry.encodedBodySize ?? 0]),
@@ -45,9 +47,12 @@ async function checkFirstLoad(page) {
   const scripts = loaded.filter(([name]) => /\.js($|\?)/.test(name));
   assert(scripts.length > 0 && scripts.length <= SCRIPTS_MAX, `${scripts.length} scripts`);
 
-  const bytes = loaded.reduce((sum, [, size]) => sum + size, 0);
-  assert(bytes > 0 && bytes <= BUDGET_BYTES, `${bytes} bytes`);
-  return bytes;
+  const [bytes, total] = [loaded, entries].map((files) =>
+    files.reduce((sum, [, size]) => sum + size, 0),
+  );
+  const sizes = `${bytes} bytes, and ${total} with the encryption`;
+  assert(bytes > 0 && bytes <= BUDGET_BYTES && total <= WITH_ENCRYPTION_BYTES, sizes);
+  return sizes;
 }
 
 await configure(WEB_PUSH);
@@ -559,7 +564,7 @@ for (const language of ["en", ...TRANSLATIONS]) {
     await page.reload();
     await page.waitForSelector(`html[lang="${language}"] .sidebar`);
     await page.waitForNetworkIdle();
-    console.log(`        ${language}: ${await checkFirstLoad(page)} bytes`);
+    console.log(`        ${language}: ${await checkFirstLoad(page)}`);
   });
 }
 await succeed("group", "remove", `Verona@${env.EIDER_HOST}`);
