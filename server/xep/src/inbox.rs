@@ -403,7 +403,10 @@ impl Inbox {
         }
         if let Some((reaction, position)) = entry.reaction.zip(entry.conversation.reaction) {
             let id = self.conversations.ids.encode(*owner, position.0);
-            content.push_str(&reaction_element(reaction, id).to_xml());
+            let is_shown = groups::shows_sender(entry.conversation, position);
+            let sender = is_shown.then_some(reaction.sender.as_str());
+            let element = reaction_element(reaction, id).with_attr_opt("jid", sender);
+            content.push_str(&element.to_xml());
         }
         let mut xml = format!(
             "<message{}{}><entry xmlns='{}' unread='{unread}'{}{id}>{content}</entry>",

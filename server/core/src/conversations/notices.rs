@@ -32,6 +32,8 @@ pub(super) struct Notices {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reaction {
     pub from: Jid,
+    /// The real bare JID, which a room may have to hide.
+    pub sender: String,
     pub emojis: Vec<String>,
 }
 
@@ -41,6 +43,7 @@ impl Reaction {
         let reactions = stanza.child("reactions", ns::REACTIONS)?;
         Some(Reaction {
             from: stanza.from()?.clone(),
+            sender: row.peer,
             emojis: emojis(&reactions).collect(),
         })
     }

@@ -4,7 +4,7 @@
 use eider_core::account::cache::CachedAccount;
 use eider_core::added_by::AddedBy;
 use eider_core::conversations::{Conversation, Group, Listed};
-use eider_storage::ArchivedRow;
+use eider_storage::{ArchivedRow, Position};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
@@ -46,6 +46,13 @@ pub(super) fn element(conversation: &Conversation, group: &Group) -> Element {
     element
 }
 
+/// Whether every member of a room may see the real sender of a row. It is false outside the list with all groups.
+pub(super) fn shows_sender(conversation: &Conversation, position: Position) -> bool {
+    let group = conversation.group.as_ref();
+    let boundary = group.and_then(|group| group.senders_after);
+    boundary.is_some_and(|boundary| position > boundary)
+}
+
 /// Adds the real sender to a room's latest message, if every member may see it, or if it is the account itself.
 pub(super) fn with_sender(
     message: Stanza,
@@ -53,13 +60,8 @@ pub(super) fn with_sender(
     conversation: &Conversation,
     account: &BareJid,
 ) -> Stanza {
-    let Some(group) = &conversation.group else {
-        return message;
-    };
-    let is_public = group
-        .senders_after
-        .is_some_and(|boundary| conversation.latest > boundary);
-    if !is_public && row.peer != account.as_str() {
+    let is_own = conversation.group.is_some() && row.peer == account.as_str();
+    if !is_own && !shows_sender(conversation, conversation.latest) {
         return message;
     }
 
