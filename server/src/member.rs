@@ -481,6 +481,7 @@ impl Member {
             PEER_CHANNEL => {
                 // Another member's channel of peer messages for this one. The payload is the id of the sending run.
                 if let Some(run) = payload.first_chunk() {
+                    requester.widen();
                     self.peers
                         .read(u64::from_be_bytes(*run), Box::new(requester))
                         .await;

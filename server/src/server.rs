@@ -16,6 +16,7 @@ pub(crate) mod keys;
 pub(crate) mod listeners;
 mod measuring;
 mod probes;
+pub(crate) mod session_restore;
 pub(crate) mod session_transfer;
 
 use std::sync::{Arc, OnceLock};

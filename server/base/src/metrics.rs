@@ -192,6 +192,8 @@ metrics! {
     pub resumptions: Counter = counter,
     /// Failed attempts to resume a session.
     pub resumption_failures: Counter = counter,
+    /// Connections that stayed open when their session's home failed, and continued at this cluster member.
+    pub streams_followed: Counter = counter,
     /// Stanzas received from clients, by kind: message, presence or iq.
     pub stanzas_in: ByKind<Counter> = stanzas,
     /// Stanzas sent to clients, by kind: message, presence or iq.

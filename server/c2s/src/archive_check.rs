@@ -35,12 +35,14 @@ const NEWEST: PageRequest = PageRequest {
 
 /// Limits concurrent checks. A failover restores thousands of sessions, and their checks must not overload the database.
 static RUNNING: Semaphore = Semaphore::const_new(2);
+/// The same for the checks whose clients are waiting. Thousands of streams can follow their sessions at once.
+static URGENT: Semaphore = Semaphore::const_new(8);
 
 /// A check in progress.
 pub(crate) struct ArchiveCheck {
     /// Returns true if the session has missed nothing.
     pub task: JoinHandle<bool>,
-    /// Cancelled when the client is waiting. The check then does not wait for its turn.
+    /// Cancelled when the client is waiting. The check then waits only for other urgent ones.
     pub urgent: CancellationToken,
 }
 
@@ -62,7 +64,10 @@ impl ArchiveCheck {
         let (parts, handle, urgent) = (parts.clone(), handle.clone(), CancellationToken::new());
         let turn = urgent.clone().run_until_cancelled_owned(RUNNING.acquire());
         let task = tasks::spawn(async move {
-            let _turn = turn.await;
+            let _turn = match turn.await {
+                Some(turn) => turn,
+                None => URGENT.acquire().await,
+            };
             !handle.ended().is_cancelled()
                 && is_complete(&parts, &handle, account, &filter, &queue).await
         });

@@ -1,5 +1,6 @@
 //! RFC 6120 §7 and XEP-0198 §5: an authenticated stream binds a resource for a new session, or resumes an existing one.
 
+mod carried;
 mod inline;
 mod memory;
 mod watermark;
@@ -304,11 +305,15 @@ impl Binding {
             .map(|login| acknowledged(&login.watermark))
             .unwrap_or_default();
         let tls = (authenticated.tls.version, authenticated.tls.suite);
+        let proof = (parts.sessions.peers.is_member()).then(|| authenticated.login_proof());
         let login_basis = std::mem::take(&mut authenticated.login_basis);
         let login = authenticated.login.take();
         let transfer = authenticated.moved_session.take();
         let inline = authenticated.inline.take();
-        let stream = Some(client_stream(authenticated));
+        let mut stream = client_stream(authenticated);
+        if let Some(proof) = proof.flatten() {
+            stream.prepare_following(proof, transfer.is_some());
+        }
 
         Binding {
             inline,
@@ -323,7 +328,7 @@ impl Binding {
             login,
             watermark,
             account,
-            stream,
+            stream: Some(stream),
         }
     }
 
@@ -349,11 +354,8 @@ impl Binding {
     /// Runs the negotiation until the stream has bound a resource, was passed to an existing session, or has ended.
     async fn negotiate(&mut self) -> Outcome {
         if let Some(transfer) = self.transfer.take() {
-            let id = transfer.session.clone();
-            // If the session has not arrived here, disconnect silently. The client reacts as to a network failure.
-            return self
-                .pass_to_session(&id, Resume::Carried(*transfer))
-                .unwrap_or(Outcome::Unfinished);
+            // Boxed, so that other logins need no memory for it.
+            return Box::pin(self.continue_session(*transfer)).await;
         }
         if let Some(outcome) = self.answer_inline().await {
             return outcome;

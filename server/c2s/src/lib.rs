@@ -1,12 +1,12 @@
 //! Client sessions: resource binding, stanza routing, stream management, client state indication and offline messages.
 
-pub mod anonymous;
 mod archive_check;
 pub mod bind;
 pub mod catch_up;
 mod client_state;
 mod inbox;
 pub mod late;
+pub mod login_reads;
 pub mod mirrors;
 pub mod remote_rooms;
 pub mod router;

@@ -15,6 +15,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use eider_core::peers::messages::PaidPositions;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::joined_rooms::Seats;
 use eider_core::sessions::ledger::Acknowledged;
@@ -76,7 +77,7 @@ pub struct Saved {
     /// The rooms that the session has joined, each with the last message received from it.
     #[serde(default)]
     pub(crate) seats: Seats,
-    /// Set if the session comes from a mirror: the archive position up to which the account had acknowledged everything, and the
+    /// Set if the session is restored after a failover: the archive position up to which the account had acknowledged everything, and the
     /// acknowledged ranges above it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mirrored: Option<(i64, Vec<(i64, i64)>)>,
@@ -278,33 +279,49 @@ impl Saved {
         }
     }
 
+    /// Records that the session's home has failed since this copy was made. `paid` is what its account had acknowledged.
+    pub(crate) fn orphan(&mut self, paid: PaidPositions, may_be_inactive: bool) {
+        self.mirrored = Some((paid.up_to, paid.above));
+        // The client may resend messages that the failed home stored but did not count.
+        (self.is_unsure, self.expects_no_resends) = (true, false);
+        // Presence that was held back for an inactive client is lost.
+        self.has_missed |= may_be_inactive;
+    }
+
+    /// `None` if the format is unknown.
+    pub fn parse(json: &[u8]) -> Option<Saved> {
+        let saved: Saved = serde_json::from_slice(json).ok()?;
+        (saved.version <= VERSION_WITH_GAP).then_some(saved)
+    }
+
+    /// How long the session can wait for its client from now on.
+    pub fn time_left(&self) -> Duration {
+        let resume = Duration::from_secs(self.resume_seconds);
+        let Some(hibernation) = self.hibernation else {
+            return resume;
+        };
+        let whole = resume.max(Duration::from_secs(hibernation.seconds.into()));
+        whole.saturating_sub(hibernation.waited())
+    }
+
     /// Converts the session to its database record. Its remaining resumption time starts now.
     pub fn stored(&self, id: String, account: AccountId) -> Option<SavedSession> {
-        let mut resume = Duration::from_secs(self.resume_seconds);
-        if let Some(hibernation) = self.hibernation {
-            let whole = resume.max(Duration::from_secs(hibernation.seconds.into()));
-            resume = whole.saturating_sub(hibernation.waited());
-        }
         Some(SavedSession {
             id,
             account,
             state: Bytes::from(serde_json::to_vec(self).ok()?),
-            expires_at: Timestamp::from_system(eider_base::clock::now() + resume),
+            expires_at: Timestamp::from_system(eider_base::clock::now() + self.time_left()),
         })
     }
 }
 
-/// Parses a saved session. `None` if its format is unknown. `id` is its resumption id, and `limit_bytes` limits its mailbox.
+/// Rebuilds a saved session. `None` if a part of it is invalid. `id` is its resumption id, and `limit_bytes` limits its mailbox.
 pub fn restore(
     id: &str,
     account: Option<AccountId>,
-    state: &[u8],
+    state: Saved,
     limit_bytes: usize,
 ) -> Option<Restored> {
-    let state: Saved = serde_json::from_slice(state).ok()?;
-    if state.version > VERSION_WITH_GAP {
-        return None;
-    }
     let full: FullJid = state.jid.parse().ok()?;
     let since = Timestamp(state.since_micros).to_system();
     let handle = handle(&state, full, account, since, limit_bytes)?;
@@ -431,7 +448,8 @@ mod tests {
         let whole = || Saved::whole(&handle, &sm, "PLAIN", (0, 0), Vec::new(), None);
         let expects_no_resends = |saved: Saved| {
             let state = serde_json::to_vec(&saved).expect("JSON");
-            restore("id", None, &state, 1_000)
+            let state = Saved::parse(&state).expect("it is parsed");
+            restore("id", None, state, 1_000)
                 .expect("it is read")
                 .expects_no_resends
         };
@@ -442,7 +460,7 @@ mod tests {
         assert!(!expects_no_resends(whole()));
     }
 
-    /// Mirrors and anonymous sessions are sent in this form to other members, which may run another version.
+    /// Mirrors and moving sessions are sent in this form to other members, which may run another version.
     #[test]
     fn a_saved_session_keeps_its_json() {
         let pinned = concat!(

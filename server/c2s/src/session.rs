@@ -13,6 +13,7 @@ mod deadlines;
 mod deliver;
 mod end;
 mod fetch;
+mod following;
 mod frames;
 mod gaps;
 mod hibernation;
@@ -58,6 +59,7 @@ use crate::bind;
 use crate::catch_up::CatchUp;
 use crate::client_state::ClientState;
 use crate::inbox::Inbox;
+use crate::login_reads::LoginReads;
 use crate::router::Router;
 use crate::saved::{Orphaned, Restored};
 use crate::saver::Saver;
@@ -80,6 +82,7 @@ pub struct SessionParts {
     pub stanza_ids: Arc<eider_core::messages::stanza_ids::StanzaIds>,
     /// Saves sessions for the next start or the next home.
     pub saver: Saver,
+    pub login_reads: LoginReads,
     /// The archive writer, which also stores which debts are paid.
     pub writer: Writer,
     /// Reads offline messages from storage.
@@ -452,6 +455,12 @@ impl Session {
             Control::Evict => {}
             Control::Kick(kick) => return Progress::End(SessionEnd::Kicked(kick)),
             Control::Overflow => return Progress::End(SessionEnd::Overflow),
+            // The client has given this stream up, and is resuming on a new one.
+            Control::Resume(late)
+                if self.pending_resume.is_some() && matches!(late.1, Resume::Carried(_)) =>
+            {
+                resume::refuse(late.0, None);
+            }
             Control::Resume(resume) => {
                 // The resumption waits for the result of this check.
                 self.check_replay(&resume.1);

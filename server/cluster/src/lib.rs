@@ -35,6 +35,7 @@ mod relay;
 mod simulation;
 mod slot_table;
 mod store;
+mod trail;
 mod wire;
 mod wire_frame;
 
@@ -43,8 +44,8 @@ pub use keeper_record::KeeperLocation;
 pub use lease::LeaseCheck;
 pub use link::Link;
 pub use placement::{ClusterSnapshot, SlotReadiness};
-pub use rebalancer::{Rebalancer, Serving, SlotWork};
-pub use relay::relay;
+pub use rebalancer::{ClosedSlots, Destination, Moves, Rebalancer, Serving, SlotWork};
+pub use relay::{RelayEnd, relay, relay_client};
 pub use store::{
     Error, Joined, LocalStateProbe, MEMBER, Opened, Record, address, directory, open, set_aside,
 };

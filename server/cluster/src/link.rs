@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use raft_store::ids::Incarnation;
 use tokio::sync::mpsc;
 
+use crate::trail::Trail;
 use crate::wire::{Ending, Wire, WireEnd};
 use crate::wire_frame::{Frame, WireId};
 
@@ -80,7 +81,7 @@ impl SendQueue {
     fn lose_all(&self) {
         // Release the lock first, because an end that is dropped meanwhile takes it too.
         let all: Vec<_> = self.wires.lock().drain().map(|(_, wire)| wire).collect();
-        all.iter().for_each(|wire| wire.on_end(Ending::Broken));
+        all.iter().for_each(|wire| wire.on_link_lost());
     }
 }
 
@@ -110,17 +111,27 @@ impl Link {
 
     /// Opens a wire. The peer chooses its handler by `purpose`.
     pub fn open(&self, purpose: Bytes) -> WireEnd {
+        self.open_with(purpose, None)
+    }
+
+    /// Opens a wire for a client's stream that may have to follow its session. `input` is the part of `purpose` that the client
+    /// has sent.
+    pub fn open_for_client(&self, purpose: Bytes, input: &[u8]) -> WireEnd {
+        self.open_with(purpose, Some(Trail::new(input)))
+    }
+
+    fn open_with(&self, purpose: Bytes, trail: Option<Trail>) -> WireEnd {
         let id = WireId {
             ours: true,
             number: self.last_number.fetch_add(1, Ordering::Relaxed),
         };
-        let wire = Wire::new(id, self.send_queue.clone());
+        let wire = Wire::new(id, self.send_queue.clone(), trail);
         self.send_queue.wires.lock().insert(id, wire.clone());
         self.send_queue.send(Frame::Open(id, purpose));
         // A link that is given up first closes its queue, and then breaks its wires. It may have missed the wire that was just
         // inserted, so that one is broken here.
         if self.send_queue.frames.is_closed() {
-            wire.on_end(Ending::Broken);
+            wire.on_link_lost();
         }
         WireEnd::of(wire)
     }
@@ -129,9 +140,18 @@ impl Link {
 /// Passes a received frame to its wire. `opened` is called for each wire that the peer opens.
 fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)) {
     let find = |id: &WireId| send_queue.wires.lock().get(id).cloned();
+    let receive = |id: WireId, bytes: &[u8], mark| {
+        if let Some(wire) = find(&id)
+            && !wire.on_bytes(bytes, mark)
+        {
+            tracing::error!("closing a stream from a member that exceeded its window");
+            send_queue.lose(id);
+            send_queue.send(Frame::Break(id));
+        }
+    };
     match frame {
         Frame::Open(id, purpose) => {
-            let wire = Wire::new(id, send_queue.clone());
+            let wire = Wire::new(id, send_queue.clone(), None);
             let mut wires = send_queue.wires.lock();
             if wires.len() < WIRES_MAX && !wires.contains_key(&id) {
                 wires.insert(id, wire.clone());
@@ -142,13 +162,16 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
                 send_queue.send(Frame::Break(id));
             }
         }
-        Frame::Bytes(id, bytes) => {
-            if let Some(wire) = find(&id)
-                && !wire.on_bytes(&bytes)
-            {
-                tracing::error!("closing a stream from a member that exceeded its window");
-                send_queue.lose(id);
-                send_queue.send(Frame::Break(id));
+        Frame::Bytes(id, bytes) => receive(id, &bytes, None),
+        Frame::Marked(id, mark, bytes) => receive(id, &bytes, Some(mark)),
+        Frame::Session(id, session) => {
+            if let Some(wire) = find(&id) {
+                wire.on_session(&session);
+            }
+        }
+        Frame::Window(id, bytes) => {
+            if let Some(wire) = find(&id) {
+                wire.on_window(bytes as usize);
             }
         }
         // The peer has passed on this many bytes, so as many may be sent again.

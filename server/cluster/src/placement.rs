@@ -81,20 +81,24 @@ impl ClusterSnapshot {
         Candidates {
             snapshot: self,
             is_spread: self.is_spread(),
+            next_keeper: self.next_keeper(),
             willing: willing.collect(),
         }
     }
 
-    /// Computes the view that the rest of the server routes by: each slot's home and successor. `own` is this member's run.
-    pub fn view(&self, own: Run) -> View {
+    /// The run that would become the keeper next: among those with the newest version, the one that started last, which has the
+    /// highest number. This must match the order in `keeper/order.rs`.
+    fn next_keeper(&self) -> Run {
         let others = self
             .live_runs
             .iter()
             .filter(|(run, _)| **run != self.keeper);
-        // The run that would become the keeper next: among those with the newest version, the one that started last, which has
-        // the highest number. This must match the order in `keeper/order.rs`.
         let next_keeper = others.max_by_key(|(run, live)| (&live.version, **run));
-        let next_keeper = next_keeper.map_or(NOBODY, |(run, _)| *run);
+        next_keeper.map_or(NOBODY, |(run, _)| *run)
+    }
+
+    /// Computes the view that the rest of the server routes by: each slot's home and successor. `own` is this member's run.
+    pub fn view(&self, own: Run) -> View {
         // The view lists the runs that this member may send to: its own, and those that have published their record.
         let has_record = |live: &LiveRun| live.readiness != SlotReadiness::Unknown;
         let runs = self.live_runs.iter().filter(|(_, live)| has_record(live));
@@ -103,7 +107,7 @@ impl ClusterSnapshot {
             revision: self.revision,
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
             successors: Slot::all()
-                .map(|slot| candidates.successor(slot, next_keeper))
+                .map(|slot| candidates.successor(slot, self.table.entry(slot)))
                 .collect(),
             close_counts: self.table.close_counts.clone(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
@@ -115,6 +119,7 @@ impl ClusterSnapshot {
 pub struct Candidates<'a> {
     snapshot: &'a ClusterSnapshot,
     is_spread: bool,
+    next_keeper: Run,
     /// The candidate runs, each with its member and its readiness.
     willing: Vec<(Run, u64, SlotReadiness)>,
 }
@@ -185,13 +190,15 @@ impl Candidates<'_> {
         best.map_or(table.entry(slot), |best| best.run)
     }
 
-    /// The run that takes over a slot if its home fails. A slot with the entry `KEEPERS` follows the keeper's role. Any other
-    /// goes to the best remaining candidate or, if slots are not spread, to the keeper.
-    fn successor(&self, slot: Slot, next_keeper: Run) -> Run {
-        let home = self.snapshot.table.entry(slot);
-        match (home == KEEPERS, self.is_spread) {
-            (true, _) => next_keeper,
-            (false, true) => self.ranks(slot, home).max().map_or(NOBODY, |rank| rank.run),
+    /// The run that takes over a slot with this table entry if its home fails. A slot with the entry `KEEPERS` follows the keeper's
+    /// role. Any other goes to the best remaining candidate or, if slots are not spread, to the keeper.
+    pub fn successor(&self, slot: Slot, entry: Run) -> Run {
+        match (entry == KEEPERS, self.is_spread) {
+            (true, _) => self.next_keeper,
+            (false, true) => self
+                .ranks(slot, entry)
+                .max()
+                .map_or(NOBODY, |rank| rank.run),
             (false, false) => self.snapshot.keeper,
         }
     }

@@ -28,7 +28,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 pub use self::pace::SlotWork;
-pub use self::serving::Serving;
+pub use self::serving::{ClosedSlots, Destination, Moves, Serving};
 use self::state::{HandoverState, HomeHealth, LocalState};
 use crate::keeper::{
     KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, TAKEOVER_STAGGER, spawn_essential,

@@ -4,12 +4,16 @@
 //! flushed to the client. A slow reader on either side therefore slows down the sender, and does not fill this member's memory.
 
 use std::cell::RefCell;
+use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
+use eider_base::byte_stream::Interrupted;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
+use tokio::time::timeout;
 
 use crate::wire::{Ending, TakeOutcome, WINDOW_BYTES, WireEnd};
 
@@ -18,10 +22,31 @@ thread_local! {
     static SCRATCH: RefCell<Box<[u8; WINDOW_BYTES]>> = RefCell::new(Box::new([0; WINDOW_BYTES]));
 }
 
-/// Relays in both directions until both are closed or either breaks. If the wire breaks, the socket is closed without a closing
-/// tag, so the client sees a lost connection and reconnects. If the session moves, the home *gives the client back*; this then
-/// returns the stream's state, which the caller forwards to the next home.
+/// How long a client has to read the last output of a home that has failed.
+const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Why a relay has ended.
+#[derive(Debug, PartialEq, Eq)]
+pub enum RelayEnd {
+    /// Both directions are closed, or one has broken.
+    Over,
+    /// The session has moved, and the home has *given the client back* with this state, which is meant for the next home.
+    GivenBack(Bytes),
+    /// The link to the home is gone, and the client has received all output.
+    Interrupted(Interrupted),
+}
+
+/// Like [`relay_client`], for a stream that cannot follow a session. Returns its state if it is given back.
 pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) -> Option<Bytes> {
+    match relay_client(client, home).await {
+        RelayEnd::GivenBack(state) => Some(state),
+        RelayEnd::Over | RelayEnd::Interrupted(_) => None,
+    }
+}
+
+/// Relays in both directions until both are closed or either breaks. If the wire breaks, no closing tag is written, so the client
+/// sees a lost connection and reconnects when the caller drops its socket.
+pub async fn relay_client<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) -> RelayEnd {
     // Normally a wire confirms that flushed bytes have been passed on. That is not needed for the client's data, because the
     // session acknowledges it itself.
     home.relax();
@@ -32,25 +57,20 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) 
         unflushed: 0,
         client_ended: false,
         home_ended: false,
+        is_home_gone: false,
         is_given_back: false,
     };
     // Errors need no report: the other side notices that its connection has closed.
-    std::future::poll_fn(|cx| relay.poll(cx)).await.ok()?;
-    if !relay.is_given_back {
-        return None;
+    let outcome = poll_fn(|cx| relay.poll(cx)).await;
+    // Boxed, so that an idle client needs no memory for these futures.
+    if outcome.is_ok()
+        && relay.is_given_back
+        && let Some(state) = Box::pin(relay.read_state()).await
+    {
+        return RelayEnd::GivenBack(state);
     }
-    // Flush the session's last output to the client. If the client does not read, the home eventually breaks the wire, which ends
-    // this wait.
-    let flushed = |cx: &mut Context<'_>| match relay.poll_flush(cx) {
-        Poll::Pending => relay.home.poll_broken(cx).map(|()| None),
-        Poll::Ready(flushed) => Poll::Ready(flushed.ok()),
-    };
-    std::future::poll_fn(flushed).await?;
-    // Closing tells the home that no more of the client's bytes follow. The rest of what the home sends is the stream's state.
-    relay.home.close();
-    let mut state = Vec::new();
-    relay.home.read_to_end(&mut state).await.ok()?;
-    Some(state.into())
+    let interrupted = Box::pin(relay.finish_interrupted()).await;
+    interrupted.map_or(RelayEnd::Over, RelayEnd::Interrupted)
 }
 
 struct Relay<T> {
@@ -62,10 +82,43 @@ struct Relay<T> {
     unflushed: usize,
     client_ended: bool,
     home_ended: bool,
+    /// The wire is broken, and the socket has accepted all its bytes.
+    is_home_gone: bool,
     is_given_back: bool,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
+    /// Reads the state of a stream that is given back.
+    async fn read_state(&mut self) -> Option<Bytes> {
+        // Flush the session's last output to the client. If the client does not read, the home eventually breaks the wire, which
+        // ends this wait.
+        let flushed = |cx: &mut Context<'_>| match self.poll_flush(cx) {
+            Poll::Pending => self.home.poll_broken(cx).map(|()| None),
+            Poll::Ready(flushed) => Poll::Ready(flushed.ok()),
+        };
+        poll_fn(flushed).await?;
+        // Closing tells the home that no more of the client's bytes follow. The rest of what the home sends is the stream's state.
+        self.home.close();
+        let mut state = Vec::new();
+        self.home.read_to_end(&mut state).await.ok()?;
+        Some(state.into())
+    }
+
+    /// If the stream can follow its session, writes the output that has arrived, because the last mark counts all of it as sent.
+    async fn finish_interrupted(&mut self) -> Option<Interrupted> {
+        if self.client_ended {
+            return None;
+        }
+        let interrupted = self.home.take_interrupted()?;
+        let writing = async {
+            let _ = poll_fn(|cx| self.poll_to_client(cx)).await;
+            let is_complete = self.is_home_gone || self.is_given_back;
+            is_complete && poll_fn(|cx| self.poll_flush(cx)).await.is_ok()
+        };
+        let is_written = timeout(LAST_OUTPUT_TIMEOUT, writing).await == Ok(true);
+        is_written.then_some(interrupted)
+    }
+
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let to_client = self.poll_to_client(cx)?;
         if self.is_given_back {
@@ -99,6 +152,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
                 Poll::Ready(TakeOutcome::Bytes(bytes)) => self.waiting = bytes,
                 Poll::Ready(TakeOutcome::Back) => self.is_given_back = true,
                 Poll::Ready(TakeOutcome::End(Ending::Broken)) => {
+                    self.is_home_gone = true;
                     return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
                 }
                 Poll::Ready(TakeOutcome::End(Ending::Closed)) => {

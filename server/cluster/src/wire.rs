@@ -12,6 +12,8 @@
 //! When a session moves to another member, it *gives its client back* to the member that has the socket. This puts a boundary
 //! into the stream. The bytes before it are still output for the client. Those after it are the state of the client's stream,
 //! which the member with the socket reads itself.
+//!
+//! If the home fails instead, the wire is *lost* with its link. The member with the socket then uses the wire's [`Trail`].
 
 use std::io;
 use std::pin::Pin;
@@ -19,15 +21,18 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Buf, Bytes, BytesMut};
-use eider_base::byte_stream::Relayed;
+use eider_base::byte_stream::{Interrupted, Mark, Relayed};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::link::SendQueue;
+use crate::trail::Trail;
 use crate::wire_frame::{Frame, WireId};
 
 /// The flow control window: the bytes per direction that may be sent but not passed on yet.
 pub const WINDOW_BYTES: usize = 32 * 1024;
+/// The window after [`WireEnd::widen`].
+const WIDE_WINDOW_BYTES: usize = 16 * WINDOW_BYTES;
 /// If the peer does not wait for flushes, credit is returned only once this much has accumulated, which saves frames.
 const PART_BYTES: usize = WINDOW_BYTES / 2;
 
@@ -50,6 +55,14 @@ struct State {
     peer_closed: bool,
     /// The peer's end is gone, so nothing more can be sent.
     peer_gone: bool,
+    /// It is gone because the link is, and has not broken the wire on purpose.
+    is_lost: bool,
+    /// The peer is not notified when this end is dropped.
+    is_abandoned: bool,
+    /// This end accepts [`WIDE_WINDOW_BYTES`].
+    is_wide: bool,
+    /// The window that the peer accepts.
+    window: usize,
     /// Bytes that may still be sent.
     credit: usize,
     /// Bytes that were passed on, and whose credit has not been returned yet.
@@ -63,6 +76,10 @@ struct State {
     write_closed: bool,
     /// The peer has called [`Relayed::announce_resumable`].
     is_resumable: bool,
+    /// At the home: the next mark, and the number of bytes that must be sent with it or before it.
+    next_mark: Option<(usize, Mark)>,
+    /// At the member that has a client's socket.
+    trail: Option<Box<Trail>>,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -75,6 +92,15 @@ pub struct Wire {
 }
 
 impl State {
+    /// Counts bytes that are being sent, and returns the mark that belongs at their end. A mark that falls inside them is dropped.
+    fn take_mark(&mut self, sent: usize) -> Option<Mark> {
+        let (before, mark) = self.next_mark.take()?;
+        if sent < before {
+            self.next_mark = Some((before - sent, mark));
+        }
+        (sent == before).then_some(mark)
+    }
+
     /// Polls for the other end to finish. Call it only when no received bytes are left.
     fn poll_ending(&mut self, cx: &mut Context<'_>) -> Poll<Ending> {
         if self.peer_closed {
@@ -90,9 +116,11 @@ impl State {
 
 impl Wire {
     /// A wire that is open on both sides.
-    pub fn new(id: WireId, send_queue: SendQueue) -> Arc<Wire> {
+    pub fn new(id: WireId, send_queue: SendQueue, trail: Option<Trail>) -> Arc<Wire> {
         let state = State {
+            window: WINDOW_BYTES,
             credit: WINDOW_BYTES,
+            trail: trail.map(Box::new),
             ..State::default()
         };
         Arc::new(Wire {
@@ -102,11 +130,19 @@ impl Wire {
         })
     }
 
-    /// Buffers received bytes. Returns false if the peer has exceeded its window.
-    pub fn on_bytes(&self, bytes: &[u8]) -> bool {
+    /// Buffers received bytes, which may end with a mark. Returns false if the peer has exceeded its window.
+    pub fn on_bytes(&self, bytes: &[u8], mark: Option<Mark>) -> bool {
         let mut state = self.state.lock();
-        if state.received.len() + state.credit_to_return + bytes.len() > WINDOW_BYTES {
+        let window = if state.is_wide {
+            WIDE_WINDOW_BYTES
+        } else {
+            WINDOW_BYTES
+        };
+        if state.received.len() + state.credit_to_return + bytes.len() > window {
             return false;
+        }
+        if let Some(trail) = &mut state.trail {
+            trail.on_output(mark);
         }
         state.received.extend_from_slice(bytes);
         wake(&mut state.reader);
@@ -116,8 +152,24 @@ impl Wire {
     /// Adds the credit for bytes that the peer has passed on.
     pub fn on_credit(&self, bytes: usize) {
         let mut state = self.state.lock();
-        state.credit = (state.credit + bytes).min(WINDOW_BYTES);
+        state.credit = (state.credit + bytes).min(state.window);
         wake(&mut state.writer);
+    }
+
+    /// Records that the peer accepts a window of this size.
+    pub fn on_window(&self, bytes: usize) {
+        let mut state = self.state.lock();
+        let growth = bytes.saturating_sub(state.window);
+        state.window += growth;
+        state.credit += growth;
+        wake(&mut state.writer);
+    }
+
+    /// Records the resumption id that the peer's marks belong to.
+    pub fn on_session(&self, id: &[u8]) {
+        if let Some(trail) = &mut self.state.lock().trail {
+            trail.on_session(id);
+        }
     }
 
     /// Records whether the peer has stopped waiting for flushes.
@@ -142,11 +194,20 @@ impl Wire {
     pub fn on_give_back(&self) {
         let mut state = self.state.lock();
         state.bytes_before_give_back = Some(state.received.len());
+        if let Some(trail) = &mut state.trail {
+            trail.on_give_back();
+        }
         wake(&mut state.reader);
     }
 
     pub fn on_resumable(&self) {
         self.state.lock().is_resumable = true;
+    }
+
+    /// Records that the link is gone.
+    pub fn on_link_lost(&self) {
+        self.state.lock().is_lost = true;
+        self.on_end(Ending::Broken);
     }
 
     /// Records that the other end has finished.
@@ -196,6 +257,23 @@ impl WireEnd {
     pub fn resumable_test(&self) -> impl Fn() -> bool + Send + use<> {
         let wire = self.0.clone();
         move || wire.state.lock().is_resumable
+    }
+
+    /// Takes the trail, if the link is gone and the state of the client's stream is certain.
+    pub fn take_interrupted(&self) -> Option<Interrupted> {
+        let mut state = self.0.state.lock();
+        if !state.is_lost || state.peer_closed {
+            return None;
+        }
+        state.trail.take()?.into_interrupted()
+    }
+
+    /// Lets the peer send much more before it needs credit. A wire that all sessions share would otherwise need hundreds of round
+    /// trips for the burst after a failover, and everything behind that burst would wait.
+    pub fn widen(&self) {
+        self.0.state.lock().is_wide = true;
+        let window = Frame::Window(self.0.id, WIDE_WINDOW_BYTES as u32);
+        self.0.send_queue.send(window);
     }
 
     /// Takes the received bytes without returning their credit.
@@ -261,7 +339,7 @@ impl WireEnd {
         self.0.send_queue.send(Frame::Back(self.0.id));
     }
 
-    /// The number of bytes that may be sent now. Pending while there is no credit.
+    /// The number of bytes that may be sent now, at most [`WINDOW_BYTES`]. Pending while there is no credit.
     pub fn poll_credit(&self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let mut state = self.0.state.lock();
         if state.peer_gone || state.write_closed {
@@ -271,19 +349,27 @@ impl WireEnd {
             state.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
-        Poll::Ready(Ok(state.credit))
+        Poll::Ready(Ok(state.credit.min(WINDOW_BYTES)))
     }
 
     /// The sent bytes whose credit has not been returned.
     pub fn unconfirmed_bytes(&self) -> usize {
-        WINDOW_BYTES - self.0.state.lock().credit
+        let state = self.0.state.lock();
+        state.window - state.credit
     }
 
     /// Sends bytes. The caller must not exceed the credit.
     pub fn send(&self, bytes: &[u8]) {
         let mut state = self.0.state.lock();
         state.credit = state.credit.saturating_sub(bytes.len());
-        let frame = Frame::Bytes(self.0.id, Bytes::copy_from_slice(bytes));
+        if let Some(trail) = &mut state.trail {
+            trail.on_input(bytes);
+        }
+        let data = Bytes::copy_from_slice(bytes);
+        let frame = match state.take_mark(bytes.len()) {
+            Some(mark) => Frame::Marked(self.0.id, mark, data),
+            None => Frame::Bytes(self.0.id, data),
+        };
         if state.corked {
             self.0.send_queue.send_soon(frame)
         } else {
@@ -302,15 +388,29 @@ impl WireEnd {
 
 impl Drop for WireEnd {
     fn drop(&mut self) {
-        let peer_gone = self.0.state.lock().peer_gone;
-        // Remove the wire from its link, and tell the peer that it is broken unless the peer's end is gone already.
-        self.0.send_queue.forget(self.0.id, !peer_gone);
+        let state = self.0.state.lock();
+        let is_silent = state.peer_gone || state.is_abandoned;
+        drop(state);
+        self.0.send_queue.forget(self.0.id, !is_silent);
     }
 }
 
 impl Relayed for WireEnd {
     fn announce_resumable(&self) {
         self.0.send_queue.send_soon(Frame::Resumable(self.0.id));
+    }
+
+    fn name_session(&self, id: &str) {
+        let id = Bytes::copy_from_slice(id.as_bytes());
+        self.0.send_queue.send_soon(Frame::Session(self.0.id, id));
+    }
+
+    fn mark_after(&self, bytes: usize, mark: Mark) {
+        self.0.state.lock().next_mark = Some((bytes, mark));
+    }
+
+    fn abandon(&self) {
+        self.0.state.lock().is_abandoned = true;
     }
 
     fn confirm_writes(&self, is_wanted: bool) {
@@ -378,7 +478,7 @@ impl AsyncWrite for WireEnd {
         if state.corked {
             self.0.send_queue.flush();
         }
-        if state.credit < WINDOW_BYTES && !state.relaxed {
+        if state.credit < state.window && !state.relaxed {
             state.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }

@@ -2,6 +2,7 @@
 //! wire's number (4 bytes) and its payload, if any.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use eider_base::byte_stream::{InputPosition, Mark};
 
 /// Identifies a wire within its link. Each side numbers the wires that it opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -33,6 +34,12 @@ pub enum Frame {
     Back(WireId),
     /// The client can resume its session on another connection.
     Resumable(WireId),
+    /// Data that completes a write to a client, with the state of its stream after that write. Version 0.5 would drop the data.
+    Marked(WireId, Mark, Bytes),
+    /// The resumption id of the session that the marks belong to.
+    Session(WireId, Bytes),
+    /// The sender accepts a larger window, of this many bytes. Version 0.5 ignores that, and keeps to the default.
+    Window(WireId, u32),
 }
 
 /// A control frame that concerns the link itself.
@@ -57,8 +64,40 @@ const BACK: u8 = 7;
 const HELLO: u8 = 8;
 const RECEIVED: u8 = 9;
 const RESUMABLE: u8 = 10;
+const MARKED: u8 = 11;
+const SESSION: u8 = 12;
+const WINDOW: u8 = 13;
 /// Set in the kind if the sender of the frame opened the wire.
 const OPENER: u8 = 0x80;
+
+// The flags of a mark.
+const INACTIVE: u8 = 1;
+const OWES_ANSWER: u8 = 2;
+
+fn encode_mark(mark: &Mark, to: &mut BytesMut) {
+    to.put_u32(mark.sent);
+    to.put_u32(mark.handled);
+    to.put_u64(mark.input.offset);
+    to.put_u32(mark.input.stanzas);
+    let inactive = if mark.is_inactive { INACTIVE } else { 0 };
+    let owes_answer = if mark.owes_answer { OWES_ANSWER } else { 0 };
+    to.put_u8(inactive | owes_answer);
+}
+
+fn decode_mark(from: &mut Bytes) -> Option<Mark> {
+    let sent = from.try_get_u32().ok()?;
+    let handled = from.try_get_u32().ok()?;
+    let offset = from.try_get_u64().ok()?;
+    let stanzas = from.try_get_u32().ok()?;
+    let flags = from.try_get_u8().ok()?;
+    Some(Mark {
+        sent,
+        handled,
+        input: InputPosition { offset, stanzas },
+        is_inactive: flags & INACTIVE != 0,
+        owes_answer: flags & OWES_ANSWER != 0,
+    })
+}
 
 impl Frame {
     /// The wire that the frame belongs to.
@@ -72,7 +111,10 @@ impl Frame {
             | Frame::Relax(id)
             | Frame::Hurry(id)
             | Frame::Back(id)
-            | Frame::Resumable(id) => *id,
+            | Frame::Resumable(id)
+            | Frame::Marked(id, ..)
+            | Frame::Session(id, _)
+            | Frame::Window(id, _) => *id,
         }
     }
 
@@ -89,13 +131,22 @@ impl Frame {
             Frame::Hurry(_) => HURRY,
             Frame::Back(_) => BACK,
             Frame::Resumable(_) => RESUMABLE,
+            Frame::Marked(..) => MARKED,
+            Frame::Session(..) => SESSION,
+            Frame::Window(..) => WINDOW,
         };
         let id = self.id();
         to.put_u8(if id.ours { kind | OPENER } else { kind });
         to.put_u32(id.number);
         match self {
-            Frame::Open(_, bytes) | Frame::Bytes(_, bytes) => to.put_slice(bytes),
-            Frame::Credit(_, bytes) => to.put_u32(*bytes),
+            Frame::Open(_, bytes) | Frame::Bytes(_, bytes) | Frame::Session(_, bytes) => {
+                to.put_slice(bytes);
+            }
+            Frame::Credit(_, bytes) | Frame::Window(_, bytes) => to.put_u32(*bytes),
+            Frame::Marked(_, mark, bytes) => {
+                encode_mark(mark, to);
+                to.put_slice(bytes);
+            }
             _ => {}
         }
     }
@@ -120,6 +171,12 @@ impl Frame {
             HURRY => Some(Frame::Hurry(id)),
             BACK => Some(Frame::Back(id)),
             RESUMABLE => Some(Frame::Resumable(id)),
+            MARKED => {
+                let mark = decode_mark(&mut from)?;
+                Some(Frame::Marked(id, mark, from))
+            }
+            SESSION => Some(Frame::Session(id, from)),
+            WINDOW if from.len() == 4 => Some(Frame::Window(id, from.get_u32())),
             _ => None,
         }
     }
@@ -160,6 +217,17 @@ impl ControlFrame {
 mod tests {
     use super::*;
 
+    const MARK: Mark = Mark {
+        sent: 1,
+        handled: 2,
+        input: InputPosition {
+            offset: 3,
+            stanzas: 4,
+        },
+        is_inactive: true,
+        owes_answer: false,
+    };
+
     /// Members of two versions talk to each other during a rolling upgrade. Existing frames must therefore keep their bytes; a
     /// newer version may only add kinds, which this one ignores.
     #[test]
@@ -173,7 +241,16 @@ mod tests {
             },
         );
         let text = Bytes::from_static(b"x");
-        let written: [(Frame, &[u8]); 9] = [
+        let written: [(Frame, &[u8]); 12] = [
+            (
+                Frame::Marked(theirs, MARK, text.clone()),
+                b"\x0b\x01\x02\x03\x04\0\0\0\x01\0\0\0\x02\0\0\0\0\0\0\0\x03\0\0\0\x04\x01x",
+            ),
+            (
+                Frame::Session(theirs, text.clone()),
+                b"\x0c\x01\x02\x03\x04x",
+            ),
+            (Frame::Window(theirs, 5), b"\x0d\x01\x02\x03\x04\0\0\0\x05"),
             (Frame::Open(ours, text.clone()), b"\x80\x01\x02\x03\x04x"),
             (Frame::Bytes(theirs, text), b"\x01\x01\x02\x03\x04x"),
             (Frame::Credit(theirs, 5), b"\x02\x01\x02\x03\x04\0\0\0\x05"),
@@ -213,6 +290,9 @@ mod tests {
                 Frame::Hurry(id),
                 Frame::Back(id),
                 Frame::Resumable(id),
+                Frame::Marked(id, MARK, text.clone()),
+                Frame::Session(id, text.clone()),
+                Frame::Window(id, 9),
             ]
         };
         let mut bytes = BytesMut::new();

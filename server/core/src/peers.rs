@@ -401,10 +401,16 @@ impl Peers {
     /// The [`epoch`](messages::SessionDescriptor::epoch) for the sessions of an account that is served here: the revision of the
     /// view at which its slot opened here. If two homes report a session for one client, the higher epoch is current.
     pub fn epoch(&self, account: &str) -> u64 {
+        match self.0 {
+            Some(_) => self.epoch_of_slot(self.slot(account)),
+            None => 0,
+        }
+    }
+
+    /// Like [`Peers::epoch`], for all accounts of a slot.
+    pub fn epoch_of_slot(&self, slot: Slot) -> u64 {
         let shared = self.0.as_ref();
-        shared.map_or(0, |shared| {
-            shared.local_slots.of(self.slot(account)).opened_revision()
-        })
+        shared.map_or(0, |shared| shared.local_slots.of(slot).opened_revision())
     }
 
     pub async fn until(&self, condition: impl Fn(&View) -> bool) {

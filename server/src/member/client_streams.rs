@@ -6,6 +6,9 @@
 //!
 //! When the slot moves, the old home *gives the stream back* to the member that has the socket, which forwards it to the new
 //! home. That keeps a stream from passing through a chain of members.
+//!
+//! If the home fails, the member that has the socket rebuilds the stream's state from what it has kept, and forwards that to the
+//! next home in the same way. The stream then *follows* its session, and the client stays connected.
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -13,19 +16,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes};
+use eider_base::byte_stream::Interrupted;
 use eider_base::slots::{NOBODY, Run, Slot, View};
 use eider_c2s::bind;
-use eider_cluster::{Link, WireEnd};
-use eider_core::peers::BindingGuard;
+use eider_cluster::{Link, RelayEnd, WireEnd};
+use eider_core::peers::{BindingGuard, FeatureLevel};
 use eider_core::sessions::control::StreamForwarder;
 use eider_net::stream::client_stream::ClientStream;
-use eider_net::stream::{Authenticated, Home, Transport};
+use eider_net::stream::{Authenticated, Home, Transport, handover_after_failure, split_handover};
 use eider_xmpp::jid::BareJid;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::time::{timeout, timeout_at};
+use tokio::time::{sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::{Member, record, requests, shedding};
@@ -35,8 +39,15 @@ use super::{Member, record, requests, shedding};
 pub(super) const CLIENT: u8 = b'C';
 /// How long a forwarded client waits for a new home to become ready.
 const HOME_READY_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often a waiting client checks for a link to its home.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long a stream whose session has moved waits for the next home, and how long it then has for reaching that session.
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(15);
+/// While the database is unavailable, those waits last up to this much longer.
+const OUTAGE_TIME_MAX: Duration = Duration::from_secs(300);
+/// A database that has not answered for this long counts as unavailable. A stopping member asks it every three seconds.
+const OUTAGE_SILENCE: Duration = Duration::from_secs(5);
+const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a waiting client checks for a link to its home. Thousands wait in a failover, and a new view wakes them anyway.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// An account that returns within this time after a redirect is not redirected again: it may be unable to reach its home.
 const REDIRECT_COOLDOWN: Duration = Duration::from_secs(600);
 /// The number of redirected accounts that are remembered. At this limit, no more clients are redirected.
@@ -74,8 +85,15 @@ enum ClientHandling {
         home: WireEnd,
         /// The slot table revision from which a full member may close the connection.
         shed_from: u64,
+        sent: Sent,
     },
     Disconnect,
+}
+
+/// What was sent to the home of a relayed stream. If that home fails, the next one needs it.
+struct Sent {
+    home: Run,
+    state: Box<[u8]>,
 }
 
 enum HomeRoute {
@@ -84,8 +102,8 @@ enum HomeRoute {
 }
 
 impl Member {
-    /// Serves a client here, or forwards it to its home. If that home fails, the connection is closed without a stream error, and
-    /// the client reconnects.
+    /// Serves a client here, or forwards it to its home. If that home fails and the stream cannot follow its session, the
+    /// connection is closed without a stream error, and the client reconnects.
     pub fn serve(self: Arc<Self>, authenticated: Authenticated) -> impl Future<Output = ()> + Send {
         // Boxed and freed before the client is served, so that it does not enlarge the task of every idle client.
         let routing = Box::pin(self.clone().route(authenticated));
@@ -103,17 +121,18 @@ impl Member {
             .drive(Box::pin(self.route_forwarded(state, revision, socket)))
     }
 
-    /// Carries out the decision that `routing` makes for a client. If a relayed client is given back because its slot has moved,
-    /// routes the client again.
+    /// Carries out the decision that `routing` makes for a client. If a relayed client is given back because its slot has moved, or
+    /// can follow its session after a failure, routes the client again.
     async fn drive(self: Arc<Self>, mut routing: BoxFuture<'static, ClientHandling>) {
         loop {
-            let (mut client, home, shed_from) = match routing.await {
+            let (mut client, home, shed_from, sent) = match routing.await {
                 ClientHandling::Session(session) => return session.await,
                 ClientHandling::Relay {
                     client,
                     home,
                     shed_from,
-                } => (client, home, shed_from),
+                    sent,
+                } => (client, home, shed_from, sent),
                 ClientHandling::Disconnect => return,
             };
             // Boxed, so that the tasks of local sessions need no memory for it.
@@ -122,18 +141,58 @@ impl Member {
                 shed_from,
                 home.resumable_test(),
             ));
-            let returned = tokio::select! {
-                returned = eider_cluster::relay(&mut client, home) => returned,
+            let end = tokio::select! {
+                end = eider_cluster::relay_client(&mut client, home) => end,
                 () = self.relays.until_closed() => return,
-                () = shed => None,
+                () = shed => RelayEnd::Over,
             };
-            // A stream that is given back comes with the slot table revision, in 8 bytes, and then the client's state. Without
-            // that, the relay has ended for good, for example because the home has failed.
-            let returned = returned.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
-            let Some((revision, state)) = returned else {
+            let onward = match end {
+                // The slot table revision, in 8 bytes, comes before the stream's state.
+                RelayEnd::GivenBack(mut state) => state.try_get_u64().ok().map(|at| (at, state)),
+                // Any revision will do, because a home without a link is never chosen.
+                RelayEnd::Interrupted(stream) => self
+                    .state_for_next_home(&sent, stream)
+                    .map(|state| (0, state)),
+                RelayEnd::Over => None,
+            };
+            let Some((revision, state)) = onward else {
                 return self.relays.pace_disconnect().await;
             };
             routing = Box::pin(self.clone().route_forwarded(state, revision, client));
+        }
+    }
+
+    /// The state with which a stream follows its session after the link to its home was lost. `None` if it cannot.
+    fn state_for_next_home(&self, sent: &Sent, stream: Interrupted) -> Option<Bytes> {
+        // In a partition the home keeps its slots, and the client reaches it sooner through another member.
+        let is_partition = self.election.get()?.is_partitioned_from(sent.home);
+        if is_partition || !self.peers.all_support(FeatureLevel::V0_6) {
+            return None;
+        }
+        handover_after_failure(&sent.state, stream, ARRIVAL_TIMEOUT)
+    }
+
+    /// Like `timeout`, but the time starts again while the database is unavailable. No home can open a slot then, and a client that
+    /// was disconnected could not log in.
+    async fn timeout_after_outage<T>(
+        &self,
+        time_limit: Duration,
+        waiting: impl Future<Output = T>,
+    ) -> Option<T> {
+        let expiring = async {
+            let mut deadline = Instant::now() + time_limit;
+            let latest = deadline + OUTAGE_TIME_MAX;
+            while Instant::now() < deadline {
+                sleep(OUTAGE_CHECK_INTERVAL).await;
+                if self.storage.answering_server(OUTAGE_SILENCE).is_none() {
+                    deadline = latest.min(Instant::now() + time_limit);
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            done = waiting => Some(done),
+            () = expiring => None,
         }
     }
 
@@ -160,12 +219,14 @@ impl Member {
         socket: Transport,
     ) -> Option<Authenticated> {
         // The sender may have learned of this home before the home was ready.
-        let seen = timeout(
-            HOME_READY_TIMEOUT,
-            self.peers.until(|view| view.revision >= revision),
-        );
+        let seen = self.peers.until(|view| view.revision >= revision);
+        let seen = self.timeout_after_outage(HOME_READY_TIMEOUT, seen);
         let stop = self.stop_for(socket.can_give_back());
-        stop.run_until_cancelled(seen).await?.ok()?;
+        let Some(seen) = stop.run_until_cancelled(seen).await else {
+            socket.abandon();
+            return None;
+        };
+        seen?;
         let (parts, config) = (self.core()?.parts, self.setup.reloader.current());
         let home = Home {
             config: &config,
@@ -202,11 +263,7 @@ impl Member {
             );
             self.stop_for(false).run_until_cancelled(input).await;
         }
-        let home_ready = timeout_at(authenticated.deadline.into(), self.wait_for_home(slot));
-        let can_give_back = authenticated.transport.can_give_back();
-        // After the relays have ended, routing goes on only for a stream whose session is moving and which can be given back.
-        let stop = self.stop_for(can_give_back && authenticated.moved_session.is_some());
-        let Some(Ok(Some((view, home)))) = stop.run_until_cancelled(home_ready).await else {
+        let Some((view, home)) = self.find_home(slot, &mut authenticated).await else {
             return ClientHandling::Disconnect;
         };
         let link = match home {
@@ -226,18 +283,52 @@ impl Member {
             Some(_) => view.revision,
             None => view.revision + 1,
         };
-        let (state, client) = authenticated.into_handover();
-        let payload = [&view.revision.to_be_bytes()[..], &state].concat();
-        if can_give_back {
+        let (handover, client) = authenticated.into_handover();
+        let payload = [&view.revision.to_be_bytes()[..], &handover].concat();
+        if client.can_give_back() {
             let giving_back = timeout(HOME_READY_TIMEOUT, give_back(payload, client));
             return ClientHandling::Session(Box::pin(giving_back.map(drop)));
         }
-        let purpose = requests::purpose(CLIENT, &payload);
+        let Some((state, input)) = split_handover(handover) else {
+            return ClientHandling::Disconnect;
+        };
         ClientHandling::Relay {
             client,
-            home: link.open(purpose),
+            home: link.open_for_client(requests::purpose(CLIENT, &payload), &input),
             shed_from,
+            sent: Sent {
+                home: link.peer.0,
+                state: Box::from(&state[..]),
+            },
         }
+    }
+
+    /// Waits for a client's home. `None` if the client's time or this member's runs out.
+    async fn find_home(
+        &self,
+        slot: Slot,
+        client: &mut Authenticated,
+    ) -> Option<(Arc<View>, HomeRoute)> {
+        let waiting = self.wait_for_home(slot);
+        if client.moved_session.is_none() {
+            let waiting = timeout_at(client.deadline.into(), waiting);
+            return self
+                .stop_for(false)
+                .run_until_cancelled(waiting)
+                .await?
+                .ok()?;
+        }
+
+        // After the relays have ended, routing goes on only for a stream whose session is moving and which can be given back.
+        let stop = self.stop_for(client.transport.can_give_back());
+        let waiting = self.timeout_after_outage(ARRIVAL_TIMEOUT, waiting);
+        let Some(found) = stop.run_until_cancelled(waiting).await else {
+            // The move will end as a takeover.
+            client.transport.abandon();
+            return None;
+        };
+        client.deadline = Instant::now() + ARRIVAL_TIMEOUT;
+        found?
     }
 
     /// Waits until a slot accepts clients. Returns the view at that time, and the home.

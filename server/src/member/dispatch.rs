@@ -9,8 +9,10 @@
 
 mod groups;
 mod handlers;
+pub(super) mod mirrors;
 mod rooms;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +22,6 @@ use eider_admin::socket::Starting;
 use eider_base::fault::Pause;
 use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
 use eider_base::tasks;
-use eider_c2s::anonymous::Anonymous;
 use eider_c2s::mirrors::Mirrors;
 use eider_c2s::remote_rooms;
 use eider_c2s::session::SessionParts;
@@ -31,7 +32,6 @@ use eider_core::messages::notices::Notices;
 use eider_core::peers::{Arrival, Encode, MessageHandler, Push, messages};
 use eider_core::roster::Rosters;
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::control::Control;
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::joined_rooms::Seat;
 use eider_core::sessions::mailbox::Origin;
@@ -44,8 +44,9 @@ use eider_xep::pep::Pep;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Kind, Stanza, error_reply};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 
-/// How long the mirrors of a dead run are kept. All its slots have a new home by then.
+/// How long the mirrors of a dead run are kept at least. Its slots have new homes by then, unless the database is unavailable.
 const MIRROR_RETENTION: Duration = Duration::from_secs(120);
 
 /// The parts of the core that the handlers of peer messages use.
@@ -63,8 +64,8 @@ pub(crate) struct Dispatcher {
     /// The handler of administrative operations, which changes as the server starts and stops.
     pub answers: Starting,
     pub mirrors: Arc<Mirrors>,
-    /// Anonymous sessions that their old home has sent here, until this member takes their slots.
-    pub anonymous: Anonymous,
+    /// The runs that have recently exited after finishing all their writes, or are about to.
+    pub clean_exits: Arc<Mutex<BTreeSet<Run>>>,
     pub reloader: Option<Arc<Reloader>>,
 }
 
@@ -112,33 +113,16 @@ impl MessageHandler for Dispatcher {
         let is_failed = |slot: &Slot| dead_runs.contains(&old_view.home(*slot));
         let failed_slots: Slots = Slot::all().filter(is_failed).collect();
         if !dead_runs.is_empty() {
-            sessions.remote_sessions.are_dead(dead_runs);
-            // Start the rooms' grace period for occupants whose sessions were on the dead runs.
-            self.parts.router.rooms().await_absent();
-            // The dead members may have changed account data without invalidating our caches.
-            let peers = &sessions.peers;
-            self.cache
-                .forget_where(|name| !peers.serves(peers.slot(name)));
-            self.rosters.forget_all();
-            self.repeat_presence(&failed_slots);
-            // A room's home may have stored that push notifications are due, and died before it told this member. `recover` looks
-            // for them in the slots that are already served here, and in the newly taken slots of its argument, here none.
-            self.parts.presence.push.recover(Slots::new());
-            let (mirrors, dead_runs) = (self.mirrors.clone(), dead_runs.to_vec());
-            tasks::spawn(async move {
-                tokio::time::sleep(MIRROR_RETENTION).await;
-                dead_runs.into_iter().for_each(|run| mirrors.forget(run));
-            });
+            self.runs_ended(dead_runs, &failed_slots);
         }
         self.streams_ended(moved_slots, &old_view, &failed_slots);
         if moved_slots.is_empty() {
             return Vec::new();
         }
-        // Drop the mirrors of dead runs for the moved slots: `inherit` removes them, and its result is not needed. The new homes
-        // have restored what they could, and mirrors left here could later bring back sessions that have ended. Runs that died
-        // before this change count too, and are recognised by having no `mailboxes`.
+        // The new homes have restored what they could, and mirrors left here could later bring back sessions that have ended.
+        // Runs that died before this change count too, and are recognised by having no `mailboxes`.
         let is_dead = |run| dead_runs.contains(&run) || sessions.peers.mailboxes(run).is_none();
-        drop(self.mirrors.inherit(is_dead, moved_slots));
+        self.mirrors.forget_orphans(is_dead, moved_slots);
         self.seats(|room, session_slot| {
             moved_slots.contains(&room) || moved_slots.contains(&session_slot)
         })
@@ -147,15 +131,49 @@ impl MessageHandler for Dispatcher {
     /// Notifies the sessions in these slots, whose mirrors now belong on another member.
     fn successors_changed(&self, slots: &Slots) {
         let sessions = &self.parts.sessions;
-        for session in sessions.all() {
-            if slots.contains(&sessions.peers.slot(session.bare.as_str())) {
-                let _ = session.mailbox.control(Control::Reconfigured);
-            }
+        let mut affected = sessions.all();
+        affected.retain(|session| slots.contains(&sessions.peers.slot(session.bare.as_str())));
+        if !affected.is_empty() {
+            tasks::spawn(mirrors::renew(affected));
         }
     }
 }
 
 impl Dispatcher {
+    /// Whether a run that is gone had finished its writes, and had notified this member of all its changes.
+    pub fn has_exited_cleanly(&self, run: Run) -> bool {
+        self.clean_exits.lock().contains(&run)
+    }
+
+    /// Repairs this member's state after these runs have exited or failed. `failed_slots` are the slots that they still had.
+    fn runs_ended(&self, dead_runs: &[Run], failed_slots: &Slots) {
+        let (sessions, peers) = (&self.parts.sessions, self.parts.sessions.peers.clone());
+        sessions.remote_sessions.are_dead(dead_runs);
+        // Start the rooms' grace period for occupants whose sessions were on the dead runs.
+        self.parts.router.rooms().await_absent();
+        if !dead_runs.iter().all(|run| self.has_exited_cleanly(*run)) {
+            // A failed member may have changed account data without invalidating our caches.
+            self.cache
+                .forget_where(|name| !peers.serves(peers.slot(name)));
+            self.rosters.forget_all();
+        }
+        self.repeat_presence(failed_slots);
+        // A room's home may have stored that push notifications are due, and died before it told this member. `recover` looks
+        // for them in the slots that are already served here, and in the newly taken slots of its argument, here none.
+        self.parts.presence.push.recover(Slots::new());
+
+        let (mirrors, clean_exits) = (self.mirrors.clone(), self.clean_exits.clone());
+        let dead_runs = dead_runs.to_vec();
+        tasks::spawn(async move {
+            tokio::time::sleep(MIRROR_RETENTION).await;
+            peers.until(|view| !view.homes.contains(&NOBODY)).await;
+            for run in dead_runs {
+                mirrors.forget(run);
+                clean_exits.lock().remove(&run);
+            }
+        });
+    }
+
     /// Repeats the presence that the failed homes of these slots may have accepted, but not passed on.
     fn repeat_presence(&self, failed_slots: &Slots) {
         if !failed_slots.is_empty() {

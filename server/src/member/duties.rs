@@ -1,7 +1,7 @@
 //! The cluster's callbacks into a member: becoming the keeper, taking and releasing slots, and accepting wires.
 //!
 //! Slots arrive in two steps: `open` restores their state, and then `follow` switches to the view that names this run as their
-//! home. In a *handover*, the old home is alive and has saved their sessions in `close`. In a *failover*, it is dead.
+//! home. In a *handover*, the old home is alive and has sent their sessions in `close`. In a *failover*, it is dead.
 //!
 //! A member must *claim* the database before it commits messages. Its archive writer then holds an advisory lock of its own.
 //!
@@ -15,7 +15,10 @@ use bytes::{Buf, Bytes};
 use eider_base::fault::Pause;
 use eider_base::slots::{Run, Slot, Slots, View};
 use eider_base::{slots, tasks};
-use eider_cluster::{KeeperElection, Serving, SlotReadiness, SlotWork, Version, WireEnd};
+use eider_c2s::mirrors::{Inheritance, RunState};
+use eider_cluster::{
+    ClosedSlots, KeeperElection, Moves, Serving, SlotReadiness, SlotWork, Version, WireEnd,
+};
 use eider_core::peers::{Peers, Pipe, messages};
 use eider_net::stream::Transport;
 use eider_storage::{AccountId, Timestamp};
@@ -24,11 +27,13 @@ use raft_store::Expect;
 use raft_store::ids::MemberId;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::client_streams::CLIENT;
+use super::dispatch::mirrors::finish_handover;
 use super::{EXIT_FENCED, Member, record, requests};
 use crate::server::core::Core;
-use crate::server::{self, Setup, session_transfer};
+use crate::server::{self, Setup, session_restore, session_transfer};
 
 /// Wire kind: the channel of peer messages from another member. The id of the sending run follows.
 pub(super) const PEER_CHANNEL: u8 = b'p';
@@ -39,6 +44,8 @@ pub(super) const FORWARDED_CHANNEL: u8 = b'P';
 const FORWARD_LIFETIME: Duration = Duration::from_secs(30);
 /// The pause after a database error while taking slots or becoming the keeper.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// If the database has answered within this time, a move begins without asking it again.
+const RECENT_ANSWER: Duration = Duration::from_millis(100);
 /// The key under which the Raft store has the time of the last failover, in microseconds.
 const TAKEOVER_KEY: &[u8] = b"takeover";
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -91,6 +98,7 @@ impl Member {
         let mut receiver = link.open(requests::purpose(PEER_CHANNEL, &runs));
         sender.relax();
         receiver.relax();
+        sender.widen();
         let copying = tokio::io::copy_bidirectional(&mut sender, &mut receiver);
         let _ = tokio::time::timeout(FORWARD_LIFETIME, copying).await;
         Some(())
@@ -111,7 +119,7 @@ impl Member {
         }
     }
 
-    /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile. Exits if this run
+    /// Retries until the database operation succeeds. Returns `None` if a shutdown has no more time for it. Exits if this run
     /// has been fenced.
     async fn retry<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
     where
@@ -125,15 +133,15 @@ impl Member {
         }
     }
 
-    /// Pauses after a database error, or exits if the error says that this run is fenced. `None` if the server is told to stop.
+    /// Pauses after a database error, or exits if the error says that this run is fenced. `None` once a shutdown has given up
+    /// moving slots. Until then it needs the slots that it has closed in vain, and the sessions of those that it is taking.
     async fn wait_after(&self, error: &eider_storage::Error) -> Option<()> {
         if *error == eider_storage::Error::Fenced {
             eider_cluster::KeeperDuties::end(self, "the other members have declared it dead");
         }
         tracing::error!("cannot start serving yet, will retry: {error}");
-        let stop = self.setup.lifecycle.soft_stop();
-        stop.run_until_cancelled(tokio::time::sleep(RETRY_DELAY))
-            .await
+        let pause = tokio::time::sleep(RETRY_DELAY);
+        self.relays.ended.run_until_cancelled(pause).await
     }
 
     /// Starts the keeper's services (components and maintenance) as soon as the database allows it.
@@ -231,21 +239,31 @@ impl Member {
             .all(|slot| live_runs.contains(&previous_view.home(*slot)));
 
         // A slot that was too busy to close has not left this member, so its sessions and cached data are still here.
-        let arriving: Slots = slots
-            .iter()
-            .copied()
-            .filter(|slot| !peers.keeps(*slot))
-            .collect();
+        let is_arriving = |slot: &Slot| *slot != Slot::KEEPER && !peers.keeps(*slot);
+        let arriving: Slots = slots.iter().copied().filter(is_arriving).collect();
         if !arriving.is_empty() {
+            let state_of = |run: Run| {
+                if live_runs.contains(&run) {
+                    RunState::Alive
+                } else if core.dispatcher.has_exited_cleanly(run) {
+                    RunState::Left
+                } else {
+                    RunState::Failed
+                }
+            };
             // A member that has just joined was not notified of earlier changes, and a failed one may have sent no notification.
             let has_slots = Slot::of_names().any(|slot| peers.is_own(previous_view.home(slot)));
-            self.forget_about(core, &arriving, is_handover && has_slots);
-            self.restore_sessions(core, &arriving, live_runs).await;
+            let has_failed = |slot: &Slot| state_of(previous_view.home(*slot)) == RunState::Failed;
+            self.forget_about(
+                core,
+                &arriving,
+                has_slots && !arriving.iter().any(has_failed),
+            );
+
+            let mirrors = &core.dispatcher.mirrors;
+            let inheritance = mirrors.inherit(peers.own_run(), &arriving, &previous_view, state_of);
+            self.restore_sessions(core, &arriving, inheritance).await?;
         }
-        // Anonymous sessions are not saved in the database. Their old home has sent them directly to this member, which holds
-        // them until now. Only those that came from the slot's last home are restored.
-        let has_moved_here = |slot, from| slots.contains(&slot) && previous_view.home(slot) == from;
-        session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_moved_here));
 
         parts.presence.push.recover(slots.clone());
         let takeover_time = if is_handover {
@@ -290,34 +308,44 @@ impl Member {
         core.parts.resends.suspect_all(is_in_slots);
     }
 
-    /// Restores the sessions of these slots from the database, and from this member's mirrors (backups of other members' sessions).
-    async fn restore_sessions(&self, core: &Core, slots: &Slots, live_runs: &BTreeSet<Run>) {
-        let is_in_slots = |name: &str| self.is_in(slots, name);
-        // Only the mirrors from dead runs are needed, because a live home has saved its sessions in the database.
-        let mirrored = (core.dispatcher.mirrors).inherit(|run| !live_runs.contains(&run), slots);
-        let mut mirrored: Vec<_> = mirrored.collect();
-        let (mirrors, mut claimed) = (mirrored.len(), Vec::new());
+    /// Restores the sessions of these slots: those that this member has inherited, and those that a shutdown has saved.
+    async fn restore_sessions(
+        &self,
+        core: &Core,
+        slots: &Slots,
+        inheritance: Inheritance,
+    ) -> Option<()> {
+        let (parts, inherited) = (&*core.parts, inheritance.sessions);
         Pause::BeforeClaim.sleep().await;
+        let progress = self
+            .retry(|| session_restore::read_progress(parts, &inherited))
+            .await?;
 
-        // `take` moves the mirrored and the saved sessions into `claimed`, and deletes them from the database. It keeps its
-        // progress after an error. If the server is told to stop, the sessions claimed so far are still restored, because the
-        // database no longer has them.
-        while let Err(error) =
-            session_transfer::take(&core.parts, is_in_slots, &mut mirrored, &mut claimed).await
-        {
-            if self.wait_after(&error).await.is_none() {
-                break;
+        // The saved sessions come first, because they are newer than any copies. If a shutdown ends the attempts, those that were
+        // taken so far are still restored, because the database no longer has them.
+        let mut arrivals = Vec::new();
+        let is_in_slots = |name: &str| self.is_in(slots, name);
+        if !inheritance.is_complete {
+            while let Err(error) =
+                session_restore::take_saved(parts, is_in_slots, &mut arrivals).await
+            {
+                if self.wait_after(&error).await.is_none() {
+                    break;
+                }
             }
         }
         Pause::SessionsClaimed.sleep().await;
 
-        let sessions = session_transfer::restore(&core.parts, claimed);
+        let mirrors = inherited.len();
+        arrivals.extend(session_restore::with_progress(inherited, &progress));
+        let sessions = session_restore::restore(&core.parts, arrivals);
         tracing::info!(
             slots = slots.len(),
             sessions,
             mirrors,
             "took over slots of accounts and rooms"
         );
+        Some(())
     }
 }
 
@@ -370,7 +398,11 @@ impl eider_cluster::KeeperDuties for Member {
             tasks.spawn_on(serving, &main_runtime);
         } else {
             // Not spawned on `tasks`, for which the shutdown waits, because `eider trace` runs for as long as the server does.
-            let stop = self.setup.lifecycle.hard_stop().clone();
+            // A channel is read until the exit, because the last step of a shutdown waits for an answer.
+            let stop = match kind {
+                PEER_CHANNEL => CancellationToken::new(),
+                _ => self.setup.lifecycle.hard_stop().clone(),
+            };
             let serving = async move { self.serve_wire(kind, purpose, end).await };
             main_runtime.spawn(stop.run_until_cancelled_owned(serving));
         }
@@ -407,9 +439,15 @@ impl Serving for Member {
     fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             Pause::BeforeView.sleep().await;
-            let peers = self.peers.clone();
-            self.on_main_runtime(async move { peers.follow(view, &opened) })
-                .await;
+            let (peers, mirrors) = (self.peers.clone(), self.cluster_commands.mirrors.clone());
+            let following = async move {
+                let revision = view.revision;
+                peers.follow(view, &opened);
+                if !opened.is_empty() {
+                    tasks::spawn(finish_handover(peers, mirrors, opened, revision));
+                }
+            };
+            self.on_main_runtime(following).await;
         })
     }
 
@@ -437,25 +475,38 @@ impl Serving for Member {
         })
     }
 
-    fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> BoxFuture<'static, Slots> {
+    fn has_database(self: Arc<Self>) -> BoxFuture<'static, bool> {
+        Box::pin(async move {
+            if self.storage.answering_server(RECENT_ANSWER).is_some() {
+                return true;
+            }
+            let storage = self.storage.clone();
+            self.on_main_runtime(async move { storage.ping().await.is_ok() })
+                .await
+        })
+    }
+
+    fn close(
+        self: Arc<Self>,
+        moves: Moves,
+        time_limit: Duration,
+    ) -> BoxFuture<'static, ClosedSlots> {
         Box::pin(async move {
             let Some(core) = self.core() else {
-                return Slots::new();
+                return ClosedSlots::default();
             };
             // This member forwards the streams of the moved sessions to their new home.
             let forwarder = self.clone();
             let giving = async move {
+                let (parts, dispatcher) = (&core.parts, &core.dispatcher);
                 // The rebalancer closes slots of domains and slots of accounts and rooms in separate calls.
-                if slots.iter().all(|slot| slot.is_of_domains()) {
-                    session_transfer::give_domains(
-                        &core.parts,
-                        &core.dispatcher.servers,
-                        slots,
-                        time_limit,
-                    )
-                    .await
+                if moves.keys().all(|slot| slot.is_of_domains()) {
+                    let (servers, slots) = (&dispatcher.servers, moves.into_keys().collect());
+                    let closed = session_transfer::give_domains(parts, servers, slots, time_limit);
+                    ClosedSlots::from(closed.await)
                 } else {
-                    session_transfer::give_away(&core.parts, slots, time_limit, forwarder).await
+                    let mirrors = &dispatcher.mirrors;
+                    session_transfer::give_away(parts, mirrors, moves, time_limit, forwarder).await
                 }
             };
             self.on_main_runtime(giving).await

@@ -14,8 +14,8 @@ use eider_base::sealed_ids::{KEY_LEN_BYTES, SealedIds};
 use eider_base::slots::{Slot, Slots};
 use eider_base::tasks;
 use eider_base::trace::Tracer;
-use eider_c2s::anonymous::Anonymous;
 use eider_c2s::catch_up::OwedMessages;
+use eider_c2s::login_reads::LoginReads;
 use eider_c2s::router::{Router, RouterParts};
 use eider_c2s::saver::Saver;
 use eider_c2s::session::SessionParts;
@@ -58,7 +58,7 @@ use crate::member::dispatch::Dispatcher;
 use crate::member::server_streams::StreamHandlers;
 use crate::server::extensions::{ExtensionParts, Extensions};
 use crate::server::keys::{ids, secret};
-use crate::server::session_transfer;
+use crate::server::session_restore;
 
 /// The dependencies of a [`Core`].
 pub struct CoreParts {
@@ -215,9 +215,9 @@ impl Core {
     /// # Errors
     /// If a database query fails.
     pub async fn restore_sessions(&self) -> Result<usize, eider_storage::Error> {
-        let mut claimed = Vec::new();
-        session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut claimed).await?;
-        let resumable = session_transfer::restore(&self.parts, claimed);
+        let mut arrivals = Vec::new();
+        session_restore::take_saved(&self.parts, |_| true, &mut arrivals).await?;
+        let resumable = session_restore::restore(&self.parts, arrivals);
         self.announce_lost_sessions(self.parts.presence.leftover_records(|_| true).await?);
         // On a single server, `Slot::KEEPER` stands for all domains and accounts. Record that the restart has broken the streams
         // to remote servers, and queue the push notifications that were still pending.
@@ -399,6 +399,7 @@ async fn build_services(
         catch_up: Arc::new(OwedMessages::new(storage.clone(), delivery, cache.clone())),
         stanza_ids,
         saver: Saver::start(storage.clone()),
+        login_reads: LoginReads::start(storage.clone()),
         last_logins: LastLogins::start(storage.clone()),
         storage,
         writer,
@@ -447,7 +448,7 @@ async fn build_dispatcher(
         groups: extensions.groups.clone(),
         answers: deps.answers.clone(),
         mirrors: Arc::default(),
-        anonymous: Anonymous::default(),
+        clean_exits: Arc::default(),
         reloader: deps.reloader.clone(),
     })
 }

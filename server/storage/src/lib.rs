@@ -156,7 +156,7 @@ pub use roster::{
     Subscription,
 };
 pub use search::{Search, SearchPage};
-pub use sessions::{SavedSession, SavedSessions, SessionRecord, TakenSession};
+pub use sessions::{DeliveryProgress, SavedSession, SavedSessions, SessionRecord, TakenSession};
 pub use sqlite::reserve::release_disk_reserve;
 pub use sqlite::salvage::salvage;
 pub use stored_hosts::{

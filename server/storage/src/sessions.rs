@@ -21,13 +21,19 @@ pub struct SavedSession {
 /// Delivery debts are looked for in fewer than this many rows above the watermark. If there are more, some may be owed.
 pub(crate) const DEBT_CHECK_ROWS: i64 = 64;
 
+/// How far an account's messages have been delivered.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeliveryProgress {
+    pub watermark: Watermark,
+    /// Whether the archive certainly has no delivery debt above the watermark.
+    pub is_owed_nothing: bool,
+}
+
 /// A session that has been removed from the database, with the state of its account's archive at that moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TakenSession {
     pub session: SavedSession,
-    pub watermark: Watermark,
-    /// Whether the archive certainly has no delivery debt above the watermark.
-    pub is_owed_nothing: bool,
+    pub progress: DeliveryProgress,
 }
 
 /// The record of a session that remote contacts or rooms see as available. It survives a crash, so that the restarted server or
@@ -50,7 +56,7 @@ pub trait SavedSessions: Sql {
 
     /// The id of each saved session, with the bare JID of its account.
     async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error> {
-        // Each batch of a slot move lists a few rows. For a join, PostgreSQL may read all accounts.
+        // A takeover lists a few rows. For a join, PostgreSQL may read all accounts.
         let sql = "SELECT s.id, (SELECT a.localpart || '@' || a.host FROM account a WHERE a.id = s.account)
                    FROM saved_session s";
         let rows = self.select(statement!(sql)).await?;
@@ -61,6 +67,12 @@ pub trait SavedSessions: Sql {
 
     /// Deletes and returns these sessions in one transaction, so that each is taken only once.
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<TakenSession>, Error>;
+
+    /// The progress of those of these accounts that exist, for sessions that arrive from another member of a cluster.
+    async fn sessions_progress(
+        &self,
+        accounts: &[AccountId],
+    ) -> Result<Vec<(AccountId, DeliveryProgress)>, Error>;
 
     /// Writes the records in `kept` and deletes those in `removed`, in one transaction. Each key may occur only once.
     async fn session_records_set(

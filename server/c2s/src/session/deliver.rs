@@ -30,7 +30,7 @@ const REQUEST_AFTER: Duration = Duration::from_secs(2);
 /// For this long after the login, that delay does not apply to owed messages.
 const SHORT_VISIT: Duration = Duration::from_secs(10);
 /// A stanza that was held back for this long gets a `<delay/>`, even if its client stayed connected.
-const LATE_SECONDS: u64 = 10;
+pub(super) const LATE_SECONDS: u64 = 10;
 
 impl Session {
     /// Whether so much output is pending that new stanzas must stay in their queues.
@@ -270,12 +270,13 @@ impl Session {
 
     /// Writes the pending output. The session's mirror must already have been updated with it.
     pub(super) fn write(&mut self, cx: &mut Context<'_>) -> Progress {
+        if (self.stream.as_ref()).is_none_or(|stream| stream.is_flushed()) {
+            return Progress::None;
+        }
+        self.mark_output();
         let Some(stream) = self.stream.as_mut() else {
             return Progress::None;
         };
-        if stream.is_flushed() {
-            return Progress::None;
-        }
         if self.paid_when_written.is_empty() {
             stream.confirm_writes(false);
         }

@@ -6,19 +6,19 @@
 //! queued for output or already sent. `client_state` holds stanzas back while the client is inactive (XEP-0352).
 //! `behind_catch_up` has those that wait until the catch-up has read the older owed messages from storage. The mailbox has
 //! those that the session has not read yet. `unregister` passes the stanzas of all four to the router as undelivered, while
-//! `save` collects them in the stream management queue, which is saved with the session.
+//! `capture` collects them in the stream management queue, which is saved with the session.
 
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use eider_base::lifecycle::close_promptly;
+use eider_base::lifecycle::{STOP_CLOSE_TIMEOUT, close_promptly};
 use eider_base::tasks;
 use eider_core::messages::delivery::is_groupchat;
-use eider_core::peers::messages;
-use eider_core::peers::messages::MovingSession;
+use eider_core::peers::messages::DepartedSession;
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::control::Control;
+use eider_core::sessions::control::{Control, Departure};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::mailbox::{Delivery, Gap, Mail, Queued};
 use eider_net::stream::Kick;
@@ -33,9 +33,6 @@ use crate::stream_management::Sent;
 
 /// The longest time that a moving session keeps its client waiting for the slot to reach its next home.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// How long a moving session retries saving while the database is unavailable. Its slot cannot move meanwhile.
-const SAVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why a session ended.
 #[derive(Debug, Clone)]
@@ -166,33 +163,97 @@ impl Session {
         }
     }
 
-    /// Saves the session for the next start, or for the next home of its slot. Returns false if the session cannot continue there
-    /// or was not saved, so that the caller must end it.
+    /// Saves the session for the next start, or for the next home of its slot. Returns false if the session cannot continue there,
+    /// so that the caller must end it.
     ///
     /// A session can continue in two ways. In a move, its open stream may be *detached* and forwarded to the next home, so that
     /// the client stays connected. Otherwise the client must be able to log in again and resume (`outlasts_stream`).
     async fn suspend(&mut self) -> bool {
+        if self.parts.draining.is_cancelled() {
+            // A shutdown can overtake a move, which then never ends.
+            self.pending_move = None;
+            return self.outlasts_stream() && self.save_for_restart().await;
+        }
+        // A session that was bound too late has no part in the move.
+        let Some(pending) = self.pending_move.as_ref() else {
+            return false;
+        };
+        let departure = pending.departure.clone();
+        self.depart(&departure).await
+    }
+
+    /// Adds the session to a move, which needs no database and cannot fail: if the slot stays, this member restores the session.
+    async fn depart(&mut self, departure: &Departure) -> bool {
         let detached = self.detach_for_move().await;
-        let can_continue = detached.is_some() || self.outlasts_stream();
-        if !(can_continue && self.save().await) {
-            // Put a detached stream back, so that the caller can send the stream error on it.
-            self.stream = self
-                .stream
-                .take()
-                .or(detached.map(|detached| detached.stream));
+        if detached.is_none() && !self.outlasts_stream() {
             return false;
         }
+        let Some((id, saved)) = self.capture() else {
+            return false;
+        };
+        let session = DepartedSession {
+            key: self.handle.key,
+            id,
+            account: self.account().map(|account| account.0),
+            saved_json: serde_json::to_string(&saved).expect("texts and numbers"),
+        };
+        let slot = self.parts.sessions.peers.slot(self.handle.bare.as_str());
+        departure.sessions.lock().push((slot, session));
+        self.unregister_moved();
+
+        departure.delivered.cancelled().await;
         self.end_mirror();
         if let Some(detached) = detached {
             self.transfer_stream(detached);
         }
-        // The server is not shutting down, so this is a slot move.
-        if !self.parts.draining.is_cancelled() {
-            self.move_away().await;
+        if self.stream.is_some() || self.pending_resume.is_some() {
+            // Disconnect the client only when it can reconnect: the slot has another home, or is open here again.
+            let peers = &self.parts.sessions.peers;
+            let moved = peers.until(|view| peers.admits(slot) || !peers.is_own(view.home(slot)));
+            let _ = tokio::time::timeout(MOVE_TIMEOUT, moved).await;
+            self.send_acknowledgement();
+            self.close_streams().await;
         }
-        self.close_unfinished().await;
+        true
+    }
+
+    /// Stores the session in the database. If that fails in a cluster, the session is left to its mirror, as in a crash.
+    async fn save_for_restart(&mut self) -> bool {
+        let Some(((id, saved), account)) = self.capture().zip(self.account()) else {
+            return false;
+        };
+        let is_saved = match saved.stored(id, account) {
+            Some(stored) => self.parts.saver.save(stored).await,
+            None => false,
+        };
+
+        if is_saved {
+            self.leave_saved().await;
+        } else if self.mirrored.is_some() {
+            self.send_mirror_update();
+            // The pending output is not written, because the mirror has not confirmed it.
+            if let Some(stream) = self.stream.take() {
+                stream.abandon();
+            }
+        } else {
+            return false;
+        }
         self.handle.ended().cancel();
         true
+    }
+
+    /// Lets go of the mirror and the client of a session that is in the database. A stream that can follow its session stays open
+    /// at the member that has its socket.
+    async fn leave_saved(&mut self) {
+        self.send_acknowledgement();
+        let can_follow = self.mark_output();
+        self.end_mirror();
+        if let Some(mut stream) = self.stream.take_if(|_| can_follow) {
+            let _ =
+                tokio::time::timeout(STOP_CLOSE_TIMEOUT, poll_fn(|cx| stream.poll_write(cx))).await;
+            stream.abandon();
+        }
+        self.close_streams().await;
     }
 
     /// Removes the session from its account, and passes on the stanzas that its client never acknowledged.
@@ -211,8 +272,8 @@ impl Session {
         unregister_handle(&self.parts, &self.handle, undelivered).await;
     }
 
-    /// Saves the session with all its queued stanzas. Returns false if that failed.
-    async fn save(&mut self) -> bool {
+    /// Closes the mailbox, and returns the resumption id and the session with all its queued stanzas.
+    fn capture(&mut self) -> Option<(String, Saved)> {
         for delivery in self.client_state.release() {
             self.queue_output(delivery);
         }
@@ -238,7 +299,7 @@ impl Session {
                 Queued::Stanza(delivery) => self.queue_output(delivery),
             }
         }
-        let Some(sm) = &self.sm else { return false };
+        let sm = self.sm.as_ref()?;
         // `sent` is the bytes and stanzas that the client has sent. A session without a stream keeps its last stream's meter.
         let on_stream = self.stream.as_mut().map(|stream| stream.meter().totals());
         let sent = on_stream.or(self.meter.as_ref().map(|meter| meter.totals()));
@@ -254,47 +315,11 @@ impl Session {
         // If the previous home failed recently, the client may still resend messages, which the restored session must know.
         let orphaned = self.recent_failover();
         let saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
-        let id = sm.id.clone().unwrap_or_default();
-        self.store(id, &saved).await
+        Some((sm.id.clone()?, saved))
     }
 
-    /// Stores the session in the database. An anonymous session has no account row, so it is sent to all members instead.
-    async fn store(&mut self, id: String, saved: &Saved) -> bool {
-        let (parts, peers) = (&self.parts, &self.parts.sessions.peers);
-        let Some(account) = self.account() else {
-            let Ok(state) = serde_json::to_string(saved) else {
-                return false;
-            };
-            let name = self.handle.bare.as_str();
-            // If two homes report the same session, the one with the higher epoch is current.
-            let (slot, epoch) = (peers.slot(name), peers.epoch(name));
-            let moving = MovingSession {
-                slot,
-                epoch,
-                id,
-                state,
-            };
-            return peers
-                .send_to_all_confirmed(&messages::Anonymous { session: moving })
-                .await;
-        };
-        let (is_moving, deadline) = (self.pending_move.is_some(), Instant::now() + SAVE_TIMEOUT);
-        // Only a moving session retries, because a shutdown must not wait for the database. `stored` builds the database record,
-        // and is `None` only if the session cannot be serialized.
-        while let Some(stored) = saved.stored(id.clone(), account) {
-            if parts.saver.save(stored).await {
-                return true;
-            }
-            if !is_moving || parts.draining.is_cancelled() || deadline < Instant::now() {
-                break;
-            }
-        }
-        false
-    }
-
-    /// Unregisters a session that was saved for its next home, and waits until that home is known. If the stream does not move with
-    /// the session, the client is disconnected only then, so that it reconnects to the new home.
-    async fn move_away(&mut self) {
+    /// Unregisters a session that continues at the next home of its slot.
+    fn unregister_moved(&self) {
         let (parts, handle) = (&self.parts, &self.handle);
         if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
             parts.resumables.remove(id);
@@ -306,17 +331,11 @@ impl Session {
         handle.ended().cancel();
         // Stop the events of its subscribed rooms (MUC/Sub).
         parts.router.rooms().unfollow(handle);
-        let peers = &parts.sessions.peers;
-        let slot = peers.slot(handle.bare.as_str());
-        // Wait until the slot has another home, or is open here again because it did not move.
-        let moved = peers.until(|view| peers.admits(slot) || !peers.is_own(view.home(slot)));
-        let _ = tokio::time::timeout(MOVE_TIMEOUT, moved).await;
     }
 
-    /// Sends a last `<a/>`, then close_notify and FIN. There is no closing tag, so that the client keeps its session. A new
-    /// stream that was waiting to resume the session is closed in the same way.
-    async fn close_unfinished(&mut self) {
-        self.send_acknowledgement();
+    /// Sends close_notify and FIN. There is no closing tag, so that the client keeps its session. A new stream that was waiting to
+    /// resume the session is closed in the same way.
+    async fn close_streams(&mut self) {
         let resuming = self.pending_resume.take().map(|resume| resume.0);
         for stream in self
             .stream

@@ -198,7 +198,7 @@ impl Session {
         Progress::Some
     }
 
-    fn on_nonza(&mut self, bytes: Bytes) -> Progress {
+    pub(super) fn on_nonza(&mut self, bytes: Bytes) -> Progress {
         // Fast path for the most frequent nonza, in the forms that nearly all clients use.
         if matches!(
             &bytes[..],
@@ -336,9 +336,16 @@ impl Session {
         let Some(sm) = self.sm.as_mut() else {
             return self.unsupported();
         };
-        let Some(h) = element.attr("h").and_then(|h| h.parse().ok()) else {
+        let Some(h) = element.attr("h").and_then(|h| h.parse::<u32>().ok()) else {
             return self.end_with_error(StreamError::new(StreamCondition::BadFormat));
         };
+
+        // A stream that has followed its session repeats acknowledgements that the session may have passed.
+        if h.wrapping_sub(sm.acknowledged).cast_signed() < 0
+            && (self.stream.as_ref()).is_some_and(|stream| stream.may_repeat_input())
+        {
+            return Progress::Some;
+        }
 
         fault::reached(Point::AcknowledgementRead);
         sm.is_request_pending = false;
@@ -394,6 +401,7 @@ impl Session {
         self.sm = Some(Box::new(StreamManagement::new(id.clone(), resume)));
         self.begin_mirror();
         self.announce_if_resumable();
+        self.note_handled_input();
         self.enabled(id.as_deref(), self.resume_time())
     }
 
@@ -459,7 +467,7 @@ impl Session {
 }
 
 /// A cheap check of the first bytes. Only the parser decides whether it is a stanza.
-fn looks_like_stanza(bytes: &[u8]) -> bool {
+pub(super) fn looks_like_stanza(bytes: &[u8]) -> bool {
     [&b"<message"[..], b"<presence", b"<iq"]
         .iter()
         .any(|name| bytes.starts_with(name))

@@ -61,8 +61,9 @@ impl Session {
             progressed = true;
         }
 
-        // A move to another cluster member also waits for an empty inbox.
+        // A move to another cluster member also waits for an empty inbox, and takes a new stream along.
         if self.inbox.is_empty()
+            && self.pending_resume.is_none()
             && let Some(pending) = self.pending_move.as_mut()
             && let Some(done) = pending.done.take()
         {

@@ -4,8 +4,8 @@
 //! rest.
 //!
 //! A new stream either comes from a client that `Asked` to resume, or was `Carried` along, still connected, when the session
-//! moved from another cluster member. It waits in `pending_resume` until the session has handled the stanzas that it has already
-//! read.
+//! moved from another cluster member or that member failed (`following.rs`). It waits in `pending_resume` until the session has
+//! handled the stanzas that it has already read.
 //!
 //! A resumption promises the client that nothing was lost, so the session ends instead in two cases. First, after a failover the
 //! session is restored from its mirror, which may lack the latest stanzas, and the client's `h` may show that it has
@@ -92,7 +92,10 @@ impl Session {
                     failed,
                 },
             ) => self.resume(stream, previd, h, inline, failed),
-            (stream, Resume::Carried(transfer)) => self.take_carried(stream, transfer),
+            (stream, Resume::Carried(transfer)) if transfer.after_failure().is_some() => {
+                return self.take_followed(stream, transfer);
+            }
+            (stream, Resume::Carried(transfer)) => _ = self.take_carried(stream, transfer),
         }
         Progress::Some
     }
@@ -169,6 +172,7 @@ impl Session {
         self.attach(stream);
         self.announce_if_resumable();
         self.acks.on_new_stream();
+        self.note_handled_input();
 
         self.parts.metrics.sessions_waiting.dec();
         self.prior_wait = Duration::ZERO;
@@ -188,16 +192,22 @@ impl Session {
     }
 }
 
-/// Writes queued stanzas to a stream that has not received them.
+/// Writes queued stanzas to a stream that has not received them. Those that have waited long get a `<delay/>`.
 pub(super) fn resend<'a>(
     stream: &mut ClientStream,
     to: &SessionHandle,
     queue: impl IntoIterator<Item = &'a Sent>,
 ) {
+    let late_before = eider_base::clock::timestamp().minus_seconds(deliver::LATE_SECONDS);
     for sent in queue {
-        match Stanza::parse_stored(sent.bytes.clone()) {
-            Ok(stanza) => deliver::write(stream, to, &stanza),
-            Err(_) => stream.send(&sent.bytes),
+        let stanza = if sent.at <= late_before {
+            sent.delayed(to.bare.domain())
+        } else {
+            Stanza::parse_stored(sent.bytes.clone()).ok()
+        };
+        match stanza {
+            Some(stanza) => deliver::write(stream, to, &stanza),
+            None => stream.send(&sent.bytes),
         }
     }
 }

@@ -16,8 +16,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use eider_core::sessions::control::StreamForwarder;
-use eider_net::stream::MovedSession;
 use eider_net::stream::client_stream::ClientStream;
+use eider_net::stream::{Continuation, MovedSession};
 use tokio::time::{Instant, timeout};
 
 use super::Session;
@@ -66,7 +66,8 @@ impl Session {
 
     /// Returns the object that forwards the stream to the next home, if the account is moving and the stream can be forwarded.
     fn onward(&self) -> Option<Arc<dyn StreamForwarder>> {
-        let (onward, stream) = (&self.pending_move.as_ref()?.onward, self.stream.as_ref()?);
+        let onward = &self.pending_move.as_ref()?.departure.onward;
+        let stream = self.stream.as_ref()?;
         let can_carry = onward.can_carry(stream, self.outlasts_stream());
         can_carry.then(|| onward.clone())
     }
@@ -81,6 +82,7 @@ impl Session {
             FLUSH_TIMEOUT
         };
         self.flush_and_pay(time_limit).await;
+        self.mark_output();
         let mut stream = self.stream.take()?;
         // The meter counts the client's traffic against its limits. Keep a copy, because its totals are saved with the session.
         self.meter = Some(Box::new(stream.meter().clone()));
@@ -89,19 +91,28 @@ impl Session {
         let (is_managed, is_resumable) = (self.sm.is_some(), self.is_resumable());
         let sm = (self.sm)
             .get_or_insert_with(|| Box::new(StreamManagement::new(None, TRANSFER_TIMEOUT)));
-        let session = sm.id.get_or_insert_with(|| {
+        let id = sm.id.get_or_insert_with(|| {
             sm.resume = TRANSFER_TIMEOUT;
             // If the client has earlier failed to resume other sessions, it may still resend their messages. The id names those
             // sessions too, so that the next home can recognise such duplicates.
             let (now, watch) = (eider_base::clock::timestamp(), self.handle.resends.lock());
             (self.parts.resumables).register(&self.handle, now, watch.failed())
         });
+        let session = id.clone();
+        let continuation = stream.login_proof().map(|login| Continuation {
+            login: login.clone(),
+            handled: sm.handled,
+            input_stanzas: sm.handled,
+            owes_answer: false,
+            is_after_failure: false,
+        });
         let transfer = MovedSession {
-            session: session.clone(),
+            session,
             sent: sm.sent,
             is_managed,
             is_resumable,
             is_inactive: self.client_state.is_inactive(),
+            continuation: continuation.map(Box::new),
         };
         Some(DetachedStream {
             stream,
@@ -131,17 +142,23 @@ impl Session {
     }
 
     /// On the next home: attaches the carried stream, sends it the stanzas that arrived during the move, and restores the
-    /// settings. Closes the stream if the session has another one by now, or if the stream's count of sent stanzas does not fit
-    /// the queue.
-    pub(super) fn take_carried(&mut self, mut stream: ClientStream, transfer: MovedSession) {
+    /// settings. Closes the stream and returns false if the session has another one by now, or if the stream's count of sent stanzas
+    /// does not fit the queue.
+    pub(super) fn take_carried(
+        &mut self,
+        mut stream: ClientStream,
+        transfer: MovedSession,
+    ) -> bool {
         let Some(sm) = self.sm.as_mut().filter(|_| self.stream.is_none()) else {
-            return refuse(stream, None);
+            refuse(stream, None);
+            return false;
         };
         // The queue holds the stanzas that the client has not acknowledged. The previous home has written the first
         // `already_sent` of them to this stream, so only the rest must be sent. The counters of XEP-0198 wrap around.
         let already_sent = transfer.sent.wrapping_sub(sm.acknowledged) as usize;
         if already_sent > sm.unacknowledged().len() {
-            return refuse(stream, None);
+            refuse(stream, None);
+            return false;
         }
         let mut unmanaged = Vec::new();
         if transfer.is_managed {
@@ -186,5 +203,6 @@ impl Session {
         } else {
             self.parts.presence.awake(&self.handle);
         }
+        true
     }
 }

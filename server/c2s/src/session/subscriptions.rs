@@ -34,7 +34,7 @@ impl Session {
     /// no mention in its queue is withdrawn. A stanza cannot be taken out of that queue, so if either check fails, the client has
     /// to log in again.
     pub(super) fn check_replay(&mut self, resume: &Resume) {
-        if !matches!(resume, Resume::Asked { .. }) {
+        if resume.is_planned() {
             return;
         }
         let replay = self.parts.router.rooms().can_replay(&self.handle);

@@ -43,11 +43,18 @@ impl KeeperElection {
         lasting.map(|(run, (member, _))| (*member, *run)).collect()
     }
 
+    /// Whether the link to `run` has been given up although that run is alive.
+    pub fn is_partitioned_from(&self, run: u64) -> bool {
+        let given_up = self.unlinked(RECONNECT_TIMEOUT);
+        given_up.iter().any(|(_, other)| other.0 == run)
+    }
+
     /// Returns the link to the Raft leader, as a detour, if the direct link to `run` has been given up. The leader reaches every
     /// run that holds a lease.
     pub fn detour(&self, run: u64) -> Option<Arc<Link>> {
-        let given_up = self.unlinked(RECONNECT_TIMEOUT);
-        given_up.iter().find(|(_, other)| other.0 == run)?;
+        if !self.is_partitioned_from(run) {
+            return None;
+        }
         let leader = self.store.status().ok()?.leader?;
         self.links.borrow().get(&leader).cloned()
     }

@@ -9,13 +9,14 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use eider_base::byte_stream::{InputPosition, Interrupted, Mark, Relayed as _};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::*;
-use crate::relay;
 use crate::wire::{TakeOutcome, WINDOW_BYTES};
+use crate::{RelayEnd, relay, relay_client};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -86,6 +87,92 @@ impl Pair {
         let (client, connection) = duplex(capacity);
         (client, home, tokio::spawn(relay(connection, socket)))
     }
+
+    /// Like [`Pair::client`], for a stream that can follow its session. The client has sent `<a/><b/>`, and the home has handled
+    /// the first element and written `<iq/>`, of which the client's socket has accepted only a part.
+    async fn marked_client(&mut self) -> (DuplexStream, WireEnd, JoinHandle<RelayEnd>) {
+        let socket = self.here.open_for_client(Bytes::new(), b"<a/>");
+        self.deliver_frames().await;
+        let mut home = self.opened.borrow_mut().pop().expect("it is opened");
+        let (mut client, connection) = duplex(4);
+        let relaying = tokio::spawn(relay_client(connection, socket));
+
+        client.write_all(b"<b/>").await.unwrap();
+        home.name_session("id");
+        home.mark_after(5, MARK);
+        home.write_all(b"<iq").await.unwrap();
+        home.write_all(b"/>").await.unwrap();
+        self.deliver_frames().await;
+        (client, home, relaying)
+    }
+}
+
+const MARK: Mark = Mark {
+    sent: 1,
+    handled: 1,
+    input: InputPosition {
+        offset: 4,
+        stanzas: 1,
+    },
+    is_inactive: false,
+    owes_answer: false,
+};
+
+#[tokio::test]
+async fn a_client_gets_all_marked_output_before_its_stream_follows() {
+    let mut pair = Pair::new();
+    let (mut client, home, relaying) = pair.marked_client().await;
+    home.abandon();
+    drop(home);
+    pair.deliver_frames().await;
+    pair.here.send_queue.lose_all();
+
+    let mut output = String::new();
+    client.read_to_string(&mut output).await.unwrap();
+    assert_eq!(output, "<iq/>");
+    let expected = Interrupted {
+        marked: Some(("id".to_owned(), MARK)),
+        input: b"<b/>".to_vec(),
+    };
+    assert_eq!(relaying.await.unwrap(), RelayEnd::Interrupted(expected));
+}
+
+#[tokio::test]
+async fn a_stream_does_not_follow_after_half_a_write() {
+    let mut pair = Pair::new();
+    let (_client, mut home, relaying) = pair.marked_client().await;
+    home.mark_after(5, MARK);
+    home.write_all(b"<iq").await.unwrap();
+    pair.deliver_frames().await;
+    pair.here.send_queue.lose_all();
+    let end = timeout(TIMEOUT, relaying).await.expect("it ends").unwrap();
+    assert_eq!(end, RelayEnd::Over);
+}
+
+#[tokio::test]
+async fn a_stream_that_its_home_has_dropped_does_not_follow() {
+    let mut pair = Pair::new();
+    let (_client, home, relaying) = pair.marked_client().await;
+    drop(home);
+    pair.deliver_frames().await;
+    let end = timeout(TIMEOUT, relaying).await.expect("it ends").unwrap();
+    assert_eq!(end, RelayEnd::Over);
+}
+
+#[tokio::test]
+async fn a_widened_wire_carries_several_windows_without_credit() {
+    let mut pair = Pair::new();
+    let (mut sender, mut receiver) = pair.wire().await;
+    receiver.widen();
+    pair.deliver_frames().await;
+    let sent = vec![7; 4 * WINDOW_BYTES];
+    let written = timeout(TIMEOUT, sender.write_all(&sent)).await;
+    written.expect("it needs no credit").unwrap();
+
+    pair.deliver_frames().await;
+    let mut received = vec![0; sent.len()];
+    receiver.read_exact(&mut received).await.unwrap();
+    assert_eq!(received, sent);
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use super::Rebalancer;
 use super::busy::BusySlots;
 use super::pace::Pace;
 use super::precedence::{Precedence, slots_ahead};
+use super::serving::{Destination, Moves};
 use super::state::{BatchOutcome, HandoverState};
 use crate::keeper::{RETRY, STORE_TIMEOUT, TAKEOVER_STAGGER};
 use crate::placement::ClusterSnapshot;
@@ -46,9 +47,12 @@ impl Rebalancer {
                 if snapshot.is_some_and(|snapshot| snapshot.live_runs.len() > 1)
                     && self.change(STORE_TIMEOUT, mark_leaving).await
                 {
-                    while Instant::now() < deadline
-                        && self.give_batch(Some(deadline)).await != BatchOutcome::NothingToMove
-                    {
+                    while Instant::now() < deadline {
+                        match self.give_batch(Some(deadline)).await {
+                            BatchOutcome::Moved { rest } => sleep(rest).await,
+                            BatchOutcome::NotMoved => {}
+                            BatchOutcome::NothingToMove => break,
+                        }
                     }
                 }
                 // Wait for a batch that `balance` is still moving.
@@ -74,6 +78,7 @@ impl Rebalancer {
             busy,
             pace,
             precedence,
+            waits_for_database,
         } = &mut *self.handover.lock().await;
         // `settled` is the last snapshot in which there was nothing to give away.
         let Some(snapshot) = self.snapshot().filter(|new| settled.as_ref() != Some(new)) else {
@@ -97,7 +102,10 @@ impl Rebalancer {
         let (kept_here, movable) = self.possible_moves(&snapshot, misplaced, &served);
         if !kept_here.is_empty() {
             // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
-            return match self.reassign(&kept_here, &Slots::new()).await {
+            return match self
+                .reassign(&kept_here, &Slots::new(), &Moves::new())
+                .await
+            {
                 true => BatchOutcome::Moved {
                     rest: Duration::ZERO,
                 },
@@ -105,6 +113,9 @@ impl Rebalancer {
             };
         }
         if !movable.is_empty() {
+            if !self.check_database(waits_for_database).await {
+                return BatchOutcome::NotMoved;
+            }
             self.move_batch(movable, busy, pace, deadline).await
         } else if is_reopening {
             // A shutdown must not leave behind the slots that stayed in its last batch.
@@ -113,6 +124,19 @@ impl Rebalancer {
         } else {
             BatchOutcome::NothingToMove
         }
+    }
+
+    /// Whether a move may begin. If not, pauses before the next attempt.
+    async fn check_database(&self, is_waiting: &mut bool) -> bool {
+        let has_database = self.serving.clone().has_database().await;
+        let was_waiting = std::mem::replace(is_waiting, !has_database);
+        if !has_database {
+            if !was_waiting {
+                tracing::warn!("no slots move until the database answers again");
+            }
+            sleep(TAKEOVER_STAGGER).await;
+        }
+        has_database
     }
 
     /// Moves as many of these slots as fit into one batch.
@@ -154,6 +178,9 @@ impl Rebalancer {
             // A slot is busiest when it has just reopened, because its waiting messages arrive then.
             rest = rest.max(RETRY);
         }
+        if time_left.is_some_and(|time_left| !pace.has_time_to_rest(&work, rest, time_left)) {
+            rest = Duration::ZERO;
+        }
         let work = batch.work;
         let ms = began.elapsed().as_millis() as u64;
         tracing::info!(
@@ -166,20 +193,39 @@ impl Rebalancer {
         BatchOutcome::Moved { rest }
     }
 
-    /// Closes these slots, so that their sessions are saved, and then writes their new homes to the table. Returns the slots that
-    /// were idle within the time limit. The others stay.
+    /// Closes these slots, so that their sessions are sent to their next homes, and then writes those homes to the table. Returns
+    /// the slots that were free to move. The others stay.
     async fn hand_over(&self, slots: &Slots, time_limit: Duration) -> Slots {
-        let closed = self.serving.clone().close(slots.clone(), time_limit).await;
+        let Some(mut moves) = self.plan(slots) else {
+            return Slots::new();
+        };
+        let closed = self.serving.clone().close(moves.clone(), time_limit).await;
+        moves.retain(|slot, _| closed.all.contains(slot) && !closed.undelivered.contains(slot));
+
         let mut local = self.local.lock().await;
         // Write even if no slot moves: senders whose messages the closed slots refused resend them at the table's next revision.
-        while !self.reassign(slots, &closed).await {}
+        while !self.reassign(slots, &closed.all, &moves).await {}
         local.served.retain(|slot| !slots.contains(slot));
         local.view_snapshot = None;
         drop(local);
 
         // `follow` reopens the slots that stayed here.
         self.wake_follow.notify_one();
-        closed
+        moves.into_keys().collect()
+    }
+
+    /// The destinations of these slots. `None` if the store cannot answer.
+    fn plan(&self, slots: &Slots) -> Option<Moves> {
+        let snapshot = self.snapshot()?;
+        let candidates = snapshot.candidates();
+        let mut moves = Moves::new();
+        for slot in slots {
+            let entry = candidates.wanted(*slot);
+            let home = self.target(&snapshot, entry).unwrap_or(self.run);
+            let successor = candidates.successor(*slot, entry);
+            moves.insert(*slot, Destination { home, successor });
+        }
+        Some(moves)
     }
 
     /// The run that a table entry stands for, if it is alive and reachable.
@@ -220,17 +266,18 @@ impl Rebalancer {
         (kept_here, movable)
     }
 
-    /// Writes the desired entries for these slots. Only closed slots get another home. Returns false if the write may have
-    /// failed.
-    async fn reassign(&self, slots: &Slots, closed: &Slots) -> bool {
+    /// Writes the desired entries for these slots. A slot gets another home only if `moves` names that home. Returns false if the
+    /// write may have failed.
+    async fn reassign(&self, slots: &Slots, closed: &Slots, moves: &Moves) -> bool {
         let Some((mut snapshot, revision)) = self.read_snapshot() else {
             sleep(RETRY).await;
             return false;
         };
         let may_reassign = |(slot, entry): &(Slot, Run)| {
             let target = self.target(&snapshot, *entry);
+            let planned = moves.get(slot).map(|destination| destination.home);
             let is_allowed =
-                target.is_some_and(|target| closed.contains(slot) || target == self.run);
+                target.is_some_and(|target| planned == Some(target) || target == self.run);
             snapshot.home(*slot) == self.run && is_allowed
         };
         let candidates = snapshot.candidates();

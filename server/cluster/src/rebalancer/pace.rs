@@ -18,6 +18,8 @@ const WORK_MIN: usize = 100;
 const WORK_MAX: usize = 800;
 /// A shutdown is late if it would need more than this share of its remaining time.
 const TIME_SHARE_LEAVING: f64 = 0.8;
+/// A shutdown rests between its batches if they then need at most this share of its remaining time.
+const TIME_SHARE_RESTING: f64 = 0.6;
 const TARGET_PAUSE: Duration = Duration::from_millis(200);
 const REST_MAX: Duration = Duration::from_secs(2);
 
@@ -73,8 +75,18 @@ impl Pace {
 
     /// Whether this work would take too long in batches like the last one.
     fn is_late(&self, work: &SlotWork, time_left: Duration) -> bool {
+        self.seconds_needed(work, Duration::ZERO) > time_left.as_secs_f64() * TIME_SHARE_LEAVING
+    }
+
+    /// Whether a shutdown can afford this rest after each batch. Without a rest, one message can meet the pauses of its sender,
+    /// its room and its recipient one after the other.
+    pub fn has_time_to_rest(&self, work: &SlotWork, rest: Duration, time_left: Duration) -> bool {
+        self.seconds_needed(work, rest) <= time_left.as_secs_f64() * TIME_SHARE_RESTING
+    }
+
+    fn seconds_needed(&self, work: &SlotWork, rest: Duration) -> f64 {
         let batches = work.values().sum::<usize>() as f64 / self.last_work.max(1) as f64;
-        batches * self.last_pause.as_secs_f64() > time_left.as_secs_f64() * TIME_SHARE_LEAVING
+        batches * (self.last_pause + rest).as_secs_f64()
     }
 
     /// Sizes the next batch by the pause that this much work has caused. Returns how long to rest before it.
@@ -123,6 +135,16 @@ mod tests {
         let rest = |millis| Pace::default().adjust(100, Duration::from_millis(millis));
         let rests = [125, 500, 60_000].map(|millis| rest(millis).as_millis());
         assert_eq!(rests, [125, 1_250, 2_000]);
+    }
+
+    #[test]
+    fn a_shutdown_rests_only_while_it_has_time() {
+        let work: SlotWork = Slot::of_names().take(1_000).map(|slot| (slot, 8)).collect();
+        let mut pace = Pace::default();
+        let rest = pace.adjust(400, TARGET_PAUSE);
+        let rests =
+            [45, 10].map(|left| pace.has_time_to_rest(&work, rest, Duration::from_secs(left)));
+        assert_eq!(rests, [true, false]);
     }
 
     /// The pauses of a shutdown that has ten seconds for 1,000 slots, if a batch takes 50 ms and half a millisecond per session.

@@ -25,7 +25,7 @@ pub(super) enum BatchOutcome {
     Moved {
         rest: Duration,
     },
-    /// The slots were busy, other homes go first, or the slot table could not be written.
+    /// The slots were busy, other homes go first, the database is unavailable, or the slot table could not be written.
     NotMoved,
     NothingToMove,
 }
@@ -48,4 +48,6 @@ pub(super) struct HandoverState {
     pub busy: BusySlots,
     pub pace: Pace,
     pub precedence: Precedence,
+    /// Whether the last attempt found the database unavailable.
+    pub waits_for_database: bool,
 }

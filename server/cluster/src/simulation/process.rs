@@ -31,7 +31,10 @@ use tokio_util::sync::CancellationToken;
 use super::database::MemberIndex;
 use super::world::{OLDER_MEMBER, World};
 use crate::keeper::{KeeperDuties, KeeperElection, Runs};
-use crate::{KeeperLocation, Rebalancer, Serving, SlotReadiness, SlotWork, Version, WireEnd};
+use crate::{
+    ClosedSlots, KeeperLocation, Moves, Rebalancer, Serving, SlotReadiness, SlotWork, Version,
+    WireEnd,
+};
 
 /// Connections that a process keeps to the database.
 const CONNECTIONS: usize = 2;
@@ -360,10 +363,16 @@ impl Serving for Process {
         Box::pin(std::future::ready(()))
     }
 
+    /// Moves are attempted in an outage too, because one can always begin just after this check.
+    fn has_database(self: Arc<Self>) -> BoxFuture<'static, bool> {
+        Box::pin(std::future::ready(true))
+    }
+
     /// Stops serving slots, and returns those that have become idle. Sometimes every third slot stays busy, and the rebalancer
     /// must then open it again.
-    fn close(self: Arc<Self>, mut slots: Slots, _: Duration) -> BoxFuture<'static, Slots> {
+    fn close(self: Arc<Self>, moves: Moves, _: Duration) -> BoxFuture<'static, ClosedSlots> {
         Box::pin(async move {
+            let mut slots: Slots = moves.into_keys().collect();
             let (world, number) = (&self.world, self.number);
             sleep(Duration::from_millis(world.random.below(CLOSE_MS))).await;
             if world.random.below(BUSY_ONE_IN) == 0 {
@@ -374,7 +383,7 @@ impl Serving for Process {
             world
                 .trace
                 .note(format_args!("{number} closes {count} slots"));
-            slots
+            ClosedSlots::from(slots)
         })
     }
 }

@@ -512,6 +512,12 @@ fn sessions(lines: &mut Lines) {
         slots: [slot(1), slot(300)].into(),
     });
     lines.acked(messages::Anonymous { session: moving() });
+    lines.acked(handover());
+    lines.acked(messages::HandoverDone {
+        slots: [slot(300)].into(),
+        revision: 2,
+    });
+    lines.acked(messages::CleanExit {});
     let message = messages::Talkers {};
     lines.add(message, [vec![("a@h".into(), 1.5)]]);
     let rates = HostRates {

@@ -133,7 +133,20 @@ pub struct PaidPositions {
     pub above: Vec<(i64, i64)>,
 }
 
-/// An anonymous session whose slot is moving to another member.
+/// The last copy of a session whose slot is moving to another member.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct DepartedSession {
+    /// The key of the mirror that this copy replaces.
+    pub key: u64,
+    /// The id by which its stream finds it at the next home.
+    pub id: String,
+    /// `None` for an anonymous user.
+    pub account: Option<i64>,
+    /// The saved session, with its queue.
+    pub saved_json: String,
+}
+
+/// An anonymous session whose slot is moving to another member, while a member has version 0.5.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct MovingSession {
     pub slot: Slot,
@@ -448,6 +461,16 @@ protocol::messages! {
 
     /// A room's entry in an account's conversation list may have changed. It needs `FeatureLevel::V0_6`.
     80 => EntryChanged { account: BareJid, room: BareJid } -> ();
+
+    /// The sessions of a slot that the sender has closed, or some of them. It goes to `next_home`, and to the runs that take over
+    /// if that run or the sender fails. `epoch` is described at [`SessionDescriptor::epoch`].
+    81 => Handover { slot: Slot, epoch: u64, next_home: u64, sessions: Vec<DepartedSession> } -> ();
+
+    /// The sender has opened these slots at this revision and mirrored their sessions, so earlier [`Handover`]s are outdated.
+    82 => HandoverDone { slots: Slots, revision: u64 } -> ();
+
+    /// The sender has finished all its writes and is about to exit. It has sent every notification of a change before this one.
+    83 => CleanExit {} -> ();
 }
 
 /// Encodes a message or a reply with postcard.

@@ -2,6 +2,7 @@
 //! mirrors, and this file sends their updates.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use eider_base::fault::Pause;
 use eider_base::slots::{NOBODY, Run, Slot};
@@ -9,7 +10,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 
 use super::frame::Frame;
-use super::messages::{Mirror, MirrorUpdate};
+use super::messages::{Handover, Mirror, MirrorUpdate};
 use super::reply::Reply;
 use super::{Encode, Peers, SHORT_TIMEOUT, reply_channel};
 
@@ -52,6 +53,18 @@ impl Peers {
             Some(_) => Successor::Slow(run),
             None => Successor::Unreached,
         }
+    }
+
+    /// This process. [`NOBODY`] on a single server.
+    pub fn own_run(&self) -> Run {
+        self.0.as_ref().map_or(NOBODY, |shared| shared.own)
+    }
+
+    /// Sends sessions to their next home at once. The result says whether that run has confirmed them. Its `time_limit` counts from
+    /// when it is first polled.
+    pub fn hand_over(&self, handover: &Handover, time_limit: Duration) -> BoxFuture<'static, bool> {
+        let answer = self.ask_run(handover.next_home, handover);
+        Box::pin(async move { matches!(timeout(time_limit, answer).await, Ok(Ok(Reply::Done))) })
     }
 
     /// Sends an update to the run that has a session's mirror. For [`MirrorUrgency::Awaited`], the result waits briefly for the

@@ -2,10 +2,15 @@
 
 use std::sync::Arc;
 
+use eider_base::slots::Slot;
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Authenticated, Inline, Kick, MovedSession};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+
+use crate::peers::messages::DepartedSession;
 
 /// What a session can be told to do.
 pub enum Control {
@@ -48,12 +53,29 @@ pub enum Resume {
     Carried(MovedSession),
 }
 
+impl Resume {
+    /// Whether the stream comes from a planned move, in which the session can have missed nothing.
+    pub fn is_planned(&self) -> bool {
+        matches!(self, Resume::Carried(moved) if moved.after_failure().is_none())
+    }
+}
+
 /// The details of a [`Control::PrepareMove`] command, which prepares a session for the move of its slot.
 pub struct MovePreparation {
     /// Receives whether the session can move, once all of its input is handled.
     pub done: Option<oneshot::Sender<bool>>,
-    /// Forwards its stream to the member that takes over.
+    pub departure: Arc<Departure>,
+}
+
+/// The move of one batch of slots, as its sessions see it.
+pub struct Departure {
+    /// Forwards their streams to the members that take over.
     pub onward: Arc<dyn StreamForwarder>,
+    /// Each session adds its last copy here when it stops.
+    pub sessions: Mutex<Vec<(Slot, DepartedSession)>>,
+    /// Cancelled when these copies are safe from a crash of this member, or their slots are known to stay. Until then, the
+    /// sessions keep their mirrors and write nothing.
+    pub delivered: CancellationToken,
 }
 
 /// Forwards client streams to the cluster members to which their sessions have moved.

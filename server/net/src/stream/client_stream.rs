@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::BytesMut;
+use eider_base::byte_stream::{InputPosition, Mark};
 use eider_tls::TlsInfo;
 use eider_xmpp::error::StreamError;
 use eider_xmpp::framing::{Frame, Framer};
@@ -16,8 +17,9 @@ use rustls::ProtocolVersion;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
+use super::following::{Following, InputProgress};
 use crate::access::{Meter, Verdict};
-use crate::stream::{Authenticated, Identity, LoginBasis, MovedSession, Transport};
+use crate::stream::{Authenticated, Identity, LoginBasis, LoginProof, MovedSession, Transport};
 
 /// The maximum size of one read, which is the size of a TLS record.
 const READ_BYTES: usize = 16 * 1024;
@@ -81,6 +83,8 @@ pub struct ClientStream {
     meter: Box<Meter>,
     /// Stanzas framed since the meter was last charged.
     uncharged_stanzas: u64,
+    /// Only in a cluster.
+    following: Option<Box<Following>>,
     /// The context from the stream header.
     pub context: StreamContext,
     /// The client's address.
@@ -116,6 +120,7 @@ impl ClientStream {
             peer,
             meter: Box::new(meter),
             uncharged_stanzas: 0,
+            following: None,
             read_later: false,
             last_read: Instant::now(),
             blocked_since: None,
@@ -156,9 +161,61 @@ impl ClientStream {
         self.transport.can_give_back()
     }
 
+    /// Prepares the stream for following its session after a failover. Call it before any input is framed. `is_carried` says that
+    /// the stream comes from another home of its session.
+    pub fn prepare_following(&mut self, login: LoginProof, is_carried: bool) {
+        self.following = Some(Box::new(Following {
+            login,
+            is_carried,
+            is_named: false,
+            received: self.buffered.len() as u64,
+            progress: InputProgress::default(),
+        }));
+    }
+
+    /// The credentials of its login, if it is prepared for following.
+    pub fn login_proof(&self) -> Option<&LoginProof> {
+        self.following.as_ref().map(|following| &following.login)
+    }
+
+    /// Whether its input may repeat elements that an earlier home of its session has read.
+    pub fn may_repeat_input(&self) -> bool {
+        (self.following.as_ref()).is_some_and(|following| following.is_carried)
+    }
+
+    /// Notes how much of the framed input is handled, and returns the latest position before which all is. `in_inbox` is `None` if
+    /// the inbox is empty, and otherwise the number of its stanzas that stream management will count.
+    pub fn note_handled(&mut self, handled: u32, in_inbox: Option<u32>) -> Option<InputPosition> {
+        let following = self.following.as_mut()?;
+        let framed = following.received - self.buffered.len() as u64;
+        following.progress.advance(framed, handled, in_inbox);
+        following.progress.handled()
+    }
+
+    /// Ends the pending output with a mark, if the socket is on another member. `session` is the resumption id.
+    pub fn mark_output(&mut self, session: &str, mark: Mark) {
+        let unwritten = self.unwritten();
+        if let (Some(wire), Some(following)) = (self.transport.wire(), self.following.as_mut()) {
+            if !std::mem::replace(&mut following.is_named, true) {
+                wire.name_session(session);
+            }
+            wire.mark_after(unwritten, mark);
+        }
+    }
+
+    /// Drops the stream without writing anything, as a crash would. If its socket is on another member, the stream can then follow
+    /// its session when this process has exited.
+    pub fn abandon(self) {
+        self.transport.abandon();
+    }
+
     /// Reads once.
     pub fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<Read> {
-        poll_read_into(&mut self.transport, &mut self.buffered, cx).map(|read| match read {
+        let read = std::task::ready!(poll_read_into(&mut self.transport, &mut self.buffered, cx));
+        if let (Ok(bytes), Some(following)) = (&read, self.following.as_mut()) {
+            following.received += *bytes as u64;
+        }
+        Poll::Ready(match read {
             Ok(0) => Read::End,
             Ok(read) => Read::Some(read),
             Err(error) => Read::Broken(error),

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use eider_base::byte_stream::Interrupted;
 use eider_config::Config;
 use eider_storage::{LoginRecord, Storage};
 use eider_tls::TlsInfo;
@@ -22,8 +23,8 @@ use serde::{Deserialize, Serialize};
 use super::client_stream::poll_read_into;
 use super::device_password::has_device_password;
 use super::{
-    Authenticated, Identity, Inline, KnownClient, LoginBasis, Revocations, Transport,
-    is_same_password, limits_after_login, password_fingerprint,
+    Authenticated, Continuation, Identity, Inline, KnownClient, LoginBasis, LoginProof,
+    Revocations, Transport, is_same_password, limits_after_login, password_fingerprint,
 };
 use crate::access::{Meter, Policy};
 
@@ -76,6 +77,70 @@ pub struct MovedSession {
     pub is_resumable: bool,
     /// Whether the client has declared itself inactive (XEP-0352).
     pub is_inactive: bool,
+    /// `None` for an anonymous user, and from version 0.5. The stream then cannot follow its session after a failover.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub continuation: Option<Box<Continuation>>,
+}
+
+impl MovedSession {
+    /// The continuation, if the stream comes from a home that has failed.
+    pub fn after_failure(&self) -> Option<&Continuation> {
+        let continuation = self.continuation.as_deref();
+        continuation.filter(|continuation| continuation.is_after_failure)
+    }
+}
+
+/// Splits the bytes of [`Authenticated::into_handover`] into the stream's state and its input.
+pub fn split_handover(mut bytes: Bytes) -> Option<(Bytes, Bytes)> {
+    let length = bytes.try_get_u32().ok()? as usize;
+    let state = (bytes.len() >= length).then(|| bytes.split_to(length))?;
+    Some((state, bytes))
+}
+
+/// The handover for a stream whose home has failed, from the `state` that was sent to that home. The stream has `time_limit` to
+/// reach its session. `None` if it cannot follow that session.
+pub fn handover_after_failure(
+    state: &[u8],
+    interrupted: Interrupted,
+    time_limit: Duration,
+) -> Option<Bytes> {
+    let mut state: ForwardedStream = serde_json::from_slice(state).ok()?;
+    let earlier = state.goes_on.take();
+    let mut moved = match interrupted.marked {
+        Some((session, mark)) => {
+            let login = match earlier {
+                Some(earlier) => earlier.continuation?.login,
+                None => LoginProof {
+                    fingerprint: state.fingerprint.take()?,
+                    client: state.client.take(),
+                    device_password: state.device_password.take(),
+                },
+            };
+            let continuation = Continuation {
+                login,
+                handled: mark.handled,
+                input_stanzas: mark.input.stanzas,
+                owes_answer: mark.owes_answer,
+                is_after_failure: true,
+            };
+            Box::new(MovedSession {
+                session,
+                sent: mark.sent,
+                is_managed: true,
+                is_resumable: true,
+                is_inactive: mark.is_inactive,
+                continuation: Some(Box::new(continuation)),
+            })
+        }
+        // The home has written nothing, so the stream is as it was sent there.
+        None => earlier.filter(|earlier| earlier.is_resumable)?,
+    };
+    moved.continuation.as_mut()?.is_after_failure = true;
+
+    state.goes_on = Some(moved);
+    state.inline = None;
+    state.left_ms = time_limit.as_millis() as u64;
+    Some(state.encode(&interrupted.input))
 }
 
 /// The parts of the server that the receiving member needs to rebuild a stream.
@@ -91,6 +156,14 @@ pub struct Home<'a> {
 }
 
 impl Authenticated {
+    /// The credentials of its login, also if that was at an earlier home. `None` if they are not known.
+    pub fn login_proof(&self) -> Option<LoginProof> {
+        match &self.moved_session {
+            Some(moved) => Some(moved.continuation.as_ref()?.login.clone()),
+            None => self.login_basis.proof(),
+        }
+    }
+
     /// Waits until the client has sent something or disconnected. The home is chosen only then, because the account's slot may
     /// move while the client is silent.
     pub async fn wait_for_input(&mut self) {
@@ -129,24 +202,18 @@ impl Authenticated {
             client: self.login_basis.client,
             inline: self.inline,
         };
-        let state = serde_json::to_vec(&state).expect("texts and numbers");
-        let mut bytes = BytesMut::with_capacity(4 + state.len() + self.buffered.len());
-        bytes.put_u32(state.len() as u32);
-        bytes.put_slice(&state);
-        bytes.put_slice(&self.buffered);
-        (bytes.freeze(), self.transport)
+        (state.encode(&self.buffered), self.transport)
     }
 
     /// Rebuilds the stream at its home, and rereads the account. Returns `None` if the login is no longer valid or cannot be
     /// checked. The client then logs in again.
     pub fn from_handover<'a>(
-        mut bytes: Bytes,
+        bytes: Bytes,
         transport: Transport,
         home: &'a Home<'a>,
     ) -> BoxFuture<'a, Option<Authenticated>> {
         Box::pin(async move {
-            let length = (bytes.len() >= 4).then(|| bytes.get_u32() as usize)?;
-            let state = (bytes.len() >= length).then(|| bytes.split_to(length))?;
+            let (state, input) = split_handover(bytes)?;
             let mut state: ForwardedStream = serde_json::from_slice(&state).ok()?;
             let identity = Identity {
                 account: BareJid::parse(&state.account).ok()?,
@@ -166,7 +233,7 @@ impl Authenticated {
             Some(Authenticated {
                 transport,
                 framer: Framer::within(limits_after_login(home.config)),
-                buffered: BytesMut::from(bytes),
+                buffered: BytesMut::from(input),
                 login_basis: basis,
                 login,
                 peer: state.peer,
@@ -184,13 +251,23 @@ impl Authenticated {
 }
 
 impl ForwardedStream {
+    fn encode(&self, input: &[u8]) -> Bytes {
+        let state = serde_json::to_vec(self).expect("texts and numbers");
+        let mut bytes = BytesMut::with_capacity(4 + state.len() + input.len());
+        bytes.put_u32(state.len() as u32);
+        bytes.put_slice(&state);
+        bytes.put_slice(input);
+        bytes.freeze()
+    }
+
     /// Rereads the account. Returns `None` if the login is no longer valid, and `Some(None)` if the stream needs no account.
     async fn login(
         &self,
         identity: &Identity,
         storage: &dyn Storage,
     ) -> Option<Option<LoginRecord>> {
-        // A moved session needs no check, because a revocation closes it like any bound session.
+        // A moved session needs no check, because a revocation closes it like any bound session. After a failover, the next home
+        // checks its `Continuation`.
         if self.anonymous || self.goes_on.is_some() {
             return Some(None);
         }
@@ -241,9 +318,52 @@ impl ForwardedStream {
 
 #[cfg(test)]
 mod tests {
+    use eider_base::byte_stream::{InputPosition, Mark};
     use rustls::ProtocolVersion;
 
     use super::*;
+
+    const AFTER_LOGIN: &str = r#"{"account":"anna@localhost","mechanism":"PLAIN","anonymous":false,"fingerprint":7,
+        "peer":"192.0.2.7:4711","left_ms":30000,"stream_id":"x","tls_version":772,"tls_suite":"","content_ns":"jabber:client",
+        "lang":null,"prefixes":[],"device_password":8}"#;
+
+    /// The state and the input for the next home.
+    fn after_failure(state: &[u8], mark: Option<Mark>) -> Option<(Bytes, Bytes)> {
+        let interrupted = Interrupted {
+            marked: mark.map(|mark| ("id".to_owned(), mark)),
+            input: b"<r/>".to_vec(),
+        };
+        split_handover(handover_after_failure(state, interrupted, Duration::ZERO)?)
+    }
+
+    #[test]
+    fn a_stream_follows_from_its_last_mark_and_keeps_its_login_through_further_failures() {
+        assert_eq!(after_failure(AFTER_LOGIN.as_bytes(), None), None);
+
+        let mark = Mark {
+            sent: 1,
+            handled: 3,
+            input: InputPosition {
+                offset: 99,
+                stanzas: 2,
+            },
+            is_inactive: true,
+            owes_answer: true,
+        };
+        let first = after_failure(AFTER_LOGIN.as_bytes(), Some(mark)).expect("it follows");
+        let pinned = concat!(
+            r#""goes_on":{"session":"id","sent":1,"is_managed":true,"is_resumable":true,"is_inactive":true,"#,
+            r#""continuation":{"login":{"fingerprint":7,"client":null,"device_password":8},"#,
+            r#""handled":3,"input_stanzas":2,"owes_answer":true,"is_after_failure":true}}"#,
+        );
+        let state = String::from_utf8_lossy(&first.0);
+        assert!(state.contains(pinned), "{state}");
+        assert_eq!(&first.1[..], b"<r/>");
+
+        for mark in [None, Some(mark)] {
+            assert_eq!(after_failure(&first.0, mark).as_ref(), Some(&first));
+        }
+    }
 
     /// During a rolling upgrade, members of two versions hand streams to each other, and the newer one may send additional
     /// fields.

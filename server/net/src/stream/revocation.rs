@@ -9,7 +9,7 @@ use eider_xmpp::jid::BareJid;
 use tokio::time::Instant;
 
 use super::device_password::has_device_password;
-use super::{KnownClient, is_same_password, password_fingerprint};
+use super::{KnownClient, LoginProof, is_same_password, password_fingerprint};
 
 /// Why the server closes a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +73,16 @@ impl LoginBasis {
         self.client = client;
         self.account = login.map(|login| (login.id, password_fingerprint(&login.credentials)));
         self
+    }
+
+    /// `None` for an anonymous user, and for a stream that did not log in but has moved with its session.
+    pub(super) fn proof(&self) -> Option<LoginProof> {
+        let (_, fingerprint) = self.account?;
+        Some(LoginProof {
+            fingerprint,
+            client: self.client.clone(),
+            device_password: self.device_password,
+        })
     }
 
     /// Returns why a session that has just been bound must be closed, or `None` if its login is still valid. The account is

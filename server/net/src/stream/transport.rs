@@ -108,6 +108,21 @@ impl Transport {
         }
     }
 
+    /// The wire to the member that has the socket, if that is another one.
+    pub(super) fn wire(&self) -> Option<&dyn Relayed> {
+        match &self.0.backend {
+            Backend::OtherMember(bytes) => Some(&**bytes),
+            Backend::Tls(_) | Backend::Carried(_) => None,
+        }
+    }
+
+    /// If the socket is on another member, leaves the stream to it as a crash would: see [`Relayed::abandon`].
+    pub fn abandon(&self) {
+        if let Some(wire) = self.wire() {
+            wire.abandon();
+        }
+    }
+
     /// An upper limit of the written bytes that have not reached the client's socket.
     pub fn unconfirmed_bytes(&self) -> usize {
         match &self.0.backend {

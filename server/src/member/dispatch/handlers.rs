@@ -468,29 +468,6 @@ impl Handle<Dispatcher> for messages::Gone {
     }
 }
 
-impl Handle<Dispatcher> for messages::Mirror {
-    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        if dispatcher.mirrors.take(source.run, self.news) {
-            receipt.done();
-        }
-    }
-}
-
-impl Handle<Dispatcher> for messages::MirrorShared {
-    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        if dispatcher.mirrors.take_shared(source.run, self) {
-            receipt.done();
-        }
-    }
-}
-
-impl Handle<Dispatcher> for messages::Unmirror {
-    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        dispatcher.mirrors.remove(source.run, self.key);
-        receipt.done();
-    }
-}
-
 impl Handle<Dispatcher> for messages::Reopened {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         for (room, back) in dispatcher.seats(|room, _| self.slots.contains(&room)) {
@@ -509,9 +486,9 @@ impl Handle<Dispatcher> for messages::HalfEmpty {
     }
 }
 
-impl Handle<Dispatcher> for messages::Anonymous {
+impl Handle<Dispatcher> for messages::CleanExit {
     async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        dispatcher.anonymous.hold_moving(source.run, self.session);
+        dispatcher.clean_exits.lock().insert(source.run);
         receipt.done();
     }
 }

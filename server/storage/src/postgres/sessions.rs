@@ -9,7 +9,8 @@ use crate::codec::decode_watermark;
 use crate::sessions::DEBT_CHECK_ROWS;
 use crate::values::joined;
 use crate::{
-    AccountId, Error, SavedSession, SavedSessions, SessionRecord, TakenSession, Timestamp,
+    AccountId, DeliveryProgress, Error, SavedSession, SavedSessions, SessionRecord, TakenSession,
+    Timestamp,
 };
 
 fn session(row: &PgRow) -> Result<SavedSession, Error> {
@@ -19,6 +20,33 @@ fn session(row: &PgRow) -> Result<SavedSession, Error> {
         account: AccountId(get(row, 1)?),
         state: state.into(),
         expires_at: Timestamp(get(row, 3)?),
+    })
+}
+
+/// The rest of a `SELECT` from the relation `t`, which has the column `account`. It adds the three columns for [`progress`]. `$2`
+/// is [`DEBT_CHECK_ROWS`].
+///
+/// One backward scan of the rows above the stored watermark finds both the newest row's watermark and the debts (flag 2).
+/// `OFFSET 0` forces a lookup for each account. For a join, PostgreSQL may read all owners.
+macro_rules! progress_from_t {
+    () => {
+        concat!(
+            "greatest(o.acked_up_to, r.acked_up_to, 0), coalesce(o.acked_above, ''), r.unacked < $2 AND r.debts = 0
+             FROM t LEFT JOIN LATERAL (SELECT * FROM archive_owner WHERE owner = t.account OFFSET 0) o ON true,
+             LATERAL (SELECT max(acked_up_to) AS acked_up_to, count(*) FILTER (WHERE pos > acked_up_to) AS unacked,
+             count(*) FILTER (WHERE pos > acked_up_to AND flags & 2 = 2) AS debts
+             FROM (SELECT n.pos, n.flags, coalesce(first_value(",
+            newest_row_watermark!(),
+            ") OVER (ORDER BY n.pos DESC), 0) AS acked_up_to
+             FROM archive_scan(t.account, coalesce(o.acked_up_to, 0), 9223372036854775807, true, $2) n) above) r"
+        )
+    };
+}
+
+fn progress(row: &PgRow, first_column: usize) -> Result<DeliveryProgress, Error> {
+    Ok(DeliveryProgress {
+        watermark: decode_watermark(get(row, first_column)?, get(row, first_column + 1)?)?,
+        is_owed_nothing: get(row, first_column + 2)?,
     })
 }
 
@@ -44,20 +72,11 @@ impl SavedSessions for Postgres {
     }
 
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<TakenSession>, Error> {
-        // One backward scan of the rows above the stored watermark finds both the newest row's watermark and the debts (flag 2).
-        // `OFFSET 0` forces a lookup for each session. For a join, PostgreSQL may read all owners.
         let sql = concat!(
-            "WITH taken AS (DELETE FROM saved_session WHERE id = ANY($1) RETURNING id, account, state, expires_at)
-             SELECT t.id, t.account, t.state, t.expires_at, greatest(o.acked_up_to, r.acked_up_to, 0),
-             coalesce(o.acked_above, ''), r.unacked < $2 AND r.debts = 0
-             FROM taken t LEFT JOIN LATERAL (SELECT * FROM archive_owner WHERE owner = t.account OFFSET 0) o ON true,
-             LATERAL (SELECT max(acked_up_to) AS acked_up_to, count(*) FILTER (WHERE pos > acked_up_to) AS unacked,
-             count(*) FILTER (WHERE pos > acked_up_to AND flags & 2 = 2) AS debts
-             FROM (SELECT n.pos, n.flags, coalesce(first_value(",
-            newest_row_watermark!(),
-            ") OVER (ORDER BY n.pos DESC), 0) AS acked_up_to
-             FROM archive_scan(t.account, coalesce(o.acked_up_to, 0), 9223372036854775807, true, $2) n) above) r
-             ORDER BY t.id"
+            "WITH t AS (DELETE FROM saved_session WHERE id = ANY($1) RETURNING id, account, state, expires_at)
+             SELECT t.id, t.account, t.state, t.expires_at, ",
+            progress_from_t!(),
+            " ORDER BY t.id"
         );
         let rows = self
             .write(sqlx::query(sql).bind(ids).bind(DEBT_CHECK_ROWS))
@@ -66,10 +85,27 @@ impl SavedSessions for Postgres {
             .map(|row| {
                 Ok(TakenSession {
                     session: session(row)?,
-                    watermark: decode_watermark(get(row, 4)?, get(row, 5)?)?,
-                    is_owed_nothing: get(row, 6)?,
+                    progress: progress(row, 4)?,
                 })
             })
+            .collect()
+    }
+
+    async fn sessions_progress(
+        &self,
+        accounts: &[AccountId],
+    ) -> Result<Vec<(AccountId, DeliveryProgress)>, Error> {
+        let sql = concat!(
+            "WITH t AS (SELECT a.id AS account FROM unnest((SELECT $1::bigint[])) u (id),
+             LATERAL (SELECT id FROM account WHERE id = u.id OFFSET 0) a)
+             SELECT t.account, ",
+            progress_from_t!()
+        );
+        let ids: Vec<i64> = accounts.iter().map(|account| account.0).collect();
+        let statement = sqlx::query(sql).bind(ids).bind(DEBT_CHECK_ROWS);
+        let rows = self.all(statement).await?;
+        rows.iter()
+            .map(|row| Ok((AccountId(get(row, 0)?), progress(row, 1)?)))
             .collect()
     }
 

@@ -8,8 +8,8 @@ use crate::codec::{decode_watermark, newest_row_watermark};
 use crate::sessions::DEBT_CHECK_ROWS;
 use crate::values::joined;
 use crate::{
-    AccountId, Error, Position, RowFlags, SavedSession, SavedSessions, SessionRecord, TakenSession,
-    Timestamp,
+    AccountId, DeliveryProgress, Error, Position, RowFlags, SavedSession, SavedSessions,
+    SessionRecord, TakenSession, Timestamp,
 };
 
 fn session(row: &Row<'_>) -> rusqlite::Result<SavedSession> {
@@ -33,6 +33,29 @@ fn is_owed_nothing(
     Ok(!has_debt && (flags.len() as i64) < DEBT_CHECK_ROWS)
 }
 
+/// `None` if there is no such account.
+fn progress(
+    connection: &Connection,
+    account: AccountId,
+) -> Result<Option<DeliveryProgress>, Error> {
+    let sql = concat!(
+        "SELECT max(o.acked_up_to, coalesce(",
+        newest_row_watermark!(),
+        ", 0)), o.acked_above FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE a.id = ?1"
+    );
+    let mut rows = all(connection, sql, params![account.0], |row| {
+        Ok((row.get::<_, Option<i64>>(0)?, blob(row, 1)?))
+    })?;
+    let Some((up_to, above)) = rows.pop() else {
+        return Ok(None);
+    };
+    let watermark = decode_watermark(up_to.unwrap_or(0), &above)?;
+    Ok(Some(DeliveryProgress {
+        is_owed_nothing: is_owed_nothing(connection, account, watermark.acked_up_to)?,
+        watermark,
+    }))
+}
+
 #[async_trait]
 impl SavedSessions for Sqlite {
     async fn sessions_save(&self, sessions: &[SavedSession]) -> Result<(), Error> {
@@ -54,40 +77,37 @@ impl SavedSessions for Sqlite {
     }
 
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<TakenSession>, Error> {
-        let select = concat!(
-            "SELECT s.id, s.account, s.state, s.expires_at, max(o.acked_up_to, coalesce(",
-            newest_row_watermark!(),
-            ", 0)), o.acked_above
-             FROM saved_session s LEFT JOIN archive_owner o ON o.owner = s.account WHERE s.id = ?1"
-        );
+        let select = "SELECT id, account, state, expires_at FROM saved_session WHERE id = ?1";
         let ids = ids.to_vec();
         self.write(move |connection| {
             let mut taken = Vec::new();
             for id in &ids {
-                taken.extend(all(connection, select, params![id], |row| {
-                    Ok((session(row)?, row.get::<_, Option<i64>>(4)?, blob(row, 5)?))
-                })?);
+                for session in all(connection, select, params![id], session)? {
+                    let progress = progress(connection, session.account)?.unwrap_or_default();
+                    taken.push(TakenSession { session, progress });
+                }
                 execute(
                     connection,
                     "DELETE FROM saved_session WHERE id = ?1",
                     params![id],
                 )?;
             }
-            taken
-                .into_iter()
-                .map(|(session, up_to, above)| {
-                    let watermark = decode_watermark(up_to.unwrap_or(0), &above)?;
-                    Ok(TakenSession {
-                        is_owed_nothing: is_owed_nothing(
-                            connection,
-                            session.account,
-                            watermark.acked_up_to,
-                        )?,
-                        session,
-                        watermark,
-                    })
-                })
-                .collect()
+            Ok(taken)
+        })
+        .await
+    }
+
+    async fn sessions_progress(
+        &self,
+        accounts: &[AccountId],
+    ) -> Result<Vec<(AccountId, DeliveryProgress)>, Error> {
+        let accounts = accounts.to_vec();
+        self.read(move |connection| {
+            let mut found = Vec::new();
+            for account in &accounts {
+                found.extend(progress(connection, *account)?.map(|one| (*account, one)));
+            }
+            Ok(found)
         })
         .await
     }

@@ -80,10 +80,23 @@ pub async fn check_new_session(
 ) -> Option<Kick> {
     let left = deadline.saturating_duration_since(Instant::now());
     let age = Duration::from_secs(config.login.deadline_seconds.into()).saturating_sub(left);
-    if age < PAUSE || !uses_tokens(config, account) {
+    if age < PAUSE {
         return None;
     }
     let opened = Timestamp(clock::timestamp().0 - age.as_micros() as i64);
+    check_tokens_since(storage, config, account, opened).await
+}
+
+/// Returns why a stream that was opened at this time must not go on, if the account's tokens have been revoked since.
+pub async fn check_tokens_since(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &BareJid,
+    opened: Timestamp,
+) -> Option<Kick> {
+    if !uses_tokens(config, account) {
+        return None;
+    }
     let revoked = Mark::TokensRevoked(&Account::of(account))
         .get(storage)
         .await;

@@ -9,8 +9,8 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
 use crate::peers::messages::{
-    MirrorState, MirrorUpdate, MovingSession, PaidPositions, PossibleResend, SenderCopy,
-    SentStanza, SessionDescriptor,
+    DepartedSession, Handover, MirrorState, MirrorUpdate, MovingSession, PaidPositions,
+    PossibleResend, SenderCopy, SentStanza, SessionDescriptor,
 };
 use crate::peers::payload::*;
 
@@ -95,6 +95,21 @@ pub fn news() -> MirrorUpdate {
             up_to: 8,
             above: vec![(9, 10)],
         },
+    }
+}
+
+pub fn handover() -> Handover {
+    let session = DepartedSession {
+        key: 4,
+        id: "id".into(),
+        account: Some(5),
+        saved_json: "{}".into(),
+    };
+    Handover {
+        slot: slot(300),
+        epoch: 2,
+        next_home: 3,
+        sessions: vec![session],
     }
 }
 

@@ -80,6 +80,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("archive_resolve", "by the commit's own ticket"),
     ("sessions_saved", "internal, at startup"),
     ("sessions_take", "internal, at startup"),
+    ("sessions_progress", "internal, when sessions move"),
     ("session_records", "internal, at startup"),
     ("session_records_set", "internal"),
     ("upload_get", "by URL: anyone who has it may download"),

@@ -93,7 +93,12 @@ pub async fn taken_with_whether_anything_is_owed(bench: &mut Bench) {
     };
     let is_owed_nothing = || async move {
         s.sessions_save(&[session("s", alice, 10)]).await.unwrap();
-        s.sessions_take(&["s".to_owned()]).await.unwrap()[0].is_owed_nothing
+        let taken = s.sessions_take(&["s".to_owned()]).await.unwrap().remove(0);
+        // A session that arrives from another member gets the same answer, and that of a removed account gets none.
+        let accounts = [alice, AccountId(alice.0 + 99)];
+        let progress = s.sessions_progress(&accounts).await.unwrap();
+        assert_eq!(progress, [(alice, taken.progress.clone())]);
+        taken.progress.is_owed_nothing
     };
 
     assert!(is_owed_nothing().await, "the archive is empty");
@@ -157,6 +162,6 @@ pub async fn take_all(storage: &dyn eider_storage::Storage) -> Vec<(SavedSession
     let taken = storage.sessions_take(&ids).await.unwrap();
     taken
         .into_iter()
-        .map(|taken| (taken.session, taken.watermark))
+        .map(|taken| (taken.session, taken.progress.watermark))
         .collect()
 }
