@@ -118,11 +118,12 @@ struct Member {
 /// `unsupported::start_fencing` locks members that are too old out of the database. `Instance` reports the launch and the
 /// termination to the cloud's autoscaling group, if there is one.
 ///
-/// `soft_stop` is cancelled when the shutdown begins, and `hard_stop` when it has finished or run out of time.
-pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
+/// `soft_stop` is cancelled when the shutdown begins, and `hard_stop` when it has finished or run out of time. The caller completes the
+/// termination of the returned instance, which is no part of the stop's time limit.
+pub(crate) async fn run(setup: Setup) -> Result<Option<Instance>, Error> {
     let config = setup.reloader.current();
     let Some((members, joined)) = join(&setup).await? else {
-        return Ok(());
+        return Ok(None);
     };
     let recovery = auto_recovery::start_heartbeat(&config.cluster, members.clone(), &joined);
     let (member, streams, bound) = build_member(setup, &joined, &members).await?;
@@ -187,10 +188,10 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
 
     let cluster_commands: Arc<dyn ClusterCommands> = member.cluster_commands.clone();
     let instance = Instance::follow(&config.cluster, cluster_commands, &setup.lifecycle);
-    setup.lifecycle.soft_stop().cancelled().await;
-    lifecycle::with_extended_timeout(member.leave(&election, &rebalancer, joined.store)).await;
-    instance.complete_termination().await;
-    Ok(())
+    let began = setup.lifecycle.until_stopping().await;
+    let leaving = member.leave(&election, &rebalancer, joined.store, began);
+    leaving.await;
+    Ok(Some(instance))
 }
 
 /// Builds the parts of a member, before it has any slots or knows the keeper.
@@ -277,6 +278,7 @@ fn cluster_commands(
         mirrors,
         recovery_problem: Mutex::default(),
         data_directory: setup.reloader.current().data_directory.clone(),
+        config: setup.reloader.watch(),
     });
     cluster_commands.register_metrics(&setup.metrics);
     cluster_commands

@@ -51,8 +51,7 @@ pub fn run(global: &Global) -> Result<(), Failure> {
         program: global.program(),
     };
     let result = runtime.block_on(server::run(start));
-    // Do not wait long for threads that are still reading a file or resolving a name.
-    runtime.shutdown_timeout(std::time::Duration::from_secs(1));
+    runtime.shutdown_timeout(server::EXIT_TIMEOUT);
     if result.is_ok() && lifecycle::restarts() {
         tracing::info!(target: LOG_TARGET, "restarting");
         // The process keeps its id, so this works with any supervisor, or none.

@@ -1,5 +1,5 @@
 //! The composition root: builds the server from its configuration, runs it, and shuts it down gracefully (the *drain*). The drain
-//! starts at the *soft stop* signal of the `Lifecycle`, and the *hard stop* cuts it short.
+//! starts at the *soft stop* signal of the `Lifecycle`, and the *hard stop* follows when its streams have closed or its time is up.
 //!
 //! A single server is assembled here. A cluster member is assembled from the same parts in `member.rs`.
 
@@ -125,18 +125,42 @@ pub(crate) struct Setup {
     _directory: DataDirectory,
 }
 
-/// Runs the server until it is told to stop. All data is durable when this returns.
+/// Runs the server until it is told to stop, and then for at most [`Config::stop_time_limit`].
 ///
 /// # Errors
 /// If the server cannot start, or another server takes over its database.
 pub async fn run(start: Start) -> Result<(), Error> {
     let is_member = start.config.cluster.is_on();
     let setup = begin(start).await?;
-    if is_member {
-        Box::pin(member::run(setup)).await
-    } else {
-        Box::pin(run_standalone(setup)).await
+    let overdue = until_overdue(setup.lifecycle.clone(), setup.reloader.clone());
+    let serving = async {
+        if is_member {
+            Box::pin(member::run(setup)).await
+        } else {
+            Box::pin(run_standalone(setup)).await.map(|()| None)
+        }
+    };
+    let instance = tokio::select! {
+        biased;
+        () = overdue => None,
+        stopped = serving => stopped?,
+    };
+    if let Some(instance) = instance {
+        instance.complete_termination().await;
     }
+    Ok(())
+}
+
+/// Completes when a stop has used up its time. Unfinished work is then left as in a crash, which loses nothing acknowledged.
+async fn until_overdue(lifecycle: Lifecycle, reloader: Arc<Reloader>) {
+    let began = lifecycle.until_stopping().await;
+    let time_limit = reloader.current().stop_time_limit();
+    lifecycle::sleep_with_extended_timeout(began + time_limit - EXIT_TIMEOUT).await;
+    tracing::warn!(
+        seconds = time_limit.as_secs(),
+        "the shutdown has reached its time limit: exiting without waiting for the database"
+    );
+    lifecycle.stop_now();
 }
 
 /// Does the first steps of a start, which need no database: locks the data directory, and opens the control socket and the
@@ -244,8 +268,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let stopped = until_stopped(&*storage, lifecycle).await;
     // Drop the command handler, so that only commands in progress keep the core alive.
     setup.commands.send_replace(Answers::Nothing);
-    let grace = grace_time(&reloader.current());
-    lifecycle::with_extended_timeout(drain(grace, lifecycle, core, &*storage)).await;
+    drain(reloader.current().grace_time(), lifecycle, core, &*storage).await;
     stopped
 }
 
@@ -491,9 +514,8 @@ const UPLOAD_STORE_WAIT: Duration = Duration::from_secs(3);
 /// The minimum time that streams get to write their last bytes after the sessions have ended.
 const STREAM_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(crate) fn grace_time(config: &Config) -> Duration {
-    Duration::from_secs(config.shutdown.grace_seconds.into())
-}
+/// How long the exit waits for threads that are still reading a file or resolving a name. It is part of a stop's time limit.
+pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Shuts down gracefully: ends the sessions, and then waits for their pending writes.
 pub(crate) async fn drain(
@@ -503,10 +525,7 @@ pub(crate) async fn drain(
     storage: &dyn Storage,
 ) {
     let began = Instant::now();
-    tokio::select! {
-        () = core.drain(grace) => {}
-        () = lifecycle.hard_stop().cancelled() => {}
-    }
+    core.drain(grace).await;
     let remaining = grace
         .saturating_sub(began.elapsed())
         .max(STREAM_CLOSE_TIMEOUT);

@@ -3,16 +3,16 @@
 
 mod systemd;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-pub use systemd::with_extended_timeout;
+pub use systemd::{sleep_with_extended_timeout, with_extended_timeout};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -89,6 +89,7 @@ impl Readiness {
 pub struct Lifecycle {
     soft: CancellationToken,
     hard: CancellationToken,
+    stop_began: Arc<OnceLock<Instant>>,
     tasks: TaskTracker,
     readiness: Arc<watch::Sender<Readiness>>,
     /// While this is set, `set_readiness` turns `Ready` into `Degraded`.
@@ -108,6 +109,7 @@ impl Lifecycle {
         Self {
             soft: CancellationToken::new(),
             hard: CancellationToken::new(),
+            stop_began: Arc::default(),
             tasks: TaskTracker::new(),
             readiness: Arc::new(watch::Sender::new(Readiness::Starting)),
             degraded_reason: Arc::default(),
@@ -143,8 +145,15 @@ impl Lifecycle {
 
     /// Begins the drain.
     pub fn stop(&self) {
+        self.stop_began.get_or_init(Instant::now);
         self.set_readiness(Readiness::Draining);
         self.soft.cancel();
+    }
+
+    /// Waits until the drain begins, and returns that moment. All time limits of a stop count from it.
+    pub async fn until_stopping(&self) -> Instant {
+        self.soft.cancelled().await;
+        *self.stop_began.get_or_init(Instant::now)
     }
 
     /// Begins the drain, after which the server starts again. Does nothing if it is already stopping.
@@ -206,9 +215,9 @@ impl Lifecycle {
     }
 }
 
-/// Handles signals while the runtime lives. SIGHUP calls `reload`. The first SIGTERM or SIGINT starts the drain, the second
-/// aborts it, and the third exits the process. Call this before anything that may wait: without handlers, SIGHUP kills the
-/// process, and PID 1 of a container ignores SIGTERM.
+/// Handles signals while the runtime lives. SIGHUP calls `reload`. The first SIGTERM or SIGINT starts the drain, or lets a drain
+/// continue that a command has started. The second exits the process. Call this before anything that may wait: without handlers,
+/// SIGHUP kills the process, and PID 1 of a container ignores SIGTERM.
 ///
 /// # Errors
 /// If the system refuses a handler.
@@ -221,6 +230,7 @@ pub fn watch_signals(
     let mut interrupt = signal(SignalKind::interrupt())?;
     let lifecycle = lifecycle.clone();
     tasks::spawn(async move {
+        let mut was_signalled = false;
         loop {
             tokio::select! {
                 Some(()) = hangup.recv() => {
@@ -230,27 +240,18 @@ pub fn watch_signals(
                 Some(()) = terminate.recv() => {}
                 Some(()) = interrupt.recv() => {}
             }
-            if RESTARTS.swap(false, Ordering::SeqCst) {
-                tracing::info!("received a stop signal: the server will not restart");
-                systemd::notify("STOPPING=1");
-                continue;
-            }
-            if lifecycle.hard.is_cancelled() {
-                tracing::error!(
-                    "received another stop signal: exiting without waiting for the database"
-                );
+            if std::mem::replace(&mut was_signalled, true) {
+                tracing::warn!("second signal: exiting immediately");
                 std::process::exit(EXIT_UNFINISHED);
             }
-            if lifecycle.soft.is_cancelled() {
-                tracing::warn!("second signal: stopping immediately");
-                lifecycle.stop_now();
-            } else {
-                tracing::info!(
-                    "draining: no new connections are accepted; send the signal again to stop immediately"
-                );
-                systemd::notify("STOPPING=1");
-                lifecycle.stop();
+            if RESTARTS.swap(false, Ordering::SeqCst) {
+                tracing::info!("received a stop signal: the server will not restart");
             }
+            tracing::info!(
+                "draining: no new connections are accepted; send the signal again to stop immediately"
+            );
+            systemd::notify("STOPPING=1");
+            lifecycle.stop();
         }
     });
     Ok(())
@@ -294,7 +295,7 @@ pub fn end_on_signals() -> std::io::Result<()> {
 /// The delay before a server that seems stuck is checked again.
 const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// The exit code if another stop signal arrives after the hard stop.
+/// The exit code after a second stop signal.
 const EXIT_UNFINISHED: i32 = 1;
 
 /// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `is_healthy` returns true, which must mean
@@ -373,6 +374,14 @@ impl DataDirectory {
         let lock = std::fs::File::create(path.join("lock"))?;
         lock.try_lock()?;
         Ok(DataDirectory { _lock: lock })
+    }
+
+    /// Blocks the thread until no process has the lock.
+    ///
+    /// # Errors
+    /// If the lock's file cannot be opened.
+    pub fn until_released(path: &std::path::Path) -> std::io::Result<()> {
+        std::fs::File::open(path.join("lock"))?.lock_shared()
     }
 }
 

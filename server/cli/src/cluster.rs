@@ -1,13 +1,15 @@
 //! `eider cluster`: shows the state of a cluster, manages its members and pins, and recovers it after members are lost.
 
+mod drain;
+
 use std::path::PathBuf;
 
 use clap::Subcommand;
 use eider_admin::cluster_recovery;
 use eider_admin::cluster_recovery::Recovered;
 use eider_admin::operations::cluster::{
-    ClusterBusiest, ClusterDrain, ClusterHomes, ClusterPin, ClusterRecover, ClusterRemove,
-    ClusterSave, ClusterShow, ClusterTraffic,
+    ClusterBusiest, ClusterHomes, ClusterPin, ClusterRecover, ClusterRemove, ClusterSave,
+    ClusterShow, ClusterTraffic,
 };
 use eider_admin::protocol::{
     ClusterMember, ClusterStatus, Failure, FailureKind, HostTraffic, NameHome, Talker,
@@ -19,7 +21,6 @@ use raft_store::random::SystemRandom;
 use raft_store::transport::JoinSecret;
 
 use crate::backup::require_stopped;
-use crate::member::OnMember;
 use crate::request::{ask, lock_data_directory};
 use crate::{Global, output};
 
@@ -31,7 +32,7 @@ pub enum Cluster {
     /// Generate a join secret; all members must be configured with the same one
     Secret,
     /// Hand a member's slots, clients and leadership over to the others, then stop it
-    Drain(OnMember),
+    Drain(drain::Drain),
     /// Remove a member permanently
     ///
     /// If its server is started again, it joins as a new member.
@@ -112,16 +113,7 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
             }
         }
         Cluster::Secret => output::line(JoinSecret::mint(&SystemRandom).text()),
-        Cluster::Drain(member) => {
-            let member = member.id(global).await?;
-            let who = member
-                .as_ref()
-                .map_or("this member".to_owned(), |id| format!("member {id}"));
-            ask(global, ClusterDrain { member }).await?;
-            output::line(format_args!(
-                "{who} is handing its work over to the others, and will then stop"
-            ));
-        }
+        Cluster::Drain(arguments) => drain::run(global, arguments).await?,
         Cluster::Remove { member } => {
             let done = match member {
                 Some(_) => "member removed",

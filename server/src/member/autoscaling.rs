@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const HOOK_OPENS_WITHIN: Duration = Duration::from_secs(600);
 
 /// Tracks whether the Auto Scaling group is terminating this instance.
-pub(super) struct Instance {
+pub(crate) struct Instance {
     /// Set once the group is terminating this instance.
     terminating: watch::Receiver<Option<Arc<Group>>>,
 }
@@ -68,6 +68,8 @@ impl Instance {
                     );
                     lifecycle.stop();
                 }
+                let extending = extend_termination_hook(&group);
+                lifecycle.hard_stop().run_until_cancelled(extending).await;
             });
         }
         Instance { terminating }
@@ -115,6 +117,16 @@ pub(super) async fn extend_launch_hook(
             }
         }
         sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Keeps the instance from being terminated during the drain, which may be allowed more time than the hook.
+async fn extend_termination_hook(group: &Group) {
+    loop {
+        sleep(POLL_INTERVAL).await;
+        if let Err(why) = group.wait(ENDS).await {
+            tracing::debug!("cannot extend the Auto Scaling lifecycle hook: {why}");
+        }
     }
 }
 

@@ -18,6 +18,7 @@ use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_c2s::mirrors::Mirrors;
 use eider_cluster::{ClusterSnapshot, KeeperElection, Link, Rebalancer};
+use eider_config::ConfigWatch;
 use eider_core::peers::Peers;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
@@ -52,6 +53,7 @@ pub struct MemberCommands {
     /// This member's backup copies of other members' sessions.
     pub mirrors: Arc<Mirrors>,
     pub data_directory: PathBuf,
+    pub config: ConfigWatch,
     pub recovery_problem: parking_lot::Mutex<Option<String>>,
 }
 

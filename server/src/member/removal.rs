@@ -13,8 +13,6 @@ use tokio::time::{Instant, sleep};
 
 use super::commands::{MemberCommands, ask, failure};
 
-/// How long to wait for a member to shut down.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The timeout for a removal, which waits for the member's leases to expire.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -49,7 +47,7 @@ impl MemberCommands {
     /// Asks a member to shut down, and waits. If it does not, it is removed anyway.
     async fn drain(&self, link: &Arc<Link>) {
         ask(link, ClusterDrain { member: None }).await;
-        let deadline = Instant::now() + DRAIN_TIMEOUT;
+        let deadline = Instant::now() + self.config.borrow().stop_time_limit();
         let is_linked = || self.links().iter().any(|known| known.peer == link.peer);
         while is_linked() && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;

@@ -7,12 +7,16 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 use std::{env, io};
 
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior, sleep_until};
 
 /// How far each notification extends systemd's timeout.
 const TIMEOUT_EXTENSION: Duration = Duration::from_secs(60);
 /// How often the timeout is extended.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a stop repeats its deadline. If a command has begun the stop, systemd needs it only after its own signal.
+const DEADLINE_INTERVAL: Duration = Duration::from_secs(2);
+/// systemd waits this much longer than the deadline of a stop.
+const DEADLINE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Sends lines of `NAME=value` to systemd, if it has started this process.
 pub(super) fn notify(lines: &str) {
@@ -44,6 +48,17 @@ pub async fn with_extended_timeout<T>(work: impl Future<Output = T>) -> T {
             done = &mut work => return done,
             _ = ticks.tick() => notify(&format!("EXTEND_TIMEOUT_USEC={}", TIMEOUT_EXTENSION.as_micros())),
         }
+    }
+}
+
+/// Sleeps until the deadline of a stop, and makes systemd wait a little longer than that.
+pub async fn sleep_with_extended_timeout(deadline: Instant) {
+    while let Some(left) = deadline.checked_duration_since(Instant::now())
+        && !left.is_zero()
+    {
+        let micros = (left + DEADLINE_MARGIN).as_micros();
+        notify(&format!("EXTEND_TIMEOUT_USEC={micros}"));
+        sleep_until(deadline.min(Instant::now() + DEADLINE_INTERVAL)).await;
     }
 }
 

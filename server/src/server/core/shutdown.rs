@@ -90,7 +90,7 @@ impl Core {
 
     /// Waits until the archive writer has written everything. Call this when nothing else holds the core's parts.
     pub async fn stop(self) {
-        // The drain has already closed the services, unless a forced shutdown skipped it.
+        // The drain has already closed the services, unless they took too long.
         self.parts.draining.cancel();
         self.close_pubsub().await;
         self.close_rooms().await;

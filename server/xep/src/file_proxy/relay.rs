@@ -115,7 +115,7 @@ pub(super) async fn run(
 ) {
     let config = running.proxy.config.borrow().clone();
     let idle = Duration::from_secs(config.file_proxy.idle_seconds.into());
-    let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
+    let grace = config.grace_time();
     let (meter, [one, other]) = (Mutex::new(meter), sockets);
     let both = async { tokio::try_join!(copy(&one, &other, &meter), copy(&other, &one, &meter)) };
     let drained = async {
