@@ -5,7 +5,7 @@ mod new_year;
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use eider_tests::harness::{Kind, Server};
+use eider_tests::harness::{Cluster, Kind, Server};
 use serde_json::json;
 
 async fn run(server: &Server, command: &str) -> Result<String> {
@@ -222,4 +222,52 @@ async fn a_second_list_names_the_accounts_that_it_may_take_over() -> Result<()> 
         );
     }
     Ok(())
+}
+
+async fn doubts_are_left_to_the_administrator([first, second, third]: [&Server; 3]) -> Result<()> {
+    let file = b"Child,Class,Section,Name\nTim Ek,V,A,Eva Ek\nBo Berg,V,B,Ann Berg";
+    let names = "--column 1=name --column 4=ignore";
+    let classes = "--column 2=grade --column 3=group";
+    for (options, column, choice) in [("", "Child", names), (names, "Section", classes)] {
+        let error = import_with(first, file, options).await.err();
+        let error = error.context("imported")?.to_string();
+        ensure!(error.contains(column) && error.contains(choice), "{error}");
+    }
+    let token = second
+        .token("lists --scope accounts:read,accounts:write,groups:read,groups:write")
+        .await?;
+    let input = json!({ "host": "localhost", "file_base64": BASE64_STANDARD.encode(file) });
+    let answer = second.api(&token, "user-import", input).await?;
+    ensure!(
+        answer.status == 422 && answer.body.contains("Child"),
+        "{answer:?}"
+    );
+    ensure!(export(third).await?.lines().count() == 1);
+
+    import_with(first, file, &format!("{names} {classes}")).await?;
+    let list = export(third).await?;
+    ensure!(
+        list.contains("\nbo.berg,Bo Berg,VB\ntim.ek,Tim Ek,VA") && !list.contains("Eva"),
+        "{list}"
+    );
+
+    let text = "Name,Class\nCy,5a\nDi,05a\nEd,V-A";
+    let input = json!({ "host": "localhost", "text": text, "dry_run": true });
+    let answer = second.api(&token, "user-import", input).await?;
+    for spellings in [r#"\"05a\" and \"5a\""#, r#"\"V-A\" and \"VA\""#] {
+        ensure!(answer.body.contains(spellings), "{answer:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_import_does_not_guess_on_one_server() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    doubts_are_left_to_the_administrator([&server; 3]).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_import_does_not_guess_on_three_members() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    doubts_are_left_to_the_administrator([0, 1, 2].map(|n: usize| &*cluster.members[n])).await
 }

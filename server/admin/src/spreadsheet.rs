@@ -1,6 +1,7 @@
 //! Reads lists of people as spreadsheet programs and directories save them, and writes them as CSV.
 
 mod columns;
+mod doubts;
 mod encoding;
 mod file;
 mod former;
@@ -29,7 +30,7 @@ use crate::protocol::{Failure, FailureKind};
 pub const FILE_BYTES: usize = 900 * 1024;
 /// The most people in one file.
 pub(crate) const ROWS_MAX: usize = 10_000;
-/// The most columns that [`describe`] returns.
+/// The most columns that [`describe`] returns, and among which unused ones are examined.
 const COLUMNS_SHOWN: usize = 200;
 const PROBLEMS_SHOWN: usize = 10;
 const DELIMITERS: [u8; 4] = *b",;\t|";
@@ -168,6 +169,7 @@ pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, F
     if options.fill_down {
         irregular::fill_down(&mut table, &layout);
     }
+    doubts::check(&table, &layout)?;
     sheet.warnings = irregular::warnings(&table, &layout);
 
     // If there is a column of user names, every row must normally fill it in. One exception is a file in which version 0.2

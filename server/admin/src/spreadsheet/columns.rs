@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::name_sets;
+use super::person::is_east_asian;
 use super::table::{Row, Table};
 use super::vocabulary::{
     self, EMAIL, FAMILY_NAME_FIRST, FIRST_HEADINGS, GRADE_OR_OTHER, Heading, NAME_OR_PART, SECTION,
     is_among,
 };
+use super::{COLUMNS_SHOWN, name_sets};
 use crate::groups::GROUPS_MAX;
 use crate::protocol::Failure;
 
@@ -72,6 +73,17 @@ impl Column {
             .collect()
     }
 
+    /// The word with which `--column` assigns it.
+    pub(super) fn word(self) -> String {
+        let value = clap::ValueEnum::to_possible_value(&self);
+        value.map_or_else(String::new, |one| one.get_name().to_owned())
+    }
+
+    /// Whether it is the whole name, the first name or the last name.
+    pub(super) fn is_part_of_name(self) -> bool {
+        matches!(self, Self::Name | Self::FirstName | Self::LastName)
+    }
+
     /// Whether it says who a row's person is.
     pub(super) fn identifies(self) -> bool {
         matches!(
@@ -120,15 +132,15 @@ pub(super) struct Layout {
     pub is_family_name_first: bool,
     // The column that gives the user names because most of its email addresses are the organisation's own.
     pub own_emails: Option<usize>,
-    // A column that may have the grade, but is not used.
-    pub possible_grade: Option<usize>,
+    // The indexes of the columns that the administrator has assigned as `ignore`, in order.
+    ignored: Vec<usize>,
     // Why it is unclear whose names the list has.
     ambiguity: Option<String>,
 }
 
 impl Layout {
     pub fn new(table: &Table, assignments: &Assignments, host: &str) -> Result<Self, Failure> {
-        let mut candidates = candidates(&table.header, assignments)?;
+        let (mut candidates, ignored) = candidates(&table.header, assignments)?;
         let ambiguity = name_sets::resolve(table, &mut candidates);
         candidates.retain(|mapped| is_usable(mapped, table, host));
         candidates.sort_by_key(|mapped| mapped.rank);
@@ -162,11 +174,12 @@ impl Layout {
             .map(|one| one.index);
         let mut layout = Self {
             own_emails,
-            possible_grade: None,
+            ignored,
             ambiguity,
             used,
             is_family_name_first,
         };
+        layout.add_listed_names(table);
         layout.resolve_name(table);
         layout.resolve_section(table);
         layout.resolve_grade(table);
@@ -186,6 +199,38 @@ impl Layout {
         found.map_or(Column::Ignore, |at| self.used[at].column)
     }
 
+    /// The columns that are neither used nor assigned.
+    pub fn open_columns(&self, table: &Table) -> Vec<usize> {
+        let is_open = |index: &usize| {
+            self.column(*index) == Column::Ignore && self.ignored.binary_search(index).is_err()
+        };
+        Vec::from_iter((0..table.header.cells.len().min(COLUMNS_SHOWN)).filter(is_open))
+    }
+
+    /// Uses a heading such as "Student first name" if no other column has a name. "Student" alone is used only above whole
+    /// names, and only in a list without user names, which could be those of the parents.
+    fn add_listed_names(&mut self, table: &Table) {
+        if self.used.iter().any(|one| one.column.is_part_of_name()) {
+            return;
+        }
+        let has_user = self.used.iter().any(|one| one.column.identifies());
+        let is_whole =
+            |cell: &str| name_sets::looks_like_name(cell) || cell.starts_with(is_east_asian);
+        for index in self.open_columns(table) {
+            let Some(listed) = vocabulary::listed_name(table.header.cell(index)) else {
+                continue;
+            };
+            if listed.says_name || (!has_user && table.mostly(|row| is_whole(row.cell(index)))) {
+                self.used.push(MappedColumn {
+                    index,
+                    column: listed.column,
+                    rank: usize::MAX,
+                });
+            }
+        }
+        self.used.sort_by_key(|one| one.index);
+    }
+
     /// Decides what a heading such as "Name" means if only one part of the name has its own column. It then means the missing
     /// part: the last name in `Name;Vorname`, the first name in `Nombre;Apellidos`. It stays the whole name if most of its cells
     /// contain that other column's part and look like whole names.
@@ -202,8 +247,7 @@ impl Layout {
         {
             let is_whole = |row: &Row| {
                 let (name, part) = (row.cell(name.index), row.cell(part));
-                name.contains(part)
-                    && (name.contains(' ') || name.chars().all(super::person::is_east_asian))
+                name.contains(part) && (name.contains(' ') || name.chars().all(is_east_asian))
             };
             if is_among(table.header.cell(name.index), NAME_OR_PART) && !table.mostly(is_whole) {
                 name.column = missing;
@@ -257,7 +301,6 @@ impl Layout {
             .is_some_and(|class| mostly(table, class, is_one_character));
         if !has_years || !needs_year {
             self.used.remove(at);
-            self.possible_grade = Some(grade);
         }
     }
 
@@ -305,18 +348,18 @@ impl Layout {
 }
 
 /// Whether most cells of a column pass a test. Empty cells do not count, because they may have been merged with the one above.
-fn mostly(table: &Table, index: usize, test: fn(&str) -> bool) -> bool {
+pub(super) fn mostly(table: &Table, index: usize, test: fn(&str) -> bool) -> bool {
     let cells = table.rows.iter().map(|row| row.cell(index));
     let filled = Vec::from_iter(cells.filter(|cell| !cell.is_empty()));
     filled.iter().filter(|cell| test(cell)).count() * 2 > filled.len()
 }
 
-fn is_one_character(cell: &str) -> bool {
+pub(super) fn is_one_character(cell: &str) -> bool {
     cell.chars().count() == 1
 }
 
 /// Whether a cell reads like `5`, `1º` or `Year 12`, and not like the marks `85` or `1.3`.
-fn is_school_year(cell: &str) -> bool {
+pub(super) fn is_school_year(cell: &str) -> bool {
     let digits = String::from_iter(cell.matches(char::is_numeric));
     let is_mark = digits
         .parse::<u8>()
@@ -324,16 +367,23 @@ fn is_school_year(cell: &str) -> bool {
     matches!(digits.chars().count(), 1 | 2) && cell.contains(&digits) && !is_mark
 }
 
-/// The columns that are assigned or have a known heading.
-fn candidates(header: &Row, assignments: &Assignments) -> Result<Vec<MappedColumn>, Failure> {
+/// The columns that are assigned or have a known heading, and separately the indexes of those assigned as `ignore`.
+fn candidates(
+    header: &Row,
+    assignments: &Assignments,
+) -> Result<(Vec<MappedColumn>, Vec<usize>), Failure> {
     let mut unmatched = assignments.clone();
     let mut all = Vec::new();
+    let mut ignored = Vec::new();
     for (index, text) in header.cells.iter().enumerate() {
         let number = (index + 1).to_string();
         let mut assigned = unmatched.remove(&number);
         // A number in an assignment always means a position, even if a heading is the same number.
         if assigned.is_none() && text.parse::<usize>().is_err() {
             assigned = unmatched.remove(text);
+        }
+        if assigned == Some(Column::Ignore) {
+            ignored.push(index);
         }
         let heading = assigned
             .map(|column| Heading {
@@ -360,7 +410,7 @@ fn candidates(header: &Row, assignments: &Assignments) -> Result<Vec<MappedColum
             "at most {COLUMNS_MAX} columns can be used"
         )));
     }
-    Ok(all)
+    Ok((all, ignored))
 }
 
 /// Exports have many columns that could give user names. One is used only if it is filled in, and email addresses only if most

@@ -4,7 +4,7 @@
 //! a row that are not empty. The `Layout` says what the columns mean: `used` lists those that the import reads, each with its
 //! index, and `find` returns the index of one.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use super::columns::{Column, Layout};
 use super::table::{Row, Table, plain_heading};
@@ -112,33 +112,14 @@ pub(super) fn why_disabled(row: &Row, layout: &Layout) -> Option<String> {
     ))
 }
 
-/// Warns if a column that may have the grade is not used, although a class has several of its values.
-fn grade_warning(table: &Table, layout: &Layout) -> Option<String> {
-    let grade = layout.possible_grade?;
-    let class = layout.find(Column::Group)?;
-    let mut grades = HashMap::new();
-    for row in &table.rows {
-        let name = row.cell(class);
-        let own = row.cell(grade);
-        if !name.is_empty() && !own.is_empty() && *grades.entry(name).or_insert(own) != own {
-            return Some(format!(
-                "the group {name:?} has people with a different {:?}; to separate them, assign column {} as \"grade\"",
-                table.header.cell(grade),
-                grade + 1
-            ));
-        }
-    }
-    None
-}
-
 /// Warns of content that is imported as it stands, but may have been meant differently.
 pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
     let Table { header, rows, .. } = table;
-    let mut all = Vec::from_iter(grade_warning(table, layout));
+    let mut all = Vec::new();
     // If no heading is recognised, the file may have no header, and its first person would be lost.
     if header
         .filled()
-        .all(|cell| vocabulary::heading(cell).is_none())
+        .all(|cell| vocabulary::heading(cell).is_none() && vocabulary::listed_name(cell).is_none())
     {
         all.push(format!(
             "line {} is read as the header, not as a person",

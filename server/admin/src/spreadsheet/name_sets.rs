@@ -72,7 +72,8 @@ fn other_names(table: &Table, set: &str) -> Option<usize> {
     })
 }
 
-fn looks_like_name(cell: &str) -> bool {
+/// Whether a cell has several capitalised words and no digit.
+pub(super) fn looks_like_name(cell: &str) -> bool {
     let is_word =
         |word: &str| word.starts_with(char::is_alphabetic) && !word.starts_with(char::is_lowercase);
     !cell.contains(char::is_numeric)

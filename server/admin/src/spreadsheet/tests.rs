@@ -313,7 +313,6 @@ fn a_grade_is_used_if_the_class_needs_it() {
     ] {
         assert_eq!(people(&sheet(text)), expected);
     }
-    assert!(sheet("Name,Grade,Class\nAl,5,Red\nBo,6,Red").warnings[0].contains("Red"));
 }
 
 #[test]
@@ -333,6 +332,109 @@ fn mistake(text: &str) -> String {
         .err()
         .unwrap()
         .what
+}
+
+/// Reads a list with the `--column` options in a text, such as a part of a hint.
+fn with_options(text: &str, options: &str) -> String {
+    let assignments = options.split(' ').filter_map(|word| word.split_once('='));
+    let columns = assignments.map(|(number, meaning)| {
+        let column = <Column as clap::ValueEnum>::from_str(meaning, false).unwrap();
+        (number.to_owned(), column)
+    });
+    let options = Options {
+        columns: columns.collect(),
+        ..Options::default()
+    };
+    people(&read(text, "h.test", &options).unwrap())
+}
+
+#[test]
+fn a_doubtful_column_is_refused_and_both_choices_work() {
+    for (text, used, unused) in [
+        (
+            "Child,Class,Name\nAl Ek,5a,Eva Ek",
+            "al.ek/Al Ek/5a",
+            "eva.ek/Eva Ek/5a",
+        ),
+        (
+            "Name,Name des Kindes\nEva Ek,Tim",
+            "tim/Tim/",
+            "eva.ek/Eva Ek/",
+        ),
+        (
+            "Lapsi,First name,Last name\nTim Ek,Eva,Ek",
+            "tim.ek/Tim Ek/",
+            "eva.ek/Eva Ek/",
+        ),
+        (
+            "Student First Name,Student Last Name,Name\nTim,Ek,Eva Ek",
+            "tim.ek/Tim Ek/",
+            "eva.ek/Eva Ek/",
+        ),
+        ("孩子,姓名\n张伟,张强", "张伟/张伟/", "张强/张强/"),
+        ("User,Student\ns1,Al Ek", "s1/Al Ek/", "s1//"),
+        ("First name,Sukunimi\nAl,Ek", "al.ek/Al Ek/", "al/Al/"),
+        (
+            "Name,Class,Section\nAl,V,A\nBo,V,B",
+            "al/Al/VA;bo/Bo/VB",
+            "al/Al/V;bo/Bo/V",
+        ),
+        ("Name,Class,Section\nAl,5,Red", "al/Al/5Red", "al/Al/5"),
+        (
+            "Name,Class,Rinnakkainen\nAl,5,a\nBo,5,b",
+            "al/Al/5a;bo/Bo/5b",
+            "al/Al/5;bo/Bo/5",
+        ),
+        (
+            "Name,Grade,Class\nAl,5,Red\nBo,6,Red",
+            "al/Al/5Red;bo/Bo/6Red",
+            "al/Al/Red;bo/Bo/Red",
+        ),
+        ("Name,Grade\nAl,5", "al/Al/5", "al/Al/"),
+    ] {
+        let failure = read(text, "h.test", &Options::default()).err().expect(text);
+        assert!(
+            failure.what.contains(" may have "),
+            "{text}: {}",
+            failure.what
+        );
+        let hint = failure.hint.unwrap();
+        let (using, leaving) = hint.split_once(';').unwrap();
+        assert_eq!(with_options(text, using), used, "{hint}");
+        assert_eq!(with_options(text, leaving), unused, "{hint}");
+    }
+    let text = "Etunimi,Sukunimi,Name\nTim,Ek,Eva Ek";
+    let parts = [("1", Column::FirstName), ("2", Column::LastName)];
+    let options = Options {
+        columns: parts.map(|(key, column)| (key.to_owned(), column)).into(),
+        ..Options::default()
+    };
+    assert!(
+        read(text, "h.test", &options).is_err(),
+        "the whole name would win"
+    );
+}
+
+#[test]
+fn other_unused_columns_raise_no_doubt() {
+    for text in [
+        "Name,Class,Parent\nAl Ek,5a,Eva Ek",
+        "Name,Class,Class teacher,Town\nAl Ek,5a,Eva Berg,New York",
+        "Student name,Class,Huoltaja\nAl Ek,5a,Eva Ek",
+        "Student,First name,Last name,Class\n\"Ek, Al\",Al,Ek,5a",
+        "Student,Name,Staff,Class\n1001,Al Ek,no,5a",
+        "Student,Class\nAl Ek,5a",
+        "Alumno/a;Grupo\nAl Ek;5a",
+        "Student First Name,Student Last Name,Class\nAl,Ek,5a",
+    ] {
+        assert_eq!(people(&sheet(text)), "al.ek/Al Ek/5a", "{text}");
+    }
+    for text in [
+        "Name,Class,Sex,Nation\nAl,5,M,New Zealand\nBo,5,F,New Zealand",
+        "Name,Grade,Homeroom\nAl,5,Smith\nBo,6,Jones",
+    ] {
+        assert_eq!(sheet(text).people.len(), 2, "{text}");
+    }
 }
 
 #[test]

@@ -58,10 +58,19 @@ pub(super) const GRADE_OR_OTHER: &str = "grade gradelevel year yeargroup jahrgan
     grado ano série anno leerjaar";
 /// These are the letter of a class if its year has a column too. Elsewhere they can mean any part of an organisation.
 pub(super) const SECTION: &str = "section division sección seção sezione şube";
+/// These can be the letter of a class too, but are never used without an assignment.
+pub(super) const CLASS_PART: &str =
+    "sec div stream letter zug parallel paralelo letra lettre литера буква";
 /// Above the columns of a name, these mean the people whom the list is about, rather than their parents or contacts.
 pub(super) const LISTED_PERSON: &str = "pupil pupils student students learner child children employee employees staff member \
-    members person people schüler schülerin kind mitarbeiter \
-    élève étudiant alumno estudiante aluno alunno leerling uczeń öğrenci ученик 学生 學生 员工 生徒 학생";
+    members person people schüler schülerin schülers kind kindes mitarbeiter élève étudiant enfant alumno alumna estudiante niño \
+    aluno criança alunno bambino leerling uczeń öğrenci ученик 学生 學生 学员 孩子 儿童 幼儿 员工 生徒 児童 학생";
+/// These stand between a person and a name, as in `Child's name` or `Name des Kindes`, or end a word, as in `Alumno/a`.
+const JOINERS: [&str; 10] = ["", "s", "a", "of", "ofthe", "des", "der", "de", "del", "do"];
+/// A heading that contains one of these is about somebody else than the person in its row.
+pub(super) const OTHER_PERSON: &str = "parent mother father guardian carer contact teacher tutor manager supervisor eltern mutter \
+    vater erziehungsberechtigt kontakt lehrer lehrkraft leitung vorgesetzt mère père responsable professeur enseignant madre \
+    padre profesor";
 /// The cells below these can look like names, as `Head Cook` and `New York` do.
 pub(super) const NOT_A_PERSON: &str = "jobtitle title position role town city country address street location office school \
     company subject funktion ort wohnort adresse straße schule firma fonction ville cargo ciudad dirección";
@@ -128,6 +137,49 @@ fn without_remark(text: &str) -> String {
 pub(super) fn is_among(text: &str, words: &str) -> bool {
     let key = without_remark(text);
     words.split(' ').any(|word| word == key)
+}
+
+/// Whether a text contains one of the words, also within a longer one.
+pub(super) fn mentions(text: &str, words: &str) -> bool {
+    let key = key(text);
+    words.split(' ').any(|word| key.contains(word))
+}
+
+/// The meaning of a heading that refers to the people whom the list is about.
+pub(super) struct ListedName {
+    /// The whole name, or one of its parts.
+    pub column: Column,
+    /// Whether the heading has a word for "name". Without one, as in `Student`, the column can have something else.
+    pub says_name: bool,
+}
+
+/// Recognises headings such as `Child`, `Student first name` and `Nombre del alumno`.
+pub(super) fn listed_name(text: &str) -> Option<ListedName> {
+    let key = without_remark(text);
+    let mut rests = Vec::new();
+    for person in LISTED_PERSON.split(' ') {
+        for joiner in JOINERS {
+            rests.extend(
+                key.strip_prefix(person)
+                    .and_then(|rest| rest.strip_prefix(joiner)),
+            );
+            rests.extend(
+                key.strip_suffix(person)
+                    .and_then(|rest| rest.strip_suffix(joiner)),
+            );
+        }
+    }
+    rests.into_iter().find_map(|rest| {
+        let says_name = !rest.is_empty();
+        let column = if says_name {
+            HEADINGS.get(rest)?.column
+        } else {
+            Column::Name
+        };
+        column
+            .is_part_of_name()
+            .then_some(ListedName { column, says_name })
+    })
 }
 
 pub(super) fn heading(text: &str) -> Option<Heading> {

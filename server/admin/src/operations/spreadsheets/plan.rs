@@ -8,7 +8,7 @@
 //! A `Group` describes a shared group as it will be after the import. Its `stored_name` is its name before the import, or `None`
 //! if it is new, and `former_name` returns that name only if it changes. `joining` and `leaving` are the changes of its members.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use aws_lc_rs::rand::SystemRandom;
 use eider_base::text::is_printable;
@@ -34,6 +34,9 @@ use crate::operations::users::{UserAdd, UserEnable};
 use crate::operations::{Context, Request};
 use crate::protocol::{Failure, Password};
 use crate::spreadsheet::{Person, Problems, Sheet, looks_like_date};
+
+/// The most warnings about spellings, and the most spellings in each.
+const SPELLINGS_SHOWN: usize = 10;
 
 /// The requests of an import, which are all checked before the first one runs. `request` checks the caller's rights for each.
 ///
@@ -127,6 +130,9 @@ impl Plan {
         }
         tasks::compute(move || {
             unify_spellings(&mut sheet.people, &groups)?;
+            sheet
+                .warnings
+                .extend(spelling_warnings(&sheet.people, &groups));
             let mut plan = Self::default();
             match accounts {
                 Some(accounts) => {
@@ -378,6 +384,53 @@ fn unify_spellings(people: &mut [Person], groups: &[Group]) -> Result<(), Failur
     check_group_count(listed.len())
 }
 
+/// A group's name without its case, spaces, punctuation and leading zeros. Numbers stay apart, so `1-11` differs from `11-1`.
+fn loose_spelling(name: &str) -> String {
+    let name = String::from_iter(name.nfkc()).to_lowercase();
+    let mut loose = String::new();
+    for word in name.split(|c: char| !c.is_alphanumeric()) {
+        let mut is_in_number = false;
+        for c in word.chars() {
+            if c.is_ascii_digit() && !is_in_number {
+                loose.push(' ');
+            }
+            is_in_number = c.is_ascii_digit();
+            if c != '0' || !loose.ends_with(' ') {
+                loose.push(c);
+            }
+        }
+    }
+    loose
+}
+
+/// Points out spellings such as `5a`, `5 a` and `05a`, within the list or between a new group and an existing one. They are not
+/// merged, because they can be different groups.
+fn spelling_warnings(people: &[Person], groups: &[Group]) -> Vec<String> {
+    let listed: HashSet<&String> = people.iter().flat_map(|one| &one.groups).collect();
+    let existing: HashSet<&String> = groups.iter().map(|group| &group.name).collect();
+    let mut alike: BTreeMap<String, BTreeSet<&String>> = BTreeMap::new();
+    for name in listed.union(&existing).copied() {
+        alike.entry(loose_spelling(name)).or_default().insert(name);
+    }
+    alike.remove("");
+    let mut warnings = Vec::new();
+    for names in alike.values().filter(|names| names.len() > 1) {
+        let in_list = names.iter().filter(|name| listed.contains(*name)).count();
+        if in_list > 1 || names.iter().any(|name| !existing.contains(name)) {
+            let shown = names
+                .iter()
+                .take(SPELLINGS_SHOWN)
+                .map(|name| format!("{name:?}"));
+            warnings.push(format!(
+                "{} are separate groups; if they are one class, use one spelling",
+                Vec::from_iter(shown).join(" and ")
+            ));
+        }
+    }
+    warnings.truncate(SPELLINGS_SHOWN);
+    warnings
+}
+
 /// The password for a new account, or `None` for an account from a source. If the file has no password, the account gets a random
 /// one that nobody knows, and its owner needs a password reset link.
 fn first_password(context: &Context, person: &Person) -> Result<Option<String>, Failure> {
@@ -415,6 +468,32 @@ fn first_password(context: &Context, person: &Person) -> Result<Option<String>, 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn similar_spellings_are_pointed_out() {
+        let warnings = |listed: &[&str], existing: &[&str]| {
+            let people = Vec::from_iter(listed.iter().map(|group| Person {
+                groups: vec![(*group).to_owned()],
+                ..Person::default()
+            }));
+            let groups = Vec::from_iter(existing.iter().map(|name| Group {
+                name: (*name).to_owned(),
+                ..Group::default()
+            }));
+            spelling_warnings(&people, &groups).join("\n")
+        };
+        let found = warnings(&["5a", "5 a", "05a", "5b"], &[]);
+        assert!(
+            found.starts_with(r#""05a" and "5 a" and "5a" are"#),
+            "{found}"
+        );
+        assert!(warnings(&["5-A"], &["5a"]).contains("5-A"));
+        assert_eq!(warnings(&["5a"], &["5a", "05a"]), "");
+        assert_eq!(
+            warnings(&["1-11", "11-1", "111", "1a", "10a", "100a"], &[]),
+            ""
+        );
+    }
 
     #[test]
     fn a_group_is_the_same_in_any_case_and_width() {

@@ -1,0 +1,299 @@
+//! Refuses a list in which an unused column could be the person's name or a part of the class.
+//!
+//! A wrong guess would give the accounts to the parents, or put two classes into one room. The administrator settles a *doubt*
+//! by assigning columns, so only *open* columns are examined: those that are neither used nor assigned.
+
+use std::collections::HashSet;
+
+use super::columns::{Column, Layout, is_one_character, is_school_year, mostly};
+use super::name_sets::looks_like_name;
+use super::table::{Row, Table};
+use super::vocabulary::{
+    self, CLASS_PART, GRADE_OR_OTHER, NOT_A_PERSON, OTHER_PERSON, SECTION, is_among, listed_name,
+};
+use crate::protocol::Failure;
+
+/// A longer cell is not taken for a name.
+const NAME_BYTES: usize = 200;
+/// First names repeat in a long list, so more different ones than this are never required.
+const DIFFERENT_NAMES: usize = 20;
+
+/// An unused column that may be needed, with the two ways to decide.
+struct Doubt {
+    what: String,
+    /// The assignments with which the column is used, by index.
+    using: Vec<(usize, Column)>,
+    /// The assignment with which it stays unused.
+    leaving: (usize, Column),
+}
+
+/// Fails with the first doubt, and names the choice.
+pub(super) fn check(table: &Table, layout: &Layout) -> Result<(), Failure> {
+    let open = layout.open_columns(table);
+    let in_classes = || {
+        open.iter()
+            .find_map(|index| class_doubt(table, layout, *index))
+    };
+    let Some(doubt) = name_doubt(table, layout, &open).or_else(in_classes) else {
+        return Ok(());
+    };
+
+    let flag =
+        |(index, column): (usize, Column)| format!("--column {}={}", index + 1, column.word());
+    let using = Vec::from_iter(doubt.using.into_iter().map(flag)).join(" ");
+    let hint = format!(
+        "if it does, add {using}; otherwise add {}",
+        flag(doubt.leaving)
+    );
+    Err(Failure::usage(format!("line {}: {}", table.header.line, doubt.what)).hint(hint))
+}
+
+/// A column's heading. In a header of two rows, it can be in the upper one alone.
+fn heading_of(table: &Table, index: usize) -> &str {
+    match table.header.cell(index) {
+        "" => table.upper.get(index).map_or("", String::as_str),
+        heading => heading,
+    }
+}
+
+fn label(table: &Table, index: usize) -> String {
+    match heading_of(table, index) {
+        "" => format!("column {}", index + 1),
+        heading => format!("column {} ({heading:?})", index + 1),
+    }
+}
+
+/// The column from which the people get their names, or their first names.
+fn name_column(layout: &Layout) -> Option<usize> {
+    layout.find(Column::Name).or(layout.find(Column::FirstName))
+}
+
+fn lacks_last_name(layout: &Layout) -> bool {
+    let has = |column| layout.find(column).is_some();
+    has(Column::FirstName) && !has(Column::LastName) && !has(Column::Name)
+}
+
+fn name_doubt(table: &Table, layout: &Layout, open: &[usize]) -> Option<Doubt> {
+    let assigned = || layout.used.iter().filter(|one| one.is_assigned());
+    let current = name_column(layout);
+    let is_chosen = assigned().any(|one| Some(one.index) == current);
+    let mut candidates = Vec::from_iter(
+        open.iter()
+            .filter_map(|&index| Some((index, possible_name(table, layout, index)?))),
+    );
+    // A whole name takes precedence even over first names that are assigned.
+    let first_names = assigned().filter(|one| one.column == Column::FirstName);
+    candidates.extend(first_names.map(|one| (one.index, one.column)));
+
+    let is_repetition = |index: usize| {
+        current.is_some_and(|name| {
+            most_rows(table, index, |row| agree(row.cell(index), row.cell(name)))
+        })
+    };
+    let last_name = candidates
+        .iter()
+        .copied()
+        .find(|(_, column)| *column == Column::LastName);
+    let rival = candidates
+        .iter()
+        .copied()
+        .find(|&(index, column)| column != Column::LastName && !is_chosen && !is_repetition(index));
+    let Some((index, column)) = rival else {
+        let (index, column) = last_name.filter(|_| lacks_last_name(layout))?;
+        return Some(Doubt {
+            what: format!(
+                "{} may have the last names; choose whether to use it",
+                label(table, index)
+            ),
+            using: vec![(index, column)],
+            leaving: (index, Column::Ignore),
+        });
+    };
+
+    let mut using = vec![(index, column)];
+    using.extend(last_name.filter(|_| column == Column::FirstName));
+    let replaced = layout
+        .used
+        .iter()
+        .filter(|one| one.column.is_part_of_name() && !one.is_assigned());
+    using.extend(replaced.map(|one| (one.index, Column::Ignore)));
+    let (choice, leaving) = match current {
+        Some(name) => (
+            format!("between it and {}", label(table, name)),
+            (name, layout.column(name)),
+        ),
+        None => ("whether to use it".to_owned(), (index, Column::Ignore)),
+    };
+    Some(Doubt {
+        what: format!(
+            "{} may have the names of the people who get the accounts; choose {choice}",
+            label(table, index)
+        ),
+        using,
+        leaving,
+    })
+}
+
+/// The part of the name that an open column could have, by its heading or, if that says nothing, by its cells.
+fn possible_name(table: &Table, layout: &Layout, index: usize) -> Option<Column> {
+    let heading = heading_of(table, index);
+    let half = table.rows.len() / 2;
+    if let Some(listed) = listed_name(heading) {
+        let has_names = different_names(table, index, |_| true) > half.min(DIFFERENT_NAMES);
+        return has_names.then_some(listed.column);
+    }
+    if vocabulary::heading(heading).is_some_and(|known| !known.column.is_part_of_name())
+        || is_among(heading, NOT_A_PERSON)
+        || vocabulary::mentions(heading, OTHER_PERSON)
+    {
+        return None;
+    }
+
+    // A heading such as "Student name" leaves no doubt about whose names are used.
+    let is_certain = name_column(layout).is_some_and(|name| {
+        listed_name(table.header.cell(name))
+            .or_else(|| listed_name(table.upper_heading(name)))
+            .is_some()
+    });
+    let is_capitalised =
+        |cell: &str| cell.starts_with(char::is_uppercase) && !is_one_character(cell);
+    if !is_certain && different_names(table, index, looks_like_name) > half {
+        Some(Column::Name)
+    } else if lacks_last_name(layout) && different_names(table, index, is_capitalised) > half {
+        Some(Column::LastName)
+    } else {
+        None
+    }
+}
+
+/// The number of different cells that could be names and pass a test. It is 0 if most rows have no such cell.
+fn different_names(table: &Table, index: usize, test: fn(&str) -> bool) -> usize {
+    let is_name = |cell: &&str| {
+        cell.len() <= NAME_BYTES
+            && cell.starts_with(char::is_alphabetic)
+            && !cell.contains(|c: char| c.is_numeric() || c == '@')
+            && test(cell)
+    };
+    let names = Vec::from_iter(table.rows.iter().map(|row| row.cell(index)).filter(is_name));
+    let different: HashSet<&str> = names.iter().copied().collect();
+    // A heading such as "Staff" can also stand above "yes" and "no".
+    let is_answer = |cell: &&str| vocabulary::is_disabled(cell, Column::Enabled).is_some();
+    if names.len() * 2 < table.rows.len() || different.iter().all(is_answer) {
+        return 0;
+    }
+    different.len()
+}
+
+/// Whether two cells name the same person, as `Berg, Anna` and `Anna` do.
+fn agree(one: &str, other: &str) -> bool {
+    if other.is_empty() || one.len().max(other.len()) > NAME_BYTES {
+        return false;
+    }
+    let (one, other) = (one.to_lowercase(), other.to_lowercase());
+    let is_within = |part: &str, whole: &str| {
+        part.split(|c: char| !c.is_alphabetic())
+            .all(|word| whole.contains(word))
+    };
+    is_within(&one, &other) || is_within(&other, &one)
+}
+
+/// Whether most of the rows that have a value in this column pass a test.
+fn most_rows(table: &Table, index: usize, test: impl Fn(&Row) -> bool) -> bool {
+    let filled = || table.rows.iter().filter(|row| !row.cell(index).is_empty());
+    filled().filter(|row| test(row)).count() * 2 > filled().count()
+}
+
+fn class_doubt(table: &Table, layout: &Layout, index: usize) -> Option<Doubt> {
+    let class = layout.find(Column::Group).or(layout.find(Column::Groups));
+    let has_grade = layout.find(Column::Grade).is_some();
+    let is_grade =
+        is_among(heading_of(table, index), GRADE_OR_OTHER) && mostly(table, index, is_year);
+    let using = match class {
+        _ if is_grade && has_grade => return None,
+        Some(class) if is_grade && needs_grade(table, class, index) => vec![(index, Column::Grade)],
+        None if is_grade => vec![(index, Column::Group)],
+        _ if is_grade || !is_section(table, class, index) => return None,
+        Some(class) if !has_grade => vec![(class, Column::Grade), (index, Column::Group)],
+        _ => vec![(index, Column::Group)],
+    };
+    let meanings = using
+        .iter()
+        .map(|(at, column)| format!("column {} as {:?}", at + 1, column.word()));
+    Some(Doubt {
+        what: format!(
+            "{} may have a part of the class; assign {}, or ignore it",
+            label(table, index),
+            Vec::from_iter(meanings).join(" and ")
+        ),
+        using,
+        leaving: (index, Column::Ignore),
+    })
+}
+
+/// Whether a cell reads like `5`, `Year 12` or `VII`.
+fn is_year(cell: &str) -> bool {
+    is_school_year(cell) || (cell.len() <= 4 && cell.chars().all(|c| "IVX".contains(c)))
+}
+
+/// Whether the classes may need the grade to differ from others, in this list or in that of another year.
+fn needs_grade(table: &Table, class: usize, grade: usize) -> bool {
+    let includes_grade = |row: &Row| {
+        let digits = String::from_iter(row.cell(grade).matches(char::is_numeric));
+        let year = if digits.is_empty() {
+            row.cell(grade)
+        } else {
+            digits.trim_start_matches('0')
+        };
+        row.cell(class).contains(year)
+    };
+    let pairs = table
+        .rows
+        .iter()
+        .map(|row| (row.cell(class), row.cell(grade)));
+    let pairs: HashSet<(&str, &str)> = pairs
+        .filter(|(name, year)| !name.is_empty() && !year.is_empty())
+        .collect();
+    let (names, years): (HashSet<&str>, HashSet<&str>) = pairs.iter().copied().unzip();
+    (pairs.len() > names.len() || years.len() == 1) && !most_rows(table, grade, includes_grade)
+}
+
+/// Whether a column could divide a year into its classes, as the sections A and B do.
+fn is_section(table: &Table, class: Option<usize>, index: usize) -> bool {
+    let has_letter = |cell: &str| {
+        cell.contains(char::is_numeric) && cell.ends_with(|c: char| c.is_ascii_alphabetic())
+    };
+    let has_bare_years = || {
+        class.is_some_and(|class| {
+            most_rows(table, class, |row| {
+                is_year(row.cell(class)) && !has_letter(row.cell(class))
+            })
+        })
+    };
+    let cells = || {
+        table
+            .rows
+            .iter()
+            .map(|row| row.cell(index))
+            .filter(|cell| !cell.is_empty())
+    };
+    let heading = heading_of(table, index);
+    if !is_among(heading, SECTION) && !is_among(heading, CLASS_PART) {
+        // Under an unknown heading, only the first letters of the alphabet count, so that `F` and `M` do not.
+        let has = |letter: &str| cells().any(|cell| cell.eq_ignore_ascii_case(letter));
+        let is_letter = |cell: &str| matches!(cell.as_bytes(), [b'A'..=b'H' | b'a'..=b'h']);
+        return has("a") && has("b") && cells().all(is_letter) && has_bare_years();
+    }
+
+    let is_included = |class: usize| {
+        most_rows(table, index, |row| {
+            let (name, section) = (
+                row.cell(class).to_lowercase(),
+                row.cell(index).to_lowercase(),
+            );
+            name != section && name.ends_with(&section)
+        })
+    };
+    let could_divide =
+        mostly(table, index, is_one_character) || (cells().next().is_some() && has_bare_years());
+    could_divide && !class.is_some_and(is_included)
+}
