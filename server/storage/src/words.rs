@@ -19,6 +19,9 @@ const BYTES_MAX: usize = 960 << 10;
 /// The maximum characters kept of a word, and of a run in a script without spaces.
 const WORD_CHARS_MAX: usize = 64;
 const UNSPACED_CHARS_MAX: usize = 500;
+/// Each term is compared with each stored word, so a long search could occupy a core for a minute. It was probably pasted, and
+/// is found by its whole words.
+const LOOSE_TERMS_MAX: usize = 12;
 /// A pseudo-word indexed with unspaced text to show that its combining marks were kept. No text or owner produces it.
 pub(crate) const MARKED: &str = ":m";
 
@@ -210,10 +213,14 @@ pub(crate) struct LooseTerms {
 }
 
 impl LooseTerms {
-    /// `None` if the [`SearchTerms`] of the text find the same, because it has no word in a script with spaces.
+    /// `None` if the text is left to its [`SearchTerms`], because it has too many words, or none in a script with spaces.
     pub(crate) fn new(text: &str) -> Option<LooseTerms> {
         let mut alternatives = SearchTerms::new(text).into_iter();
         let current = alternatives.next()?;
+        if current.words.len() + current.parts.len() > LOOSE_TERMS_MAX {
+            return None;
+        }
+
         let all = current.words.iter().map(|word| Beginning::new(word));
         let beginnings: Vec<Beginning> = all.filter(|one| !one.letters.is_empty()).collect();
         if beginnings.is_empty() {
@@ -307,6 +314,8 @@ mod tests {
             assert_eq!(terms.are_in(&joined_words(text)), is_found, "{typed}");
         }
         assert!(LooseTerms::new("手机 ?").is_none());
+        assert!(LooseTerms::new("a b c d e f g h i j k l").is_some());
+        assert!(LooseTerms::new("a b c d e f g h i j k l 手机").is_none());
 
         let decomposed = LooseTerms::new("Vie\u{323}\u{302}t").unwrap();
         assert!(decomposed.are_in("t vie"), "stored by an earlier version");
