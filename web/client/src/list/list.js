@@ -258,6 +258,7 @@ export class List {
         return {
             pinned: Boolean(extensions?.getChild('pinned')),
             muted: Boolean(notify?.getChild('never')),
+            mutedUntil: undefined,
             archived: false,
             markedUnread: false,
             ...this.#flags.get(address),
