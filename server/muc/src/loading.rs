@@ -107,17 +107,20 @@ impl Task {
             let rows = self.rows_for_crash(&kept.occupants);
             storage.room_occupants_set(kept.room, &rows).await?;
         }
-        let found = storage.room_find(service, name, clock::timestamp()).await?;
-        let (record, affiliations, occupants) = match found {
-            Some(RoomFound::Room(room, affiliations, stored)) => (room, affiliations, stored),
-            Some(RoomFound::Gone(gone)) => return Ok(self.mark_nonexistent(Some(gone))),
+        let found = storage.room_load(service, name, clock::timestamp()).await?;
+        let (record, affiliations, occupants, last) = match found {
+            Some((RoomFound::Room(room, affiliations, stored), last)) => {
+                (room, affiliations, stored, last)
+            }
+            Some((RoomFound::Gone(gone), _)) => return Ok(self.mark_nonexistent(Some(gone))),
             None => return Ok(self.mark_nonexistent(None)),
         };
-        let last = storage.archive_last_position(record.id).await?;
         let limits = self.shared.limits(service);
         let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
         let mut room = Room::new(jid, &record, &affiliations, last, limits, ids);
-        read_history(&*storage, &mut room).await?;
+        if last.0 > 0 {
+            read_history(&*storage, &mut room).await?;
+        }
         if matches!(self.state, RoomState::Unloaded(None)) {
             // What a closing room has stored is not all true after a crash. The write may succeed and still report an error, so
             // keep the whole list in `self.state`, where the next attempt to load finds it.

@@ -97,12 +97,15 @@ impl Room {
 }
 
 impl Task {
-    /// Whether a job is a session's report to a room that is not loaded and has no message waiting for its commit. After a
-    /// failover, thousands of rooms get one at once, so they must take turns at the database.
+    /// Whether a job only reports a session's seat or its return to a room that is not loaded and has no message waiting for its
+    /// commit. After a failover, thousands of rooms get one at once, so they must take turns at the database.
     pub(crate) fn must_wait_to_load(&self, job: &Job) -> bool {
         matches!(
             (&job.work, &self.state),
-            (Work::Rejoin(..) | Work::RetryLoad, RoomState::Unloaded(_))
+            (
+                Work::Rejoin(..) | Work::Awake(_) | Work::RetryLoad,
+                RoomState::Unloaded(_)
+            )
         ) && self.committing.is_empty()
     }
 

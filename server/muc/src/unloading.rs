@@ -3,7 +3,7 @@
 //!
 //! In the first two cases the room's task goes on, and keeps the list in memory, in `RoomState::Unloaded`. It also keeps the
 //! occupants' sessions in `sessions_to_readmit`, because the load could not look up those that are on other members. In the other
-//! two cases the task ends, and `close` writes the list to the database.
+//! two cases the task ends, and `close` writes the list to the database. A cluster has stored most lists already.
 //!
 //! Loading the room *readmits* each listed client whose session it finds, and announces that the others have left. A client's
 //! entry records up to which archive position it has been sent the room's messages, so that it can be sent the rest.
@@ -81,6 +81,27 @@ impl Task {
         }
     }
 
+    /// Whether the next home can continue from the list that is stored for a crash. That list lacks how far each client has read,
+    /// which only a local user's session reports itself.
+    fn is_stored_for_next_home(&mut self) -> bool {
+        let RoomState::Room(room) = &mut self.state else {
+            return false;
+        };
+        if !self.shared.sessions.peers.is_member() || !self.stored_list.is_current() {
+            return false;
+        }
+        let remote_domains = &self.shared.remote_domains;
+        let reports_all = |client: &Client| {
+            client.delivery_state == DeliveryState::Live
+                && client.handle.mailbox.lost_since().is_none()
+                && !remote_domains.has(&client.handle.full)
+        };
+        let has_departures = !room.occupants.take_departed().is_empty();
+        !has_departures
+            && room.granted() == self.stored_roles
+            && (room.occupants().clients()).all(|(_, client)| reports_all(client))
+    }
+
     /// Finishes the queued jobs, and stores the occupants for the next load.
     pub(crate) async fn close(mut self) {
         self.jobs.close();
@@ -101,6 +122,9 @@ impl Task {
             self.handle_job(job).await;
         }
         self.finish_postponed().await;
+        if self.is_stored_for_next_home() {
+            return;
+        }
         // An empty list is written only if a write was due anyway, because the stored list may then still have occupants.
         let has_pending_write = !self.stored_list.is_current();
         let is_in_cluster = self.shared.sessions.peers.is_member();

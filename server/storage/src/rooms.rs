@@ -217,6 +217,14 @@ pub trait Rooms: Sql {
         now: Timestamp,
     ) -> Result<Option<RoomFound>, Error>;
 
+    /// [`Rooms::room_find`], with the last position of the room's archive. On PostgreSQL, it is one statement if the room exists.
+    async fn room_load(
+        &self,
+        service: &str,
+        name: &str,
+        now: Timestamp,
+    ) -> Result<Option<(RoomFound, Position)>, Error>;
+
     /// A room without its affiliations and occupants, or `None` if it has been destroyed.
     async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error>;
 

@@ -17,8 +17,8 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
+use sqlx::{AssertSqlSafe, Row as _};
 
 use super::archive_databases::erasure::record_removal;
 use super::conversations::LAST_POSITION;
@@ -31,6 +31,10 @@ use crate::{
     RoomGone, RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms,
     RoomsListed, Timestamp,
 };
+
+/// The numbers of columns that [`affiliation`] and [`occupant`] read.
+const AFFILIATION_COLUMNS: usize = 8;
+const OCCUPANT_COLUMNS: usize = 6;
 
 // The query for the rooms that meet a condition, with the columns that `record` reads.
 macro_rules! room {
@@ -91,16 +95,52 @@ fn membership(row: &PgRow) -> Result<RoomMembership, Error> {
     })
 }
 
-fn occupant(row: &PgRow) -> Result<RoomOccupant, Error> {
-    let presence: Vec<u8> = get(row, 3)?;
+fn occupant(row: &PgRow, first: usize) -> Result<RoomOccupant, Error> {
+    let presence: Vec<u8> = get(row, first + 3)?;
     Ok(RoomOccupant {
-        jid: get(row, 0)?,
-        nick: get(row, 1)?,
-        role: get(row, 2)?,
+        jid: get(row, first)?,
+        nick: get(row, first + 1)?,
+        role: get(row, first + 2)?,
         presence: presence.into(),
-        sent_up_to: Position(get(row, 4)?),
-        knows_occupants: flag(row, 5)?,
+        sent_up_to: Position(get(row, first + 4)?),
+        knows_occupants: flag(row, first + 5)?,
     })
+}
+
+/// The query for [`loaded`]. `FULL JOIN … ON false` gives the room, each affiliation and each occupant a row of its own, in which
+/// the columns of the other two are null. `$1` and `$2` are the service and the name.
+fn load_query() -> String {
+    let room = room!("service = $1 AND name = $2");
+    format!(
+        "WITH found AS ({room})
+         SELECT r.*, a.*, c.* FROM (SELECT found.*, coalesce((SELECT greatest(o.pos_floor, o.acked_up_to, {LAST_POSITION})
+             FROM archive_owner o WHERE o.owner = found.id), 0) FROM found) r
+         FULL JOIN (SELECT jid, affiliation, nick, reason, hats, since, nodes, subscribed_after
+             FROM room_affiliation WHERE room = (SELECT id FROM found)) a ON false
+         FULL JOIN (SELECT jid, nick, role, presence, heard, live
+             FROM room_occupant WHERE room = (SELECT id FROM found)) c ON false
+         ORDER BY r.id, a.jid, c.jid"
+    )
+}
+
+/// A room and the last position of its archive, from the rows of [`load_query`].
+fn loaded(rows: &[PgRow]) -> Result<Option<(RoomFound, Position)>, Error> {
+    let Some((room, others)) = rows.split_first() else {
+        return Ok(None);
+    };
+    let occupant_at = room.len() - OCCUPANT_COLUMNS;
+    let affiliation_at = occupant_at - AFFILIATION_COLUMNS;
+
+    let (mut affiliations, mut occupants) = (Vec::new(), Vec::new());
+    for row in others {
+        if get::<Option<&str>>(row, affiliation_at)?.is_some() {
+            affiliations.push(affiliation(row, affiliation_at)?);
+        } else {
+            occupants.push(occupant(row, occupant_at)?);
+        }
+    }
+    let found = RoomFound::Room(record(room)?, affiliations, occupants);
+    Ok(Some((found, Position(get(room, affiliation_at - 1)?))))
 }
 
 fn gone(row: &PgRow) -> Result<RoomGone, Error> {
@@ -303,31 +343,29 @@ impl Rooms for Postgres {
         name: &str,
         now: Timestamp,
     ) -> Result<Option<RoomFound>, Error> {
-        let sql = room!("service = $1 AND name = $2");
-        let found = self.optional(sqlx::query(sql).bind(service).bind(name));
-        let Some(room) = found.await?.as_ref().map(record).transpose()? else {
-            let sql = "SELECT until, address, reason, (SELECT value FROM meta WHERE key = $4)
-                       FROM room_gone WHERE service = $1 AND name = $2 AND until > $3";
-            let statement = sqlx::query(sql).bind(service).bind(name).bind(now.0);
-            let statement = statement.bind(RoomGone::owner_key(service, name));
-            let reserved = self.optional(statement).await?;
-            return Ok(reserved
-                .as_ref()
-                .map(gone)
-                .transpose()?
-                .map(RoomFound::Gone));
-        };
-        let sql = "SELECT jid, affiliation, nick, reason, hats, since, nodes, subscribed_after
-                   FROM room_affiliation WHERE room = $1 ORDER BY jid";
-        let rows = self.all(sqlx::query(sql).bind(room.id.0)).await?;
-        let affiliations = rows
-            .iter()
-            .map(|row| affiliation(row, 0))
-            .collect::<Result<_, _>>()?;
-        let sql = "SELECT jid, nick, role, presence, heard, live FROM room_occupant WHERE room = $1 ORDER BY jid";
-        let rows = self.all(sqlx::query(sql).bind(room.id.0)).await?;
-        let occupants = rows.iter().map(occupant).collect::<Result<_, _>>()?;
-        Ok(Some(RoomFound::Room(room, affiliations, occupants)))
+        let loaded = self.room_load(service, name, now).await?;
+        Ok(loaded.map(|(found, _)| found))
+    }
+
+    async fn room_load(
+        &self,
+        service: &str,
+        name: &str,
+        now: Timestamp,
+    ) -> Result<Option<(RoomFound, Position)>, Error> {
+        let statement = sqlx::query(AssertSqlSafe(load_query()));
+        let rows = self.all(statement.bind(service).bind(name)).await?;
+        if let Some(found) = loaded(&rows)? {
+            return Ok(Some(found));
+        }
+
+        let sql = "SELECT until, address, reason, (SELECT value FROM meta WHERE key = $4)
+                   FROM room_gone WHERE service = $1 AND name = $2 AND until > $3";
+        let statement = sqlx::query(sql).bind(service).bind(name).bind(now.0);
+        let statement = statement.bind(RoomGone::owner_key(service, name));
+        let reserved = self.optional(statement).await?;
+        let reserved = reserved.as_ref().map(gone).transpose()?;
+        Ok(reserved.map(|gone| (RoomFound::Gone(gone), Position(0))))
     }
 
     async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error> {

@@ -18,9 +18,9 @@ use super::{Sqlite, all, blob, execute, hooks, optional};
 use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
-    AccountId, Cause, Error, HookEvent, MembershipFilter, Position, RoomAffiliation, RoomFound,
-    RoomGone, RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms,
-    RoomsListed, Timestamp,
+    AccountId, Archive as _, Cause, Error, HookEvent, MembershipFilter, Position, RoomAffiliation,
+    RoomFound, RoomGone, RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription,
+    Rooms, RoomsListed, Timestamp,
 };
 
 const ROOM: &str = "SELECT id, name, config, subject, public, persistent, created_at FROM room";
@@ -271,6 +271,20 @@ impl Rooms for Sqlite {
     ) -> Result<Option<RoomFound>, Error> {
         let (service, name) = (service.to_owned(), name.to_owned());
         self.read(move |c| find(c, &service, &name, now)).await
+    }
+
+    async fn room_load(
+        &self,
+        service: &str,
+        name: &str,
+        now: Timestamp,
+    ) -> Result<Option<(RoomFound, Position)>, Error> {
+        let found = self.room_find(service, name, now).await?;
+        let last = match &found {
+            Some(RoomFound::Room(room, ..)) => self.archive_last_position(room.id).await?,
+            Some(RoomFound::Gone(_)) | None => Position(0),
+        };
+        Ok(found.map(|found| (found, last)))
     }
 
     async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error> {

@@ -259,7 +259,7 @@ macro_rules! conformance {
             clients::keys_are_upgraded_only_if_unchanged,
             clients::device_passwords_and_grants_are_replaced_only_if_unchanged,
             rooms::room_life, rooms::room_changes_are_stored, rooms::the_last_affiliation_of_a_change_wins,
-            rooms::single_occupants_are_changed,
+            rooms::single_occupants_are_changed, rooms::a_room_is_loaded_with_its_last_position,
             rooms::concurrent_changes_of_occupants_stay_in_their_rooms,
             rooms::lists_of_rooms, rooms::a_sweep_reaches_every_destroyed_room, rooms::accounts_and_rooms,
             rooms::a_sweep_forgets_occupants_who_were_strangers, rooms::the_rooms_of_an_account,

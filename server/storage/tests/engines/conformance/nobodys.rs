@@ -97,6 +97,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("upload_delete_old", "internal"),
     ("upload_ids", "internal"),
     ("room_find", "the room checks permissions"),
+    ("room_load", "the room checks permissions"),
     ("room_get", "internal, for a waiting mention"),
     ("room_create", "the room checks permissions"),
     ("room_change", "the room checks permissions"),

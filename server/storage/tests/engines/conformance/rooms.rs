@@ -251,6 +251,32 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
     assert_eq!(left.map(|count| count.rows).sum::<u64>(), 0);
 }
 
+pub async fn a_room_is_loaded_with_its_last_position(bench: &mut Bench) {
+    let s = &bench.storage;
+    let id = create_room(s, "one", "alice@example.org").await;
+    let inside = [
+        occupant("alice@example.org/1"),
+        occupant("bob@example.org/1"),
+    ];
+    s.room_occupants_set(id, &inside).await.unwrap();
+
+    for last in 0..3 {
+        let loaded = s.room_load(SERVICE, "one", NOW).await.unwrap();
+        let Some((RoomFound::Room(room, affiliations, occupants), position)) = loaded else {
+            panic!("{loaded:?}");
+        };
+        assert_eq!(
+            (room.id, affiliations.len(), position),
+            (id, 1, Position(last))
+        );
+        assert_eq!(occupants, inside);
+
+        let rows = vec![row(id, 0, "bob@example.org", SENT, at_second(1))];
+        s.archive_commit(commit_of("m", rows)).await.unwrap();
+    }
+    assert!(s.room_load(SERVICE, "two", NOW).await.unwrap().is_none());
+}
+
 pub async fn single_occupants_are_changed(bench: &mut Bench) {
     let s = &bench.storage;
     let coven = create_room(s, "coven", "alice@example.org").await;
