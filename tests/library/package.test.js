@@ -1,6 +1,6 @@
 // The README's examples, with the packed library in a project outside the checkout.
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
@@ -24,6 +24,7 @@ const archive = await inProject("npm", [
   `${REPOSITORY}/web/client`,
 ]);
 await inProject("npm", ["install", "--offline", "--no-audit", `./${archive.trim()}`]);
+assert.ok(!existsSync(`${cwd}/node_modules/react`), "React is optional");
 mkdirSync(`${cwd}/node_modules/@types`);
 for (const name of ["ws", "react", "react-dom", "@types/react", "jest-environment-jsdom"]) {
   symlinkSync(`${tools}/library/node_modules/${name}`, `${cwd}/node_modules/${name}`);
@@ -65,14 +66,15 @@ test("it loads by require with its types, and lets a server that renders a page 
     `import { type Store, createChat, indexedDbStore } from "eider-client";
     import { fileStore } from "eider-client/node";
     import { omemo } from "eider-client/omemo";
+    import { useChat } from "eider-client/react";
     const stores: Store[] = [indexedDbStore(), fileStore("data")];
-    console.log(typeof createChat, stores.length, omemo().protocol);`,
+    console.log(typeof createChat, stores.length, omemo().protocol, typeof useChat);`,
   );
   const options = "--strict --skipDefaultLibCheck --module node16 --target es2022 render.cts";
   await inProject(`${tools}/library/node_modules/.bin/tsc`, options.split(" "));
   assert.equal(
     await inProject("timeout", ["60", "node", "render.cjs"]),
-    "function 2 eu.siacs.conversations.axolotl\n",
+    "function 2 eu.siacs.conversations.axolotl function\n",
   );
 });
 
@@ -93,7 +95,7 @@ test("the CommonJS entry points work together, and have the same exports as the 
   await eventually(() => assert.ok(encryption.device.get()));
   await assert.rejects(encryption.download("no link"), library.ChatError);
 
-  for (const path of ["", "/omemo", "/node"]) {
+  for (const path of ["", "/omemo", "/node", "/react"]) {
     const exported = require(`eider-client${path}`);
     const imported = await inProject("node", [
       "--input-type=module",
