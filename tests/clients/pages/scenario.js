@@ -13,7 +13,7 @@ import {
   see,
   step,
 } from "./browser.js";
-import { items, login, user } from "./chat.js";
+import { login, user } from "./chat.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
@@ -83,9 +83,8 @@ await step("the two are contacts, and chat", async () => {
   if (referrer) throw new Error(`the web client knows the link: ${referrer}`);
   const newcomer = user(friend);
   const inviter = await login(env.EIDER_ROMEO);
-  await newcomer.sees(items("People"), env.EIDER_ROMEO);
-  await newcomer.press(env.EIDER_ROMEO);
-  await inviter.open("Pages Friend", "People");
+  await newcomer.sees("h2 button", env.EIDER_ROMEO);
+  await inviter.open("Pages Friend");
   for (const one of [newcomer, inviter]) await one.sees("h2", "online");
   await newcomer.say("Here I am");
   await inviter.reads("Here I am");
