@@ -145,10 +145,10 @@ serviceAccount:
 pod:
   labels: {}
   annotations: {}
-  # Any other field of the pod's spec, for example `nodeSelector` or `imagePullSecrets`.
+  # Any other field of the pod's spec, for example `nodeSelector` or `imagePullSecrets`. Unless it is set here,
+  # `terminationGracePeriodSeconds` is 15 more than `config.shutdown.grace_seconds`.
   spec:
     automountServiceAccountToken: false
-    terminationGracePeriodSeconds: 60
     securityContext:
       runAsNonRoot: true
       runAsUser: 65532

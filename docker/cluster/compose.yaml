@@ -20,7 +20,7 @@ x-member: &member
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  stop_grace_period: 40s # a member's graceful shutdown can take 30 seconds
+  stop_grace_period: 75s # shutdown.grace_seconds, which is 60 on a member, plus 15
 
 services:
   eider1:

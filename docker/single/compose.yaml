@@ -29,7 +29,7 @@ services:
     security_opt: ["no-new-privileges:true"]
     sysctls:
       net.ipv4.ip_unprivileged_port_start: 0 # ports 80 and 443 without a capability
-    stop_grace_period: 30s # a graceful shutdown can take 20 seconds
+    stop_grace_period: 35s # shutdown.grace_seconds, which is 20, plus 15
 
 volumes:
   data:

@@ -54,6 +54,12 @@
 {{- $_ := set .table .key (concat $given .items | uniq) -}}
 {{- end -}}
 
+{{- /* The server exits at most 10 seconds after its grace time. A value with a unit counts as the option's maximum. */ -}}
+{{- define "eider.stopSeconds" -}}
+{{- $default := hasKey .Values.secrets "cluster.join_secret" | ternary 60 20 -}}
+{{- (.Values.config.shutdown).grace_seconds | default $default | int | default 3600 | add 15 -}}
+{{- end -}}
+
 {{- define "eider.adminPort" -}}
 {{- int ((.Values.config.listeners.http).port | default 5280) -}}
 {{- end -}}

@@ -78,6 +78,9 @@ spec:
       # The pause container then reaps the orphans of hook programs. Not with sidecars, which could read the server's secrets.
       shareProcessNamespace: true
       {{- end }}
+      {{- if not (hasKey $spec "terminationGracePeriodSeconds") }}
+      terminationGracePeriodSeconds: {{ include "eider.stopSeconds" . }}
+      {{- end }}
       {{- with include "eider.serviceAccount" . }}
       serviceAccountName: {{ quote . }}
       {{- end }}

@@ -85,6 +85,19 @@ def check_moved_listeners() -> None:
            "--set=pod.sidecars[0].ports[0].containerPort=5222", warned=("6222",))
 
 
+def check_stop_limit() -> None:
+    cluster = r"--set=replicas=3,secrets.storage\.dsn=database,secrets.cluster\.join_secret=join"
+    for seconds, arguments in [
+        (35, []),
+        (75, [cluster]),
+        (315, [cluster, "--set=config.shutdown.grace_seconds=300"]),
+        (3615, ["--set=config.shutdown.grace_seconds=5m"]),
+        (90, [cluster, "--set=pod.spec.terminationGracePeriodSeconds=90"]),
+    ]:
+        rendered = run("helm", "template", "eider", CHART, "--show-only=templates/server.yaml", *LEAST, *arguments)
+        assert re.findall(r"terminationGracePeriodSeconds: (\d+)", rendered) == [str(seconds)], (arguments, rendered)
+
+
 def check_integrations(values: Path) -> None:
     values.write_text(INTEGRATIONS)
     rendered = dry_run(f"--values={values}")
@@ -181,6 +194,8 @@ def check(eider: Path, directory: Path) -> None:
         secrets = "--set=replicas=3,secrets.storage\\.dsn=database,secrets.cluster\\.join_secret=join"
         first, second = (run("helm", "template", "eider", CHART, *LEAST, secrets) for _ in range(2))
         assert first == second and "kind: Secret" not in first
+    with step("a pod may take as long to stop as its server"):
+        check_stop_limit()
     with step("the autoscaler keeps at least three members"):
         scaled = run("helm", "template", "eider", CHART, *LEAST, secrets, "--set=autoscaling.maxReplicas=7")
         assert "minReplicas: 3\n  maxReplicas: 7" in scaled and " replicas: 3" in scaled and "minReplicas" not in first
