@@ -22,10 +22,12 @@ mod cuts;
 mod database_faults;
 mod delay;
 mod deletion;
+mod following;
 mod founders;
 mod groups;
 mod history;
 mod hooks;
+mod interrupted_moves;
 mod members;
 mod nodes;
 mod noisy_room;
@@ -94,6 +96,8 @@ pub enum Fault {
     },
     /// No member reaches the database for a few seconds.
     DatabaseOutage,
+    /// The same, while a member stops or joins.
+    OutageDuring(interrupted_moves::Change),
     /// Connections are delayed by 300 ms each way.
     Delay(delay::Delayed),
     /// The disk of the keeper is full for a time.
@@ -124,6 +128,7 @@ impl Fault {
                 | Fault::Upgrade
                 | Fault::Scaled
                 | Fault::KilledInTurn
+                | Fault::OutageDuring(_)
         )
     }
 
@@ -149,6 +154,7 @@ impl Fault {
             Fault::Partition { of_keeper: true } => "partition with keeper",
             Fault::Partition { of_keeper: false } => "partition of others",
             Fault::DatabaseOutage => "database outage",
+            Fault::OutageDuring(change) => change.name(),
             Fault::Delay(delayed) => delayed.name(),
             Fault::KeeperDiskFull => "home's disk full",
             Fault::OtherDiskFull => "other's disk full",

@@ -142,6 +142,25 @@ fn nothing_is_lost_or_undone_in_moderated_groups() {
 }
 
 #[test]
+fn nothing_is_lost_or_doubled_when_streams_follow_their_sessions() {
+    let kills = if is_long() { 16 } else { 2 };
+    block_on(lossless(&[&format!("--following={kills}")]));
+}
+
+#[test]
+fn no_session_is_lost_in_an_outage_while_slots_move() {
+    let faults = if is_long() { "outage in" } else { "in a join" };
+    block_on(lossless(&[
+        "--members=3",
+        "--rooms",
+        "--rate=40",
+        "--window=32",
+        "--interrupted-moves=1",
+        &format!("--only={faults}"),
+    ]));
+}
+
+#[test]
 fn nothing_is_lost_for_a_hook() {
     block_on(lossless(&[
         "--hooks",

@@ -422,7 +422,7 @@ impl Server {
     /// Stops the server with SIGTERM, and returns how long that took.
     pub async fn stop(&mut self) -> Result<Duration> {
         let mut guard = self.guard.take().context("the server is not running")?;
-        let stopped = tokio::task::spawn_blocking(move || guard.stop(Duration::from_secs(60)));
+        let stopped = tokio::task::spawn_blocking(move || guard.stop(Duration::from_secs(80)));
         Ok(stopped.await?)
     }
 

@@ -23,8 +23,8 @@ use super::powercut::PowerCut;
 use super::remote::{self, Remote};
 use super::verdict::Verdict;
 use super::{
-    Fault, cuts, delay, founders, groups, members, outside, points, rooms, subscribers, table,
-    upgrade,
+    Fault, cuts, delay, following, founders, groups, interrupted_moves, members, outside, points,
+    rooms, subscribers, table, upgrade,
 };
 use crate::harness::{NAMED, temporary_directory};
 use crate::load::certs;
@@ -111,6 +111,12 @@ pub struct Options {
     /// Outages of a cluster's database, of 3 to 6 s each. Needs root. Implies `--presence`.
     #[arg(long, default_value_t = 0, conflicts_with_all = ["remote", "address"])]
     pub outages: u32,
+    /// Outages of a cluster's database during a stop, a join and a drain, this many of each. Implies `--presence`.
+    #[arg(long, default_value_t = 0, conflicts_with_all = ["remote", "address", "hooks"])]
+    pub interrupted_moves: u32,
+    /// Run only this: kill a home KILLS times in the middle of its writes. Its clients on other members must stay connected.
+    #[arg(long, value_name = "KILLS", conflicts_with = "no_archive")]
+    pub following: Option<usize>,
     /// Run only this, TIMES times: 300 ms of delay each way between the members, to the database,
     /// and both, each with a kill of one member. Needs root and `--members`. Implies `--presence`.
     #[arg(long, value_name = "TIMES", conflicts_with_all = ["remote", "address", "upgrade", "scale", "cuts", "partitions", "outages"])]
@@ -213,7 +219,7 @@ impl Options {
 
     /// Whether each member needs a network namespace of its own.
     pub(super) fn needs_network(&self) -> bool {
-        self.cuts > 0 || self.has_lasting_faults()
+        self.cuts + self.partitions + self.outages > 0 || self.delays.is_some()
     }
 
     /// Whether presence and occupant lists are checked at the end.
@@ -223,7 +229,7 @@ impl Options {
 
     /// Whether the run has faults under which the service stays up, but may refuse messages.
     pub(super) fn has_lasting_faults(&self) -> bool {
-        self.partitions > 0 || self.outages > 0 || self.delays.is_some()
+        self.partitions + self.outages + self.interrupted_moves > 0 || self.delays.is_some()
     }
 
     /// The faults to inject, each with its count.
@@ -290,12 +296,14 @@ impl Options {
         let times = |fault| match fault {
             Fault::Partition { .. } => self.partitions,
             Fault::DatabaseOutage => self.outages,
+            Fault::OutageDuring(_) => self.interrupted_moves,
             Fault::RollingRestart => self.drains,
             Fault::KeeperFrozen => self.freezes,
             Fault::Cut(_) | Fault::KeeperDiskFull | Fault::OtherDiskFull => self.cuts,
             _ => self.blind,
         };
         let all = members::FAULTS.into_iter().chain(cuts::FAULTS);
+        let all = all.chain(interrupted_moves::FAULTS);
         let all = all.map(|fault| (fault, times(fault)));
         self.common_faults()
             .chain(all)
@@ -325,13 +333,16 @@ async fn run_seeded(options: &Options) -> Result<()> {
     }
     ensure!(
         options.members > 1 || !options.has_lasting_faults(),
-        "--partitions, --outages and --delays need a cluster: add --members 3"
+        "--partitions, --outages, --interrupted-moves and --delays need a cluster: add --members 3"
     );
     if options.upgrade {
         upgrade::check_preconditions(options)?;
     }
     if let Some(times) = options.founders {
         return founders::run(options.members, times).await;
+    }
+    if let Some(kills) = options.following {
+        return following::run(options, kills).await;
     }
     if let Some(seconds) = options.groups {
         return groups::run(options, Duration::from_secs(seconds)).await;
