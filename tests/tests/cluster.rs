@@ -15,6 +15,7 @@ mod damage;
 mod degraded;
 mod domains;
 mod failover_reads;
+mod following;
 mod forwarded;
 mod gaps;
 mod homes;
@@ -28,6 +29,7 @@ mod push;
 mod resends;
 mod rooms;
 mod scaling;
+mod stops;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

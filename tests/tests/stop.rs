@@ -1,10 +1,14 @@
-//! Tests a clean stop while idle connections are open. One that holds the stop up makes a timeout expire, which logs a warning.
+//! Tests a clean stop, and that service managers allow it enough time. `cluster/stops.rs` stops members.
 
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use eider_tests::harness::{Kind, Server};
-use eider_tests::scripts::client::{Client, Transport};
+use eider_config::{Config, Secret};
+use eider_tests::harness::{Kind, Server, repository};
+use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use eider_tests::scripts::run::PASSWORD;
 use rustls::pki_types::ServerName;
 use tokio::io::AsyncWriteExt as _;
@@ -12,6 +16,7 @@ use tokio::net::TcpStream;
 use tokio::task::block_in_place;
 use tokio_rustls::TlsConnector;
 
+/// A connection that holds the stop up makes a timeout expire, which logs a warning.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn open_connections_cause_no_warning() -> Result<()> {
     let server = Server::start(Kind::Eider, "logging.level = 'info'\n[federation]")?;
@@ -65,5 +70,51 @@ async fn open_connections_cause_no_warning() -> Result<()> {
     ensure!(code == Some(0) && log.contains("stopped"), "{log}");
     ensure!(!log.lines().skip(lines_before).any(is_warning), "{log}");
     ensure!(!log.contains("rejected a component"), "{log}");
+    Ok(())
+}
+
+/// The unit's own timeout is 90 seconds.
+#[test]
+fn systemd_is_asked_to_wait_for_the_configured_time() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "shutdown.grace_seconds = 1000")?;
+    let name = format!("eider-stop-{}", server.port);
+    let systemd = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name)?)?;
+    systemd.set_read_timeout(Some(4 * TIMEOUT))?;
+    server.environment(vec![("NOTIFY_SOCKET", format!("@{name}"))]);
+
+    let listening = std::thread::spawn(move || {
+        let (mut buffer, mut is_stopping) = ([0; 1024], false);
+        loop {
+            let length = systemd.recv(&mut buffer)?;
+            let text = std::str::from_utf8(&buffer[..length])?;
+            is_stopping |= text.contains("STOPPING=1");
+            if is_stopping && let Some(micros) = text.strip_prefix("EXTEND_TIMEOUT_USEC=") {
+                return anyhow::Ok(Duration::from_micros(micros.trim().parse()?));
+            }
+        }
+    });
+    server.run()?;
+    ensure!(server.terminate()? == Some(0));
+    let extension = listening.join().expect("it does not panic")?;
+    ensure!((900..1_020).contains(&extension.as_secs()), "{extension:?}");
+    Ok(())
+}
+
+#[test]
+fn the_compose_files_wait_longer_than_a_stop_can_take() -> Result<()> {
+    for (directory, secret) in [("single", None), ("cluster", Some("00".repeat(32)))] {
+        let mut config = Config::default();
+        config.cluster.join_secret = secret.map(Secret::new);
+        let file = repository().join("docker").join(directory);
+        let text = std::fs::read_to_string(file.join("compose.yaml"))?;
+        let (_, value) = text.split_once("stop_grace_period: ").context("no limit")?;
+        let (seconds, _) = value.split_once('s').context("no seconds")?;
+
+        let (limit, needed) = (
+            Duration::from_secs(seconds.parse()?),
+            config.stop_time_limit(),
+        );
+        ensure!(limit > needed, "{directory}: {limit:?} for {needed:?}");
+    }
     Ok(())
 }

@@ -11,6 +11,7 @@ use eider_tests::scripts::xml;
 use tokio::task::block_in_place;
 
 use super::{authenticated, command, log_in, refuses};
+use crate::waiting::until;
 
 /// A stopping home hands its sessions over with the accounts. Only clients connected to that member
 /// need to resume.
@@ -80,6 +81,18 @@ pub async fn until_cut(client: &mut Client) -> Result<()> {
     }
 }
 
+/// Waits until a running member is the home of an account whose home has crashed.
+pub async fn until_taken_over(cluster: &Cluster, jid: &str) -> Result<()> {
+    let mut survivors = Vec::new();
+    for member in cluster.running() {
+        survivors.push(cluster.id_of(member).await?);
+    }
+    until("the account has a new home", async || {
+        Ok(survivors.contains(&cluster.homes_of(&[jid.to_owned()]).await?[0]))
+    })
+    .await
+}
+
 /// Resumes a session. Also returns the server's count of handled stanzas.
 pub async fn resume_session(server: &Server, user: &str, old: &Client) -> Result<(Client, String)> {
     let mut client = authenticated(server, user, PASSWORD).await?;
@@ -92,7 +105,7 @@ pub async fn resume_session(server: &Server, user: &str, old: &Client) -> Result
     Ok((client, answer.attr("h").unwrap_or_default().to_owned()))
 }
 
-/// A session continues from its mirror after two failovers in a row, and stays in its room.
+/// A session continues from its mirror after two failovers in a row, and stays in its room. Its client reconnects each time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_session_outlives_its_homes() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
@@ -122,7 +135,8 @@ async fn a_session_outlives_its_homes() -> Result<()> {
             .until(|node| node.is("a", SM) && node.attr("h") == Some(handled))
             .await?;
         first.kill();
-        until_cut(&mut client).await?;
+        client.cut();
+        until_taken_over(&cluster, &jid).await?;
         let (resumed, h) = resume_session(second, &user[0], &client).await?;
         ensure!(h == handled, "round {round}: {h} are handled");
         block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.await_balanced()))?;

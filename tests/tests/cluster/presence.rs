@@ -1,8 +1,8 @@
 //! Presence and occupant lists stay correct when homes move or fail.
 //!
 //! `pin` moves an account's or a room's home to a given member, and waits for the move. A client can be connected to another
-//! member than its home. If the home is killed, `until_cut` waits until that member has closed the connection, and the client can
-//! then resume from its session's mirror. `barrier` returns once the server has handled the client's earlier stanzas.
+//! member than its home. If the home is killed, the session continues from its mirror, and such a client stays connected. `barrier`
+//! returns once the server has handled the client's earlier stanzas.
 
 use std::time::Duration;
 
@@ -122,8 +122,6 @@ async fn recent_presence_is_repeated_when_the_viewers_home_fails() -> Result<()>
     };
     viewer.until(has_left).await?;
     cluster.members[0].kill();
-    until_cut(&mut viewer).await?;
-    let (mut viewer, _) = resume_session(&cluster.members[1], user, &viewer).await?;
     viewer.until(has_left).await.map(drop)
 }
 
@@ -296,7 +294,6 @@ async fn an_active_list_and_invisibility_survive_a_move_and_a_failover() -> Resu
     block_in_place(|| cluster.await_balanced())?;
     let [mut viewer, mut hidden] = log_in_at_homes(&cluster, [0, 1]).await?;
     let account = bare_jid(&hidden);
-    let (user, _) = account.split_once('@').context("no localpart")?;
     hidden.enable_sm(true, true).await?;
     subscribe(&mut viewer, &mut hidden).await?;
     for request in [
@@ -314,8 +311,5 @@ async fn an_active_list_and_invisibility_survive_a_move_and_a_failover() -> Resu
     stays_hidden(&mut hidden, &mut viewer, "moved").await?;
     hidden.barrier().await?;
     cluster.members[2].kill();
-    until_cut(&mut hidden).await?;
-    let (mut again, _) = resume_session(&cluster.members[1], user, &hidden).await?;
-    again.jid.clone_from(&hidden.jid);
-    stays_hidden(&mut again, &mut viewer, "failed-over").await
+    stays_hidden(&mut hidden, &mut viewer, "failed-over").await
 }

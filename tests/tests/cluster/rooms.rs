@@ -9,7 +9,7 @@ use eider_tests::scripts::run::PASSWORD;
 use sqlx::{Connection as _, PgConnection};
 
 use super::homes::{pin, users_at};
-use super::{command, log_in};
+use super::{authenticated, command, log_in};
 
 const ROOM: &str = "hall@conference.localhost";
 const ROOM_HOME: usize = 0;
@@ -62,6 +62,23 @@ impl OccupiedRoom {
         Ok(())
     }
 
+    /// Makes the occupant inactive, and returns a second client of its account that has joined since.
+    async fn hold_back_a_presence(&mut self) -> Result<Client> {
+        let inactive = b"<inactive xmlns='urn:xmpp:csi:0'/>";
+        self.occupant.send(inactive).await?;
+        self.occupant.barrier().await?;
+
+        let (member, user) = (&self.cluster.members[OCCUPANT_HOME], &self.occupant.user);
+        let mut second = authenticated(member, user, PASSWORD).await?;
+        second.bind("second").await?;
+        let join = format!(
+            "<presence to='{ROOM}/u'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        );
+        second.send(join.as_bytes()).await?;
+        second.until(|node| node.name == "message").await?;
+        Ok(second)
+    }
+
     async fn send(&mut self, id: &str) -> Result<()> {
         let message =
             format!("<message to='{ROOM}' type='groupchat' id='{id}'><body>{id}</body></message>");
@@ -84,7 +101,9 @@ async fn a_message_that_waited_for_a_cancelled_move_is_accepted() -> Result<()> 
     let mut room = OccupiedRoom::start().await?;
     let target = room.cluster.id_of(OCCUPANT_HOME).await?;
 
-    // The lock stops the move after the room has closed, and before its new home is chosen.
+    // A closing room writes its occupants only if it has held something back from one of them.
+    let _second = room.hold_back_a_presence().await?;
+    // The lock stops the move after the room has closed, and before its slot has another home.
     room.sql("BEGIN; LOCK TABLE room_occupant").await?;
     let start_move = format!("cluster pin {ROOM} {target}");
     command(&room.cluster.members[ROOM_HOME], &start_move, "").await?;
