@@ -62,9 +62,15 @@ export async function person(name) {
       await client.send(
         xml("presence", { to }, xml("x", { xmlns: "http://jabber.org/protocol/muc" })),
       );
+      // Status 210 says that the room has given the user her assigned name instead.
+      const isRenamed = (one) =>
+        one.attrs.from.startsWith(`${room}/`) && one.getChildByAttr("code", "210", undefined, true);
       const answer = await client.stanza(
         to,
-        (one) => one.is("presence") && one.attrs.from === to && one.attrs.type !== "unavailable",
+        (one) =>
+          one.is("presence") &&
+          one.attrs.type !== "unavailable" &&
+          (one.attrs.from === to || isRenamed(one)),
       );
       return answer.getChild("error")?.getChildElements()[0].name;
     },

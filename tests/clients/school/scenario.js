@@ -172,7 +172,7 @@ await step(
     await bob.join(room, "Phantom");
     await bob.say(room, "Maths is for loosers", "groupchat");
     await correct("Maths is for loosers", "Maths is for losers");
-    await zoe.hears("Maths is for losers");
+    assert.equal((await zoe.hears("Maths is for losers")).attrs.from, `${room}/王小明`);
     await succeed("room", "set", room, "--admin", env.EIDER_JULIET);
 
     const moderator = await login(env.EIDER_JULIET);
@@ -246,7 +246,7 @@ await step("a teacher who is added to the class reads its history", async () => 
   await teacher.client.stanza("the end of the history", (one) => one.getChild("subject"));
   assert(!teacher.client.seen.some((one) => one.getChildText("body") === INSULT));
   await admin.go(room);
-  await admin.sees("school-room", "Ms Weber");
+  await admin.sees("school-room", "Tina Weber");
 });
 await step(
   "next year, the class moves up with its room and the ban, and the leaver is disabled",
