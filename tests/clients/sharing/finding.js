@@ -1,12 +1,10 @@
 // Juliet finds old messages and photos again, and selects several.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
-import { env, step } from "./browser.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { TIMEOUT_MS, env, step } from "./browser.js";
 import { MESSAGES, items } from "./chat.js";
 import { person, xml } from "./people.js";
-
-// This file runs as a copy in another directory.
-const { until } = await import(`${process.cwd()}/../push/eider.js`);
 
 /** More than the chat loads at first. */
 const TEXTS_BETWEEN = 70;
@@ -22,6 +20,13 @@ function file(name, url) {
   const sources = xml("sources", {}, xml("reference", { ...data, uri: url }));
   const share = xml("media-sharing", { xmlns: "urn:xmpp:sims:1" }, details, sources);
   return [xml("body", {}, url), xml("reference", data, share)];
+}
+
+/** The content of a file that the browser is saving. */
+async function downloaded(path) {
+  for (const end = Date.now() + TIMEOUT_MS; !existsSync(path) && Date.now() < end; )
+    await sleep(100);
+  return readFileSync(path, "utf8");
 }
 
 const check = async (user, text, rows = MESSAGES) =>
@@ -109,11 +114,7 @@ export async function findThings(juliet, url) {
       await juliet.press("Delete");
       await juliet.sees("[role=status]", "only your own messages");
       await juliet.press("Save");
-      await until("the archive is saved", () => existsSync(`${downloadPath}/Romeo.zip`));
-      assert.match(
-        readFileSync(`${downloadPath}/Romeo.zip`, "utf8"),
-        /Café.*Verse 0.*letter\.pdf/s,
-      );
+      assert.match(await downloaded(`${downloadPath}/Romeo.zip`), /Café.*Verse 0.*letter\.pdf/s);
       await juliet.lacks(".select");
     },
   );
