@@ -118,8 +118,8 @@ struct Member {
 /// `unsupported::start_fencing` locks members that are too old out of the database. `Instance` reports the launch and the
 /// termination to the cloud's autoscaling group, if there is one.
 ///
-/// `soft_stop` is cancelled when the shutdown begins, and `hard_stop` when it has finished or run out of time. The caller completes the
-/// termination of the returned instance, which is no part of the stop's time limit.
+/// `soft_stop` is cancelled when the shutdown begins, and `hard_stop` when it has finished or run out of time. The caller
+/// completes the termination of the returned instance, which is no part of the stop's time limit.
 pub(crate) async fn run(setup: Setup) -> Result<Option<Instance>, Error> {
     let config = setup.reloader.current();
     let Some((members, joined)) = join(&setup).await? else {

@@ -1,5 +1,6 @@
 //! The composition root: builds the server from its configuration, runs it, and shuts it down gracefully (the *drain*). The drain
-//! starts at the *soft stop* signal of the `Lifecycle`, and the *hard stop* follows when its streams have closed or its time is up.
+//! starts at the *soft stop* signal of the `Lifecycle`, and the *hard stop* follows when its streams have closed or its time is
+//! up.
 //!
 //! A single server is assembled here. A cluster member is assembled from the same parts in `member.rs`.
 

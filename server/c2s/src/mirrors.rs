@@ -281,8 +281,8 @@ impl Mirrors {
     }
 }
 
-/// The sessions of a handover. `is_last` says that it comes from the slot's last home, which has not failed, and `is_exact` that it
-/// was also meant for this run. Otherwise a home that has failed may have served the sessions since.
+/// The sessions of a handover. `is_last` says that it comes from the slot's last home, which has not failed, and `is_exact` that
+/// it was also meant for this run. Otherwise a home that has failed may have served the sessions since.
 fn inherit_held(held: HeldSlot, is_last: bool, is_exact: bool) -> impl Iterator<Item = Inherited> {
     held.sessions.into_values().filter_map(move |session| {
         let mut saved = Saved::parse(session.saved_json.as_bytes())?;

@@ -77,8 +77,8 @@ pub struct Saved {
     /// The rooms that the session has joined, each with the last message received from it.
     #[serde(default)]
     pub(crate) seats: Seats,
-    /// Set if the session is restored after a failover: the archive position up to which the account had acknowledged everything, and the
-    /// acknowledged ranges above it.
+    /// Set if the session is restored after a failover: the archive position up to which the account had acknowledged everything,
+    /// and the acknowledged ranges above it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mirrored: Option<(i64, Vec<(i64, i64)>)>,
     /// Whether its home has recently failed, so that the client may resend messages that were stored but not counted.

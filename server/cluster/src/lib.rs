@@ -20,7 +20,7 @@
 //! 7. **Member** (`eider::member`). Connects these layers to the rest of the server: startup, forwarded streams, the
 //!    handlers of peer messages, and the `eider cluster` commands.
 //!
-//! `docs/internals/cluster.md` describes normal operation, and `docs/internals/failover.md` describes slot moves and failover.
+//! In `docs/internals`, `cluster.md` describes normal operation, `moves.md` slot moves, and `failover.md` failures.
 
 mod clone_detection;
 mod keeper;

@@ -190,8 +190,8 @@ impl Candidates<'_> {
         best.map_or(table.entry(slot), |best| best.run)
     }
 
-    /// The run that takes over a slot with this table entry if its home fails. A slot with the entry `KEEPERS` follows the keeper's
-    /// role. Any other goes to the best remaining candidate or, if slots are not spread, to the keeper.
+    /// The run that takes over a slot with this table entry if its home fails. A slot with the entry `KEEPERS` follows the
+    /// keeper's role. Any other goes to the best remaining candidate or, if slots are not spread, to the keeper.
     pub fn successor(&self, slot: Slot, entry: Run) -> Run {
         match (entry == KEEPERS, self.is_spread) {
             (true, _) => self.next_keeper,

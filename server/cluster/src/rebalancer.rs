@@ -2,7 +2,7 @@
 //!
 //! Each member runs three tasks. One opens the slots that the slot table assigns to this run, one takes over the slots of failed
 //! runs, and one gives away slots that another member should have. Every change is a compare-and-set on the slot table.
-//! `docs/internals/failover.md` lists the steps of a move and of a failover.
+//! `docs/internals/moves.md` lists the steps of a move, and `docs/internals/failover.md` those of a failover.
 //!
 //! The table entry `KEEPERS` means "whichever run is the keeper". Slots are *spread* over all members unless one has
 //! `cluster.spread` off; then they all go to the keeper. `View::successors` has each slot's successor.

@@ -97,7 +97,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
             Poll::Ready(flushed) => Poll::Ready(flushed.ok()),
         };
         poll_fn(flushed).await?;
-        // Closing tells the home that no more of the client's bytes follow. The rest of what the home sends is the stream's state.
+        // Closing tells the home that no more of the client's bytes follow. The rest of what the home sends is the stream's
+        // state.
         self.home.close();
         let mut state = Vec::new();
         self.home.read_to_end(&mut state).await.ok()?;

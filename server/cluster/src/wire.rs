@@ -92,7 +92,8 @@ pub struct Wire {
 }
 
 impl State {
-    /// Counts bytes that are being sent, and returns the mark that belongs at their end. A mark that falls inside them is dropped.
+    /// Counts bytes that are being sent, and returns the mark that belongs at their end. A mark that falls inside them is
+    /// dropped.
     fn take_mark(&mut self, sent: usize) -> Option<Mark> {
         let (before, mark) = self.next_mark.take()?;
         if sent < before {

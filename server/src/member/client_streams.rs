@@ -121,8 +121,8 @@ impl Member {
             .drive(Box::pin(self.route_forwarded(state, revision, socket)))
     }
 
-    /// Carries out the decision that `routing` makes for a client. If a relayed client is given back because its slot has moved, or
-    /// can follow its session after a failure, routes the client again.
+    /// Carries out the decision that `routing` makes for a client. If a relayed client is given back because its slot has moved,
+    /// or can follow its session after a failure, routes the client again.
     async fn drive(self: Arc<Self>, mut routing: BoxFuture<'static, ClientHandling>) {
         loop {
             let (mut client, home, shed_from, sent) = match routing.await {
@@ -172,8 +172,8 @@ impl Member {
         handover_after_failure(&sent.state, stream, ARRIVAL_TIMEOUT)
     }
 
-    /// Like `timeout`, but the time starts again while the database is unavailable. No home can open a slot then, and a client that
-    /// was disconnected could not log in.
+    /// Like `timeout`, but the time starts again while the database is unavailable. No home can open a slot then, and a client
+    /// that was disconnected could not log in.
     async fn timeout_after_outage<T>(
         &self,
         time_limit: Duration,

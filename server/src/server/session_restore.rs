@@ -101,14 +101,14 @@ pub(crate) fn with_progress(
     sessions.into_iter().filter_map(arrival).collect()
 }
 
-/// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Of two with the same full JID, the earlier in the list
-/// wins. Returns the number that have not expired.
+/// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Of two with the same full JID, the earlier in the
+/// list wins. Returns the number that have not expired.
 pub(crate) fn restore(parts: &Arc<SessionParts>, arrivals: Vec<Arrival>) -> usize {
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     let unexpired = arrivals.iter().filter(|one| !one.is_expired).count();
-    // A single server restores nothing if all sessions have expired. Otherwise expired sessions are restored too, because the other
-    // sessions have seen their presence. They then end like any session whose client does not return, so their unavailable presence
-    // precedes that of a new login.
+    // A single server restores nothing if all sessions have expired. Otherwise expired sessions are restored too, because the
+    // other sessions have seen their presence. They then end like any session whose client does not return, so their unavailable
+    // presence precedes that of a new login.
     if unexpired == 0 && !parts.sessions.peers.is_member() {
         return 0;
     }
@@ -166,7 +166,8 @@ fn add_mirrored(parts: &SessionParts, known: &mut Acknowledged, restored: &Resto
     }
 }
 
-/// Reads the sessions' accounts and rosters in batches, before their first stanzas read them one by one. The move does not wait for it.
+/// Reads the sessions' accounts and rosters in batches, before their first stanzas read them one by one. The move does not wait
+/// for it.
 fn preload_accounts(parts: &SessionParts, sessions: &[Restored]) {
     let mut accounts = Vec::new();
     for Restored { handle, .. } in sessions {
@@ -181,8 +182,8 @@ fn preload_accounts(parts: &SessionParts, sessions: &[Restored]) {
     tasks::spawn(parts.draining.clone().run_until_cancelled_owned(reading));
 }
 
-/// After a failover, messages are compared with the stored ones until their account's origin-ids are known. Reading those in batches
-/// costs less, but must not compete with the returning clients.
+/// After a failover, messages are compared with the stored ones until their account's origin-ids are known. Reading those in
+/// batches costs less, but must not compete with the returning clients.
 fn prepare_resend_checks(parts: &SessionParts, sessions: &[Restored]) {
     let mut orphans = Vec::new();
     for restored in sessions {

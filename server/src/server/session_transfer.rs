@@ -1,6 +1,6 @@
 //! Stops the sessions and rooms of slots that move to another cluster member. `session_restore.rs` starts the sessions again.
 //!
-//! `docs/internals/failover.md` lists the steps of a slot move.
+//! `docs/internals/moves.md` lists the steps of a slot move.
 
 mod delivery;
 
@@ -28,7 +28,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 const IDLE_TIMEOUT: Duration = Duration::from_millis(50);
 /// How long a slot that moves alone stays open for the backlogs of its sessions.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(5);
-/// Moving a room counts as moving this many sessions: it is stored and loaded, and its occupants report their seats.
+/// Moving a room counts as moving this many sessions: it is closed and loaded, and its occupants report their seats.
 const ROOM_WORK: usize = 2;
 
 /// Tells the sessions to end as in a shutdown, and waits until they have.
@@ -84,8 +84,8 @@ pub(crate) fn work_by_slot(parts: &SessionParts) -> BTreeMap<Slot, usize> {
     work
 }
 
-/// Stops serving these slots, and sends their sessions to the next homes. A slot stays if its sessions or other work do not finish
-/// within `time_limit`.
+/// Stops serving these slots, and sends their sessions to the next homes. A slot stays if its sessions or other work do not
+/// finish within `time_limit`.
 ///
 /// A single slot first stays open until its sessions have worked off their backlogs. In a batch, those would wait for each other.
 pub(crate) async fn give_away(

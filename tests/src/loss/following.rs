@@ -1,8 +1,8 @@
 //! Kills a home in the middle of its writes, while its clients are connected to other members over TCP and WebSocket.
 //!
-//! Pairs of clients exchange numbered messages without a pause. Each must keep its connection, get every message once and in order,
-//! and have exactly its own counted. Only a client whose output needs several frames between the members may have to resume,
-//! because the kill can leave it with half a stanza.
+//! Pairs of clients exchange numbered messages without a pause. Each must keep its connection, get every message once and in
+//! order, and have exactly its own counted. Only a client whose output needs several frames between the members may have to
+//! resume, because the kill can leave it with half a stanza.
 
 use std::io;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Presence and occupant lists stay correct when homes move or fail.
 //!
 //! `pin` moves an account's or a room's home to a given member, and waits for the move. A client can be connected to another
-//! member than its home. If the home is killed, the session continues from its mirror, and such a client stays connected. `barrier`
-//! returns once the server has handled the client's earlier stanzas.
+//! member than its home. If the home is killed, the session continues from its mirror, and such a client stays connected.
+//! `barrier` returns once the server has handled the client's earlier stanzas.
 
 use std::time::Duration;
 

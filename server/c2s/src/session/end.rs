@@ -163,8 +163,8 @@ impl Session {
         }
     }
 
-    /// Saves the session for the next start, or for the next home of its slot. Returns false if the session cannot continue there,
-    /// so that the caller must end it.
+    /// Saves the session for the next start, or for the next home of its slot. Returns false if the session cannot continue
+    /// there, so that the caller must end it.
     ///
     /// A session can continue in two ways. In a move, its open stream may be *detached* and forwarded to the next home, so that
     /// the client stays connected. Otherwise the client must be able to log in again and resume (`outlasts_stream`).
@@ -333,8 +333,8 @@ impl Session {
         parts.router.rooms().unfollow(handle);
     }
 
-    /// Sends close_notify and FIN. There is no closing tag, so that the client keeps its session. A new stream that was waiting to
-    /// resume the session is closed in the same way.
+    /// Sends close_notify and FIN. There is no closing tag, so that the client keeps its session. A new stream that was waiting
+    /// to resume the session is closed in the same way.
     async fn close_streams(&mut self) {
         let resuming = self.pending_resume.take().map(|resume| resume.0);
         for stream in self

@@ -142,8 +142,8 @@ impl Session {
     }
 
     /// On the next home: attaches the carried stream, sends it the stanzas that arrived during the move, and restores the
-    /// settings. Closes the stream and returns false if the session has another one by now, or if the stream's count of sent stanzas
-    /// does not fit the queue.
+    /// settings. Closes the stream and returns false if the session has another one by now, or if the stream's count of sent
+    /// stanzas does not fit the queue.
     pub(super) fn take_carried(
         &mut self,
         mut stream: ClientStream,

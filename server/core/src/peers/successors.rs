@@ -60,8 +60,8 @@ impl Peers {
         self.0.as_ref().map_or(NOBODY, |shared| shared.own)
     }
 
-    /// Sends sessions to their next home at once. The result says whether that run has confirmed them. Its `time_limit` counts from
-    /// when it is first polled.
+    /// Sends sessions to their next home at once. The result says whether that run has confirmed them. Its `time_limit` counts
+    /// from when it is first polled.
     pub fn hand_over(&self, handover: &Handover, time_limit: Duration) -> BoxFuture<'static, bool> {
         let answer = self.ask_run(handover.next_home, handover);
         Box::pin(async move { matches!(timeout(time_limit, answer).await, Ok(Ok(Reply::Done))) })

@@ -183,8 +183,8 @@ impl ClientStream {
         (self.following.as_ref()).is_some_and(|following| following.is_carried)
     }
 
-    /// Notes how much of the framed input is handled, and returns the latest position before which all is. `in_inbox` is `None` if
-    /// the inbox is empty, and otherwise the number of its stanzas that stream management will count.
+    /// Notes how much of the framed input is handled, and returns the latest position before which all is. `in_inbox` is `None`
+    /// if the inbox is empty, and otherwise the number of its stanzas that stream management will count.
     pub fn note_handled(&mut self, handled: u32, in_inbox: Option<u32>) -> Option<InputPosition> {
         let following = self.following.as_mut()?;
         let framed = following.received - self.buffered.len() as u64;
@@ -203,8 +203,8 @@ impl ClientStream {
         }
     }
 
-    /// Drops the stream without writing anything, as a crash would. If its socket is on another member, the stream can then follow
-    /// its session when this process has exited.
+    /// Drops the stream without writing anything, as a crash would. If its socket is on another member, the stream can then
+    /// follow its session when this process has exited.
     pub fn abandon(self) {
         self.transport.abandon();
     }

@@ -1,7 +1,7 @@
 //! What a stream in a cluster needs in order to follow its session, if its home fails and its socket is on another member.
 //!
-//! The next home treats such a stream like a resumption for which the client need not reconnect. It must therefore check the login
-//! again, and know which of the repeated input has been handled.
+//! The next home treats such a stream like a resumption for which the client need not reconnect. It must therefore check the
+//! login again, and know which of the repeated input has been handled.
 
 use eider_base::byte_stream::InputPosition;
 use eider_storage::{LoginRecord, Storage};
@@ -73,8 +73,8 @@ pub(super) struct InputProgress {
 }
 
 impl InputProgress {
-    /// Notes that the input has been framed up to `offset`. `in_inbox` is `None` if the inbox is empty, and otherwise the number of
-    /// its stanzas that stream management will count.
+    /// Notes that the input has been framed up to `offset`. `in_inbox` is `None` if the inbox is empty, and otherwise the number
+    /// of its stanzas that stream management will count.
     pub fn advance(&mut self, offset: u64, handled: u32, in_inbox: Option<u32>) {
         let stanzas = handled.wrapping_add(in_inbox.unwrap_or(0));
         let framed = InputPosition { offset, stanzas };

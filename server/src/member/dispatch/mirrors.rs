@@ -1,4 +1,5 @@
-//! The handlers of the messages that keep copies of other members' sessions here, and the pace at which this member sends its own.
+//! The handlers of the messages that keep copies of other members' sessions here, and the pace at which this member sends its
+//! own.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,8 +32,8 @@ pub(super) async fn renew(sessions: Vec<Arc<SessionHandle>>) {
     }
 }
 
-/// Has all members drop the copies from the move of these slots, when their sessions have new mirrors. The slots were opened here at
-/// `revision`.
+/// Has all members drop the copies from the move of these slots, when their sessions have new mirrors. The slots were opened here
+/// at `revision`.
 pub(crate) async fn finish_handover(
     peers: Peers,
     mirrors: Arc<Mirrors>,
