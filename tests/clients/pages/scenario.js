@@ -83,7 +83,7 @@ await step("the two are contacts, and chat", async () => {
   if (referrer) throw new Error(`the web client knows the link: ${referrer}`);
   const newcomer = user(friend);
   const inviter = await login(env.EIDER_ROMEO);
-  await newcomer.sees("h2 button", env.EIDER_ROMEO);
+  await newcomer.sees("h2 button", env.EIDER_ROMEO.split("@")[0]);
   await inviter.open("Pages Friend");
   for (const one of [newcomer, inviter]) await one.sees("h2", "online");
   await newcomer.say("Here I am");
