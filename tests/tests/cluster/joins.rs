@@ -126,7 +126,12 @@ async fn a_room_that_cannot_store_a_join_holds_up_only_its_own_stanzas() -> Resu
     anna.until(is_subject).await?;
     let echo = anna.until(|node| node.attr("id") == Some("all")).await?;
     ensure!(echo.attr("type") == Some("groupchat"), "{echo}");
-    let count = anna.until(|node| node.is("a", SM)).await?;
+    // The acknowledgement can come before the echo.
+    let queued = anna.queue.iter().find(|node| node.is("a", SM)).cloned();
+    let count = match queued {
+        Some(count) => count,
+        None => anna.until(|node| node.is("a", SM)).await?,
+    };
     ensure!(count.attr("h") == Some("4"), "{count}");
 
     for name in ["eider_peer_messages_total", "eider_peer_writes_total"] {
