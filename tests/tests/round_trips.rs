@@ -24,7 +24,7 @@ use self::proxy::Proxy;
 
 const LOGIN_STATEMENTS_MAX: usize = 28;
 /// The ten room archives are read two at a time (`archive.queries_per_account`).
-const LOGIN_ROUND_TRIPS_MAX: usize = 19;
+const LOGIN_ROUND_TRIPS_MAX: usize = 16;
 const FIRST_MESSAGE_ROUND_TRIPS_MAX: usize = 4;
 
 const DATABASE: &str = "eider";
