@@ -10,6 +10,7 @@ use raft_store::random::{Random as _, Seeded};
 use tokio::runtime::Handle;
 
 use super::Fault;
+use super::crowd::Crowd;
 use crate::harness::Cluster;
 
 /// The reason for the moves.
@@ -45,7 +46,8 @@ impl Change {
 }
 
 /// Takes a random member out of the cluster and back in, with an outage during one of the two.
-pub fn inject(cluster: &Cluster, change: Change, random: &Seeded) -> Result<()> {
+pub fn inject(cluster: &Cluster, crowd: &Crowd, change: Change, random: &Seeded) -> Result<()> {
+    Handle::current().block_on(crowd.expect_refusals())?;
     cluster.await_balanced()?;
     cluster.wait_until_fault_tolerant()?;
     let index = usize::try_from(random.below(cluster.members.len() as u64))?;

@@ -138,9 +138,6 @@ async fn inject(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verd
     let phones = Phones::begin(options, &endpoints, component_ports(&cluster)).await?;
     let mut backend = Backend::begin(options, &cluster, push).await?;
     let crowd = Crowd::begin(options, &endpoints).await?;
-    if options.interrupted_moves > 0 {
-        crowd.expect_refusals().await?;
-    }
     let mut injected = 0;
     for (fault, times) in faults.iter().copied() {
         let random = &options.random(fault.name());
@@ -284,7 +281,9 @@ fn inject_once(
             Fault::Cut(cut) => cuts::cut(cluster, cut, random),
             Fault::Partition { of_keeper } => cuts::partition(cluster, crowd, of_keeper),
             Fault::DatabaseOutage => cuts::outage(cluster, random),
-            Fault::OutageDuring(change) => interrupted_moves::inject(cluster, change, random),
+            Fault::OutageDuring(change) => {
+                interrupted_moves::inject(cluster, crowd, change, random)
+            }
             Fault::KeeperDiskFull => cuts::fill(cluster, keeper),
             Fault::OtherDiskFull => cuts::fill(cluster, other),
             _ => anyhow::bail!("{} is not a cluster fault", fault.name()),
