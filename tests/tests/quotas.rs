@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{Cluster, Kind, Server};
-use eider_tests::scripts::client::TIMEOUT;
+use eider_tests::harness::{Bytestream, Cluster, Kind, Server};
+use eider_tests::scripts::client::{Client, TIMEOUT};
 use eider_tests::scripts::run::PASSWORD;
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
@@ -154,6 +154,43 @@ async fn own_quotas_and_credit_apply_on_three_members() -> Result<()> {
     let cluster = Cluster::start(3, CONFIG)?;
     let members = Vec::from_iter(cluster.members.iter().map(|member| &**member));
     everything(&members).await
+}
+
+#[tokio::test]
+async fn a_contact_cannot_spend_a_credit() -> Result<()> {
+    let hosts = "hosts = [{ name = 'localhost' }, { name = 'other.test' }]";
+    let server = Server::start(Kind::Eider, &format!("{hosts}{CONFIG}"))?;
+    let password = format!("{PASSWORD}\n");
+    run(&server, "user add anna@localhost", &password).await?;
+    run(&server, "user add eve@other.test", &password).await?;
+    for command in [
+        "roster set anna@localhost eve@other.test --mutual",
+        "user credit anna@localhost --add 500 --reference invoice-1",
+    ] {
+        run(&server, command, "").await?;
+    }
+    let mut anna = User::log_in(&server, "anna").await?;
+    let mut eve = Client::connect(&server, "eve", false).await?;
+    "other.test".clone_into(&mut eve.domain);
+    eve.open().await?;
+    eve.start_tls().await?;
+    eve.authenticate(PASSWORD).await?;
+    eve.bind("phone").await?;
+
+    // Eve opens both connections herself, so Anna never learns of the transfer.
+    let stream = Bytestream {
+        sid: "drain",
+        requester: "eve@other.test/phone",
+        target: "anna@localhost/phone",
+    };
+    let first = stream.connect(anna.proxy).await?;
+    let mut sockets = [first, stream.connect(anna.proxy).await?];
+    let activation = stream.activation("proxy.localhost");
+    eve.send(activation.as_bytes()).await?;
+    ensure!(send(&mut sockets, &[1; 1500]).await?.len() == 1000);
+    until_transfers_end(&server).await?;
+    ensure!(send(&mut anna.open("own").await?, &[1; 501]).await?.len() == 500);
+    Ok(())
 }
 
 #[tokio::test]

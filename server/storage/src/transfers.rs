@@ -63,6 +63,8 @@ pub struct Reservation {
     pub is_first: bool,
     /// How many bytes it wants to relay from now on. With 0, it keeps what it has reserved.
     pub bytes: u64,
+    /// Whether it may reserve only from the account's quota. Otherwise a contact could spend the credit by activating transfers.
+    pub spares_credit: bool,
     /// An ended transfer needs them too, because they decide whether the credit pays for its last bytes.
     pub quotas: TransferQuotas,
 }
@@ -249,6 +251,7 @@ impl Stored {
             unspent_quota,
             credit,
             unreserved: usable.saturating_sub(in_this_month),
+            unreserved_quota: unspent_quota.saturating_sub(in_this_month),
         }
     }
 }
@@ -259,6 +262,7 @@ struct Funds {
     credit: u64,
     /// The part of both that no running transfer has reserved.
     unreserved: u64,
+    unreserved_quota: u64,
 }
 
 /// The changes to write.
@@ -313,10 +317,15 @@ impl Transfer {
         if self.outcome.is_none() {
             let still_reserved = size(charged).saturating_sub(self.bytes);
             let mut granted = request.bytes.saturating_sub(still_reserved);
+            let of_account = if request.spares_credit {
+                funds.unreserved_quota
+            } else {
+                funds.unreserved
+            };
             let of_host = stored.left(&self.host, quotas.host_bytes);
             let of_server = stored.left("", quotas.server_bytes);
             for (quota, left) in [
-                (TransferQuota::AccountBytes, funds.unreserved),
+                (TransferQuota::AccountBytes, of_account),
                 (TransferQuota::HostBytes, of_host),
                 (TransferQuota::ServerBytes, of_server),
             ] {

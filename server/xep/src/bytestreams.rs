@@ -121,6 +121,7 @@ async fn activate(proxy: &Arc<FileProxy>, accounts: &Accounts, request: &Request
         host: account.domain().to_owned(),
         account: account.as_str().to_owned(),
         peer: peer.as_str().to_owned(),
+        is_by_peer: !is_from_account(request),
     };
     let retry_error = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
     Err(match proxy.activate(stream).await {

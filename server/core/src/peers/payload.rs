@@ -256,6 +256,9 @@ pub struct Bytestream {
     pub account: String,
     /// The bare JID of the other party.
     pub peer: String,
+    /// Whether `peer` has activated it, possibly without the account's knowledge.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_by_peer: bool,
 }
 
 /// A member's answer to the activation of a [`Bytestream`]. The greatest answer of all members counts.

@@ -92,6 +92,7 @@ pub(super) struct Meter {
     record: Transfer,
     /// The total that the transfer may relay before it has to reserve more.
     reserved: u64,
+    is_by_peer: bool,
 }
 
 impl Meter {
@@ -112,6 +113,7 @@ impl Meter {
                 outcome: None,
             },
             reserved: 0,
+            is_by_peer: stream.is_by_peer,
         };
         match meter.reserve(MIN_RESERVATION_BYTES).await {
             Ok(Allowance::UpTo(_)) => Ok(meter),
@@ -169,6 +171,7 @@ impl Meter {
         let reservation = Reservation {
             is_first: self.reserved == 0,
             bytes,
+            spares_credit: self.is_by_peer,
             quotas: quotas(&config, &self.record.host),
         };
         self.record.updated_at = clock::timestamp();

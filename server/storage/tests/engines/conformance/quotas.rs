@@ -39,6 +39,7 @@ async fn relay(
     let reservation = Reservation {
         is_first: bytes == 0,
         bytes: more.unwrap_or(0),
+        spares_credit: false,
         quotas: TransferQuotas {
             account_bytes: 100,
             ..TransferQuotas::default()

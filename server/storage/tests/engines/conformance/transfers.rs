@@ -39,6 +39,7 @@ pub fn first_reservation(bytes: u64) -> Reservation {
     Reservation {
         is_first: true,
         bytes,
+        spares_credit: false,
         quotas,
     }
 }
