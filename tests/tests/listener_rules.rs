@@ -147,7 +147,15 @@ async fn behind_proxies(server: &Server) -> Result<()> {
         }
     }
     logged(server, "access.rules.1 denies c2s ", 3).await?;
-    logged(server, "198.51.100.7:4711", 1).await
+    logged(server, "198.51.100.7:4711", 1).await?;
+
+    // XMPP with direct TLS has no header that names a client, so the rules apply to the proxy's own address.
+    let rule = "[[access.rules]]\nactions = ['connect']\nlisteners = ['web']\nallow = false";
+    configure(&[server], &format!("{web}{rule}")).await?;
+    let header = stream_header("jabber:client");
+    let direct = web_reply(server, &["xmpp-client"], &header, "<mechanism>").await;
+    ensure!(!direct.is_ok_and(|reply| reply.contains("<mechanism>")));
+    configure(&[server], &format!("{web}{OFFICE_ONLY}")).await
 }
 
 #[tokio::test]

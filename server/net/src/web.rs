@@ -122,9 +122,11 @@ pub fn begin(
             WebTls::Direct => {
                 let (socket, tls, bindings, speaks_http) =
                     open(&parts, connection.socket, connection.peer).await?;
+                // The listener has not applied its rules if the address is that of an HTTP proxy.
+                let is_allowed = |kind| parts.policy.may_connect(kind, connection.peer);
                 if speaks_http {
                     http.serve(socket, connection.permit, tls, bindings).await
-                } else if parts.policy.may_connect(ListenerKind::C2s, connection.peer) {
+                } else if is_allowed(ListenerKind::Web) && is_allowed(ListenerKind::C2s) {
                     Some(Accepted {
                         start: Start::Secured(Secured::Tls(socket), tls, bindings),
                         peer: connection.peer,
