@@ -195,7 +195,10 @@ fn names_in_field(field: &Element) -> Vec<String> {
             ];
             let join =
                 |order: [&str; 4]| Vec::from_iter(order.into_iter().filter_map(part)).join(" ");
-            orders.map(join).to_vec()
+            let mut names = orders.map(join).to_vec();
+            // A profile also shows the other parts, such as a middle name or a suffix.
+            names.push(Vec::from_iter(field.children().map(Element::text)).join(" "));
+            names
         }
         _ => Vec::new(),
     }
