@@ -9,7 +9,8 @@ use super::columns::{Column, Layout, is_one_character, is_school_year, mostly};
 use super::name_sets::looks_like_name;
 use super::table::{Row, Table};
 use super::vocabulary::{
-    self, CLASS_PART, GRADE_OR_OTHER, NOT_A_PERSON, OTHER_PERSON, SECTION, is_among, listed_name,
+    self, CLASS_PART, GRADE_OR_OTHER, LISTED_PERSON, NAME_OR_PART, NOT_A_PERSON, OTHER_PERSON,
+    OTHER_PERSON_WORDS, SECTION, has_word, is_among, listed_name,
 };
 use crate::protocol::Failure;
 
@@ -30,11 +31,14 @@ struct Doubt {
 /// Fails with the first doubt, and names the choice.
 pub(super) fn check(table: &Table, layout: &Layout) -> Result<(), Failure> {
     let open = layout.open_columns(table);
-    let in_classes = || {
+    let in_class_parts = || {
         open.iter()
             .find_map(|index| class_doubt(table, layout, *index))
     };
-    let Some(doubt) = name_doubt(table, layout, &open).or_else(in_classes) else {
+    let doubt = name_doubt(table, layout, &open)
+        .or_else(|| whole_class_doubt(table, layout, &open))
+        .or_else(in_class_parts);
+    let Some(doubt) = doubt else {
         return Ok(());
     };
 
@@ -138,12 +142,15 @@ fn name_doubt(table: &Table, layout: &Layout, open: &[usize]) -> Option<Doubt> {
 fn possible_name(table: &Table, layout: &Layout, index: usize) -> Option<Column> {
     let heading = heading_of(table, index);
     let half = table.rows.len() / 2;
+    let has_names = || different_names(table, index, |_| true) > half.min(DIFFERENT_NAMES);
     if let Some(listed) = listed_name(heading) {
-        let has_names = different_names(table, index, |_| true) > half.min(DIFFERENT_NAMES);
-        return has_names.then_some(listed.column);
+        return has_names().then_some(listed.column);
     }
     if vocabulary::heading(heading).is_some_and(|known| !known.column.is_part_of_name())
         || is_among(heading, NOT_A_PERSON)
+        || has_word(heading, NOT_A_PERSON)
+        || has_word(heading, "middle")
+        || has_word(heading, OTHER_PERSON_WORDS)
         || vocabulary::mentions(heading, OTHER_PERSON)
     {
         return None;
@@ -157,13 +164,22 @@ fn possible_name(table: &Table, layout: &Layout, index: usize) -> Option<Column>
     });
     let is_capitalised =
         |cell: &str| cell.starts_with(char::is_uppercase) && !is_one_character(cell);
-    if !is_certain && different_names(table, index, looks_like_name) > half {
+    let has_whole_names = different_names(table, index, looks_like_name) > half;
+    if !is_certain && (has_whole_names || (asks_for_listed_name(heading) && has_names())) {
         Some(Column::Name)
     } else if lacks_last_name(layout) && different_names(table, index, is_capitalised) > half {
         Some(Column::LastName)
     } else {
         None
     }
+}
+
+/// Whether a heading reads like `Your child's name` or `Son/Daughter`, under which first names alone are usual.
+fn asks_for_listed_name(heading: &str) -> bool {
+    let mut words = heading.split(|c: char| !c.is_alphabetic());
+    has_word(heading, LISTED_PERSON)
+        && (has_word(heading, NAME_OR_PART)
+            || words.all(|word| word.is_empty() || is_among(word, LISTED_PERSON)))
 }
 
 /// The number of different cells that could be names and pass a test. It is 0 if most rows have no such cell.
@@ -201,6 +217,38 @@ fn agree(one: &str, other: &str) -> bool {
 fn most_rows(table: &Table, index: usize, test: impl Fn(&Row) -> bool) -> bool {
     let filled = || table.rows.iter().filter(|row| !row.cell(index).is_empty());
     filled().filter(|row| test(row)).count() * 2 > filled().count()
+}
+
+/// Finds classes such as `7A` under a heading such as `Form`, if the list has no other groups, or only years.
+fn whole_class_doubt(table: &Table, layout: &Layout, open: &[usize]) -> Option<Doubt> {
+    let has_classes = layout.used.iter().any(|one| {
+        matches!(one.column, Column::Group | Column::Groups)
+            && !mostly(table, one.index, |cell| is_year(cell) && !is_class(cell))
+    });
+    if has_classes {
+        return None;
+    }
+
+    let index = open.iter().copied().find(|&index| {
+        mostly(table, index, is_class) && !has_word(heading_of(table, index), NOT_A_PERSON)
+    })?;
+    Some(Doubt {
+        what: format!(
+            "{} may have the classes; choose whether to use it",
+            label(table, index)
+        ),
+        using: vec![(index, Column::Group)],
+        leaving: (index, Column::Ignore),
+    })
+}
+
+/// Whether a cell is a year with one letter, like `7A` or `10 b`, and not an ordinal like `1º`.
+fn is_class(cell: &str) -> bool {
+    let rest = cell.trim_start_matches(|c: char| c.is_ascii_digit());
+    let letter = rest.trim_start_matches([' ', '-']);
+    is_school_year(cell)
+        && is_one_character(letter)
+        && letter.to_uppercase() != letter.to_lowercase()
 }
 
 fn class_doubt(table: &Table, layout: &Layout, index: usize) -> Option<Doubt> {

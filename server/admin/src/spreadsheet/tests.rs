@@ -391,6 +391,14 @@ fn a_doubtful_column_is_refused_and_both_choices_work() {
             "al/Al/Red;bo/Bo/Red",
         ),
         ("Name,Grade\nAl,5", "al/Al/5", "al/Al/"),
+        (
+            "Name,Form\nAl,7A\nBo,7 b",
+            "al/Al/7A;bo/Bo/7 b",
+            "al/Al/;bo/Bo/",
+        ),
+        ("Your child's name,Name\nTim,Eva", "tim/Tim/", "eva/Eva/"),
+        ("Son/Daughter,Name\nTim,Eva", "tim/Tim/", "eva/Eva/"),
+        ("宝宝姓名,姓名\n张伟,张强", "张伟/张伟/", "张强/张强/"),
     ] {
         let failure = read(text, "h.test", &Options::default()).err().expect(text);
         assert!(
@@ -420,6 +428,9 @@ fn other_unused_columns_raise_no_doubt() {
     for text in [
         "Name,Class,Parent\nAl Ek,5a,Eva Ek",
         "Name,Class,Class teacher,Town\nAl Ek,5a,Eva Berg,New York",
+        "Name,Class,Mum,Next of kin\nAl Ek,5a,Eva Ek,Eva Ek",
+        "Name,Class,Previous School,Employee Title\nAl Ek,5a,Hill Road,Head Cook",
+        "Name,Class,Middle name,Seat\nAl Ek,5a,John Paul,3B",
         "Student name,Class,Huoltaja\nAl Ek,5a,Eva Ek",
         "Student,First name,Last name,Class\n\"Ek, Al\",Al,Ek,5a",
         "Student,Name,Staff,Class\n1001,Al Ek,no,5a",

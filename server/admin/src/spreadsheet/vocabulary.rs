@@ -62,18 +62,24 @@ pub(super) const SECTION: &str = "section division sección seção sezione şub
 pub(super) const CLASS_PART: &str =
     "sec div stream letter zug parallel paralelo letra lettre литера буква";
 /// Above the columns of a name, these mean the people whom the list is about, rather than their parents or contacts.
-pub(super) const LISTED_PERSON: &str = "pupil pupils student students learner child children employee employees staff member \
-    members person people schüler schülerin schülers kind kindes mitarbeiter élève étudiant enfant alumno alumna estudiante niño \
-    aluno criança alunno bambino leerling uczeń öğrenci ученик 学生 學生 学员 孩子 儿童 幼儿 员工 生徒 児童 학생";
+pub(super) const LISTED_PERSON: &str = "pupil pupils student students learner child children employee employees \
+    staff member members person people schüler schülerin schülers kind kindes mitarbeiter élève étudiant enfant \
+    alumno alumna estudiante niño aluno criança alunno bambino leerling uczeń öğrenci ученик 学生 學生 学员 孩子 儿童 幼儿 员工 生徒 \
+    児童 학생 kid kids son daughter sohn tochter fils fille hijo hija filho figlio ребёнок ребенок 子女 宝宝 小朋友";
 /// These stand between a person and a name, as in `Child's name` or `Name des Kindes`, or end a word, as in `Alumno/a`.
 const JOINERS: [&str; 10] = ["", "s", "a", "of", "ofthe", "des", "der", "de", "del", "do"];
 /// A heading that contains one of these is about somebody else than the person in its row.
-pub(super) const OTHER_PERSON: &str = "parent mother father guardian carer contact teacher tutor manager supervisor eltern mutter \
-    vater erziehungsberechtigt kontakt lehrer lehrkraft leitung vorgesetzt mère père responsable professeur enseignant madre \
-    padre profesor";
+pub(super) const OTHER_PERSON: &str = "parent mother father guardian carer contact teacher tutor manager supervisor \
+    eltern mutter vater erziehungsberechtigt kontakt lehrer lehrkraft leitung vorgesetzt mère père responsable \
+    professeur enseignant madre padre profesor nextofkin sibling counsel advisor adviser coach doctor reportsto \
+    sorgeberechtigt ansprechpartner représentant tuteur apoderado acudiente responsável mãe genitor родител";
+/// The same, but only as a whole word of a heading, because longer words contain these.
+pub(super) const OTHER_PERSON_WORDS: &str = "mum mom dad pai ouder ouders";
 /// The cells below these can look like names, as `Head Cook` and `New York` do.
-pub(super) const NOT_A_PERSON: &str = "jobtitle title position role town city country address street location office school \
-    company subject funktion ort wohnort adresse straße schule firma fonction ville cargo ciudad dirección";
+pub(super) const NOT_A_PERSON: &str = "jobtitle title position role town city country address street location office \
+    school company subject funktion ort wohnort adresse straße schule firma fonction ville cargo ciudad dirección \
+    state province region center centre house room team description notes remarks comments allergies birthplace \
+    geburtsort ortsteil raum bemerkung lieu localidad comune";
 /// The abbreviations that spreadsheet programs write in dates.
 pub(super) const MONTHS: &str = "jan feb mar apr may jun jul aug sep sept oct nov dec mär mrz mai okt dez janv févr mars avr juin \
     juil août déc ene abr ago dic fev gen mag giu lug ott mrt mei янв фев мар апр май июн июл авг сен окт ноя дек";
@@ -143,6 +149,12 @@ pub(super) fn is_among(text: &str, words: &str) -> bool {
 pub(super) fn mentions(text: &str, words: &str) -> bool {
     let key = key(text);
     words.split(' ').any(|word| key.contains(word))
+}
+
+/// Whether one of a text's words is among `words`.
+pub(super) fn has_word(text: &str, words: &str) -> bool {
+    text.split(|c: char| !c.is_alphabetic())
+        .any(|word| is_among(word, words))
 }
 
 /// The meaning of a heading that refers to the people whom the list is about.
