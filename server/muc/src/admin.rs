@@ -159,6 +159,10 @@ impl Room {
                     reason,
                 } => {
                     let own = jid.bare_str() == input.from.bare.as_str();
+                    let nick = match nick {
+                        Some(nick) if own => Some(self.nick_to_reserve(input, &nick)?),
+                        nick => nick,
+                    };
                     let (new, account) = self.new_entry(&jid, affiliation, nick, reason)?;
                     let current = self.affiliations.get(&new.jid);
                     let current = current.map_or(Affiliation::None, |entry| entry.affiliation);

@@ -32,8 +32,21 @@ fn involves_nick(stanza: &Stanza) -> bool {
     match stanza.kind() {
         Kind::Presence => stanza.presence_type() == Ok(PresenceType::Available),
         Kind::Message => !stanza.is_error(),
-        Kind::Iq => stanza.has("subscribe", ns::MUC_SUB) || stanza.has("query", ns::REGISTER),
+        Kind::Iq => {
+            stanza.has("subscribe", ns::MUC_SUB)
+                || stanza.has("query", ns::REGISTER)
+                || reserves_nick(stanza)
+        }
     }
+}
+
+/// Whether an admin reserves a nickname with an affiliation, which can be her own.
+fn reserves_nick(stanza: &Stanza) -> bool {
+    stanza.child("query", ns::MUC_ADMIN).is_some_and(|query| {
+        query
+            .children()
+            .any(|item| item.attr("affiliation").is_some() && item.attr("nick").is_some())
+    })
 }
 
 impl Room {
@@ -48,7 +61,7 @@ impl Room {
         Some((given.to_owned(), nick::key(given)?))
     }
 
-    /// The nickname that the sender's own registration or subscription gets if it asks for `wanted`.
+    /// The nickname that the sender's own registration, subscription or affiliation gets if it asks for `wanted`.
     pub(crate) fn nick_to_reserve(
         &self,
         input: &Incoming,
