@@ -75,6 +75,8 @@ async fn uploads(servers: &[&Server]) -> Result<()> {
 
     run(second, "user quota anna@localhost --upload default", "").await?;
     ensure!(slot(&mut anna, "a.txt", 150, "").await.is_err());
+    // She is now above her quota, so the check must not evict her files with its test file.
+    first.json_rows(&["check", "--no-dns"])?;
     let info = shown(third).await?;
     ensure!(info["upload_used_bytes"] == 300, "{info}");
     ensure!(info["upload_quota_is_default"] == true, "{info}");

@@ -6,8 +6,8 @@ use eider_base::clock;
 use eider_config::Config;
 use eider_storage::disk::MIB;
 use eider_storage::{Cause, Storage, Upload};
-use eider_uploads::store;
 use eider_uploads::store::Files;
+use eider_uploads::{quota, store};
 use eider_xep::upload;
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
@@ -347,6 +347,16 @@ async fn issue_test_slot(
         .await?;
     let mut failure = missing();
     for account in accounts {
+        // In an account without room, the test file could evict the user's files.
+        let now = clock::timestamp();
+        let (_, used) = storage.upload_largest(account.id, now, 1).await?;
+        let max = quota::of_account(storage, config, account.id).await?;
+        if max.saturating_sub(used) < CONTENT.len() as u64 {
+            let what = "the test file exceeds the upload quota of each account that was tried";
+            failure = Failure::new(FailureKind::Failed, what);
+            continue;
+        }
+
         let wanted = SlotRequest {
             filename: "check.txt".to_owned(),
             size: CONTENT.len() as u64,
@@ -356,7 +366,7 @@ async fn issue_test_slot(
         let owner = upload::Uploader::Administrator(account.id);
         match upload::give(storage, files, config, host, owner, wanted).await {
             Ok((put, get)) => return Ok(Slot { put, get }),
-            // This account has reached its quota, so try the next.
+            // Another account may still have room.
             Err(error) => {
                 let what = error
                     .text
