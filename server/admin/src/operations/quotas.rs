@@ -96,6 +96,9 @@ pub fn parse_size(text: &str) -> Result<i64, Failure> {
     match eider_config::parse_size(text) {
         Ok(bytes) if bytes <= SIZE_MAX => Ok(bytes.cast_signed()),
         Ok(_) => Err(Failure::usage(format!("{text:?} is more than 1024 TiB"))),
+        Err(_) if text.contains(['.', ',']) => Err(Failure::usage(format!(
+            "{text:?} must be a whole number; for example, write 1.5 GB as 1500 MB"
+        ))),
         Err(problem) => Err(Failure::usage(format!("{text:?} {problem}"))),
     }
 }
