@@ -113,10 +113,9 @@ async fn the_work_for_an_action_does_not_grow_with_age_or_size() -> Result<()> {
             old.queue_buffers
         );
         println!("{line}");
-        // A search for a rare word reads up to 50,000 rows, which here is the whole archive: ten times as many, and the index of
-        // each month.
+        // A search for a rare word reads up to 50,000 rows, which here is the whole archive.
         let factor = if action == Action::RareSearch {
-            15.0
+            10.0
         } else {
             1.5
         };
