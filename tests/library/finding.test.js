@@ -1,7 +1,7 @@
 // Searches, files and selections in the library and the page, and what they do about other servers. It needs no server or browser.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { matchIn } from "../../web/chat/list/excerpt.js";
+import { leadOf, matchIn } from "../../web/chat/list/excerpt.js";
 import { Slides } from "../../web/chat/messages/slides.js";
 import { extendedTo, selectedIn, toggled } from "../../web/chat/selection/keys.js";
 import { zip } from "../../web/chat/selection/zip.js";
@@ -347,4 +347,10 @@ describe("a selection", () => {
     }
     assert.deepEqual(found, ["Café.jpg", "café (2).jpg", "_.._.profile", "_"]);
   });
+});
+
+test("a result's text starts with a whole word", () => {
+  assert.equal(leadOf("Birthdays at the "), "Birthdays at the ");
+  assert.equal(leadOf("Our birthdays are at the "), "…are at the ");
+  assert.equal(leadOf(`${"字".repeat(30)} `), `…${"字".repeat(17)} `);
 });

@@ -24,7 +24,7 @@ function file(name, url) {
 
 /** The content of a file that the browser is saving. */
 async function downloaded(path) {
-  for (const end = Date.now() + TIMEOUT_MS; !existsSync(path) && Date.now() < end; )
+  for (const end = Date.now() + TIMEOUT_MS; !existsSync(path) && Date.now() < end;)
     await sleep(100);
   return readFileSync(path, "utf8");
 }

@@ -152,10 +152,8 @@ function Details({ group }) {
         ${
             !summary.left &&
             html`
-            <div class="section">
-                <${GalleryRow} address=${group} />
-                ${!isLocal(group) && html`<small class="search-note">${texts.remoteGroup} ${summary.isPublic ? texts.remotePublic : texts.remotePrivate}</small>`}
-            </div>
+            ${!isLocal(group) && html`<small class="search-note">${texts.remoteGroup} ${summary.isPublic ? texts.remotePublic : texts.remotePrivate}</small>`}
+            <div class="section"><${GalleryRow} address=${group} /></div>
             <${Members} group=${group} />
             <div class="section">
                 <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>

@@ -2,6 +2,17 @@
 
 import { simplify } from '../../client/src/messages/search.js';
 
+/** The most characters of a message that are shown before the match. */
+const LEAD = 18;
+
+/** Shortens the text before a match, if possible to whole words. @param {string} before */
+export function leadOf(before) {
+    const characters = [...before];
+    if (characters.length <= LEAD) return before;
+    const end = characters.slice(-LEAD).join('');
+    return `…${end.replace(/^\S*\s(?=\S)/, '')}`;
+}
+
 /**
  * The part of a text that is the first word of a query, whatever their case and accents. The start of a word is preferred.
  * @param {string} text

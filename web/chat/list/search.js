@@ -19,12 +19,9 @@ import { SearchField } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useMemo, useState } from '../vendor/preact.js';
 import { ChatList } from './chat-list.js';
-import { matchIn } from './excerpt.js';
+import { leadOf, matchIn } from './excerpt.js';
 
 /** @import { ConversationSummary, Message, SearchResults as Found } from '../../client/api.js' */
-
-/** How many characters of a message are shown before the first match. */
-const LEAD = 16;
 
 /** @param {string} query @param {string} [conversation] */
 function useMessages(query, conversation) {
@@ -140,10 +137,8 @@ function excerpt(message, query) {
         const match = matchIn(text, query);
         if (!match) continue;
 
-        const before = [...text.slice(0, match.start)];
-        const lead = (before.length > LEAD ? '…' : '') + before.slice(-LEAD).join('');
         return html`
-            ${lead}
+            ${leadOf(text.slice(0, match.start))}
             <mark>${text.slice(match.start, match.end)}</mark>
             ${text.slice(match.end)}
         `;
