@@ -50,7 +50,7 @@ function showMute(address) {
         });
         return html`
             <p>${texts.muteHint}</p>
-            <div>
+            <div class="choices">
                 ${rows}
                 <${ActionRow} icon="BellOff" label=${texts.muteAlways} onClick=${() => mute()} />
             </div>
