@@ -160,6 +160,7 @@ describe("unread messages", () => {
     assert.deepEqual(screen.draw(25).state, { line: "20", top: 25, read: 35 });
     assert.deepEqual(screen.draw(0).state, { line: "20", top: 0, read: 35 });
     assert(screen.unread.isLineBelow("9"));
+    assert.equal(screen.unread.unseen[0].key, "35");
     assert.deepEqual(screen.draw(50).state, { line: "20", top: 50, read: 60 });
   });
 

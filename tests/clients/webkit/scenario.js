@@ -222,6 +222,37 @@ await step("she returns logged in to what she has missed", async () => {
   await erika.sees(MESSAGES, "Hi", "Sent");
   await erika.press("Back");
 });
+await step("a busy group opens at its line, keeps her place, and leads to a mention", async () => {
+  for (let number = 10; number < 70; number++)
+    await say(ROOM, number === 50 ? "Erika Berg, will you come?" : `plan ${number}`);
+  await say(ROOM, "Once upon a time. ".repeat(200));
+  await erika.sees(CHATS, "Family", "You were mentioned", "61 unread");
+  await erika.inspect("mention");
+  await erika.click(CHATS, "Family", "Once upon");
+  await erika.sees(".unread-line");
+  await erika.inspect("line");
+
+  await erika.press("Go to the mention");
+  await erika.sees(MESSAGES, "will you come?");
+  await erika.press("Back");
+  await erika.click(CHATS, "Family", "Once upon");
+  await erika.sees(MESSAGES, "will you come?");
+  await erika.press("Go to the newest message");
+  await erika.sees(`${MESSAGES} button`, "Read more");
+  await erika.inspect("folded");
+});
+await step("she types after a click on the history, and mutes the group for an hour", async () => {
+  await erika.click(`${MESSAGES} .text`, "plan 69");
+  await erika.type("I will");
+  await erika.press("Send");
+  await hears("I will");
+
+  await erika.press("Chat options", "Mute");
+  await erika.sees("dialog button", "1 hour");
+  await erika.inspect("mute");
+  await erika.press("1 hour", "Back");
+  await erika.sees(CHATS, "Family", "Muted until");
+});
 await step("she logs out", async () => {
   await erika.press("Menu", "Log out");
   await erika.sees("dialog button", "Cancel");

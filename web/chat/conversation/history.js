@@ -1,7 +1,7 @@
 // The scrolling history of a chat.
 
 import { WaysToAdd } from '../groups/details.js';
-import { MentionBadge, UnreadBadge } from '../list/chat-list.js';
+import { UnreadBadge } from '../list/chat-list.js';
 import { useLive, useRedraw } from '../state/live.js';
 import { membersOf, obstacleIn } from '../state/members.js';
 import { client } from '../state/session.js';
@@ -61,7 +61,10 @@ export function MessageHistory({ summary, place, onShowNewest }) {
     const redraw = useRedraw();
     const permitted = usePermitted(timeline, summary.left);
     if (place.destination && !permitted.isLoading) {
-        scroller.goTo(nearestKey(permitted.messages, place.destination), true);
+        const key = nearestKey(permitted.messages, place.destination);
+        // The match may be in the folded part of a long message.
+        place.unfolded.add(key);
+        scroller.goTo(key, true);
         place.destination = undefined;
     }
     const reading = useReading(place, summary, permitted);
@@ -75,6 +78,14 @@ export function MessageHistory({ summary, place, onShowNewest }) {
     function goDown() {
         if (!unread.isLineBelow(scroller.bottomKey)) return onShowNewest();
         scroller.goTo(unread.line, false);
+        redraw();
+    }
+
+    function goToMention() {
+        const conversation = client().conversation(summary.address);
+        const mention = unread.unseen.find((message) => conversation.mentionsUser(message));
+        if (!mention) return goDown();
+        scroller.goTo(mention.key, true);
         redraw();
     }
 
@@ -120,11 +131,16 @@ export function MessageHistory({ summary, place, onShowNewest }) {
             ${
                 !scroller.isAtEnd &&
                 html`
+                ${
+                    summary.mentioned &&
+                    html`
+                    <div class="to-mention">
+                        <${IconButton} icon="AtSign" label=${texts.toMention} onClick=${goToMention} />
+                    </div>
+                `
+                }
                 <div class="to-newest">
-                    <span class="badges">
-                        ${summary.mentioned && html`<${MentionBadge} />`}
-                        ${summary.unread > 0 && html`<${UnreadBadge} count=${summary.unread} />`}
-                    </span>
+                    ${summary.unread > 0 && html`<${UnreadBadge} count=${summary.unread} />`}
                     <${IconButton} icon="ChevronDown" label=${texts.toNewest} onClick=${goDown} />
                 </div>
             `

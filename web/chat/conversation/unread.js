@@ -29,7 +29,10 @@ const isIncoming = (message) => !message.isOwn && !isEvent(message);
 export class Unread {
     /** The key of the message below the line. */
     line = '';
-    /** Of more unread messages than the server counts, the first, or an empty string if it is unknown. @type {string | undefined} */
+    /**
+     * If more messages are unread than the server counts, the key of the first, or an empty string if that is unknown.
+     * @type {string | undefined}
+     */
     oldestKey;
 
     /** @type {Pick<TimelineState, 'messages' | 'hasNewer'>} */
@@ -101,6 +104,11 @@ export class Unread {
     /** Whether the line is still to come, below this message. @param {string | undefined} bottomKey */
     isLineBelow(bottomKey) {
         return !this.#isCaughtUp && this.#indexOf(this.line) > this.#indexOf(bottomKey);
+    }
+
+    /** The unread messages that have not been on the screen, oldest first. */
+    get unseen() {
+        return (this.#unread ?? []).map((index) => this.#history.messages[index]);
     }
 
     /** @param {string | undefined} key */

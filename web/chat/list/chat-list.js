@@ -77,7 +77,7 @@ export function UnreadBadge({ count }) {
     return html`<span class="badge" role="img" aria-label=${fill(texts.unreadCount, { count: shown }).trim()}>${shown}</span>`;
 }
 
-export function MentionBadge() {
+function MentionBadge() {
     return html`<span class="badge mentioned"><${Icon} name="AtSign" label=${texts.mentioned} /></span>`;
 }
 

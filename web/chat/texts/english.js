@@ -263,6 +263,7 @@ export const ENGLISH = {
         'Earlier messages are not available. New ones may be gone after you reload this page.',
     loadMore: 'Load more messages',
     unreadMessages: 'Unread messages',
+    toMention: 'Go to the mention',
     toNewest: 'Go to the newest message',
     typing: 'typing…',
     nameTyping: '{name} is typing…',
