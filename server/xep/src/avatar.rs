@@ -254,6 +254,9 @@ impl Avatars {
         if is_due && self.pep.has_other_nickname(account, name).await? {
             self.pep.set_nickname(account, "").await?;
         }
+        if is_assigned {
+            self.pep.remove_other_vcard4_names(account, name).await?;
+        }
         Ok(format!("{hash}/{name}"))
     }
 

@@ -1,6 +1,8 @@
 //! The rules for the PEP nodes that hold a user's name and avatar.
 
-use eider_core::account::assigned_names::{assigned_in, check_chosen, is_own, names_in};
+use eider_core::account::assigned_names::{
+    assigned_in, check_chosen, is_own, names_in, remove_other_names,
+};
 use eider_core::account::profile::{choose_name, chosen};
 use eider_pubsub::AccessModel;
 use eider_xmpp::element::Element;
@@ -144,10 +146,44 @@ impl Pep {
         Ok(nickname.is_some_and(|nickname| !is_own(assigned, account, &nickname)))
     }
 
-    /// The account's published nickname, in the form of a display name. Only a temporary failure is an error.
-    pub(crate) async fn nickname(&self, account: &BareJid) -> Result<Option<String>, StanzaError> {
+    /// Publishes the account's vCard4 again without the names that differ from its `assigned` one. Only a temporary failure is an
+    /// error.
+    pub(crate) async fn remove_other_vcard4_names(
+        &self,
+        account: &BareJid,
+        assigned: &str,
+    ) -> Result<(), StanzaError> {
+        let item = self.latest_item(account, VCARD4_NODE).await?;
+        let Some((item, old)) = item
+            .as_ref()
+            .and_then(|item| Some((item, item.first_child()?)))
+        else {
+            return Ok(());
+        };
+        let mut card = old.clone();
+        remove_other_names(&mut card, assigned, account);
+        if card == *old {
+            return Ok(());
+        }
+
+        let change = publish(VCARD4_NODE, item.attr("id"), card);
+        let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
+        match self.publish(account, &pubsub).await {
+            Err(error) if is_temporary(&error) => return Err(error),
+            Err(error) => tracing::debug!(%account, %error, "the vCard4 keeps its names"),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    /// Only a temporary failure is an error.
+    async fn latest_item(
+        &self,
+        account: &BareJid,
+        node: &str,
+    ) -> Result<Option<Element>, StanzaError> {
         let items = Element::new("items", ns::PUBSUB)
-            .with_attr("node", ns::NICK)
+            .with_attr("node", node)
             .with_attr("max_items", "1");
         let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(items);
         let answer = match self.items(account, &pubsub).await {
@@ -155,10 +191,14 @@ impl Pep {
             Err(error) if is_temporary(&error) => return Err(error),
             Ok(None) | Err(_) => return Ok(None),
         };
-        let nick = answer
-            .child("items", ns::PUBSUB)
-            .and_then(Element::first_child)
-            .and_then(|item| item.child_text("nick", ns::NICK));
+        let items = answer.child("items", ns::PUBSUB);
+        Ok(items.and_then(Element::first_child).cloned())
+    }
+
+    /// The account's published nickname, in the form of a display name. Only a temporary failure is an error.
+    pub(crate) async fn nickname(&self, account: &BareJid) -> Result<Option<String>, StanzaError> {
+        let item = self.latest_item(account, ns::NICK).await?;
+        let nick = item.and_then(|item| item.child_text("nick", ns::NICK));
         Ok(nick.and_then(|nick| chosen(&nick).name))
     }
 
