@@ -167,6 +167,32 @@ await step("she forwards a photo to her sister", async () => {
     return scrollHeight - scrollTop - clientHeight < 2;
   });
 });
+await step("the search and the gallery find a message and the photos again", async () => {
+  await erika.press("Search this chat");
+  await erika.fill("Search", "bring");
+  await erika.sees("dialog li", "Anna Berg", "the cake?");
+  await erika.inspect("search");
+  await erika.press("Close", "Chat options", "Photos and files");
+  await erika.until(
+    "all photos are shown",
+    (count) =>
+      [...document.querySelectorAll(".tiles img")].filter((image) => image.naturalWidth).length ===
+      count,
+    ALBUM.length + 1,
+  );
+  await erika.inspect("gallery");
+  await erika.click(".tiles button");
+  await erika.sees(".stage img");
+  await erika.press("Close", "Close");
+});
+await step("she selects an album with one click", async () => {
+  await erika.press("Message options", "Select");
+  await erika.sees("h2", "1 selected");
+  await erika.click(".album > .select input");
+  await erika.sees("h2", `${ALBUM.length} selected`);
+  await erika.inspect("selection");
+  await erika.press("Cancel");
+});
 await step("she finds an emoji, and deletes the message for everyone", async () => {
   await erika.press("Emoji");
   await erika.sees(".emoji-grid button:first-child");
