@@ -84,15 +84,19 @@ pub async fn assigned_names_are_found_by_their_key(bench: &mut Bench) {
     assert!(s.profile_unclassified(9).await.unwrap().is_empty());
 }
 
+/// Stores the profile that [`calls_of_a_stranger`] expects.
+pub async fn name_alice(s: &Arc<dyn Storage>, alice: AccountId) {
+    s.profile_put(alice, &named("Alice"), "alice")
+        .await
+        .unwrap();
+}
+
 /// Makes each profile call for `eve`. Returns its name, and whether it neither showed nor changed alice's data.
 pub async fn calls_of_a_stranger(
     s: &Arc<dyn Storage>,
     alice: AccountId,
     eve: AccountId,
 ) -> [(&'static str, bool); 5] {
-    s.profile_put(alice, &named("Alice"), "alice")
-        .await
-        .unwrap();
     let (read, groups) = (s.profile_get(eve).await, s.group_memberships(eve).await);
     s.profile_put(eve, &named("Eve"), "eve").await.unwrap();
     s.profile_published(eve, "/Eve").await.unwrap();

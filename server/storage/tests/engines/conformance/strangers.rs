@@ -536,6 +536,7 @@ pub async fn every_call(bench: &mut Bench) {
     let eve = account(s, "eve").await;
     let phone = push::registration(1);
     s.push_register(alice, &phone, 1).await.unwrap();
+    profiles::name_alice(s, alice).await;
     let before = snapshot(s, alice).await;
     let is_populated = before.archive.rows.len() == 3
         && before.debts.len() == 3
