@@ -296,6 +296,23 @@ await step(
     assert.equal(await message.$eval(".quote .name", (name) => name.textContent), "You");
   },
 );
+await step("a button leads to a mention, and a search result is not folded", async () => {
+  for (let number = 0; number < 30; number++) await bert.say(ROOM, `plan ${number}`, "groupchat");
+  await mention(`Ida, listen. ${"And so on. ".repeat(200)} Farewell`);
+  await ida.sees(CHATS, "Readers", "You were mentioned");
+  await ida.open("Readers");
+  await ida.control("Go to the mention");
+  await ida.inspect("reading-to-mention");
+  await ida.press("Go to the mention");
+  await ida.lacks(CHATS, "You were mentioned");
+  await ida.reads("Farewell", "Read more");
+
+  await ida.fill("Search", "farewell");
+  await ida.open("Readers", "Messages");
+  await ida.lacks(MESSAGES, "Read more");
+  await ida.reads("Farewell");
+  await ida.press("Clear");
+});
 await step(
   "she chooses a class for a group, whose history has one line for it and one for a new name",
   async () => {
