@@ -3,7 +3,7 @@
 # The first tier: the tests that need neither root nor an installation. tests/first-tier lists its Rust tests.
 
 # The tests of the client library and the web client that need only Node.js.
-LIBRARY_UNITS=(fold page finding sending ratchet)
+LIBRARY_UNITS=(fold page finding sending calls ratchet)
 
 has_postgresql() { [ -n "${EIDER_TESTS_POSTGRES:-}" ] || tests/install --has postgresql; }
 has_nodejs() { tests/install --has node; }

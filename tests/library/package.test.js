@@ -95,7 +95,7 @@ test("the CommonJS entry points work together, and have the same exports as the 
   await eventually(() => assert.ok(encryption.device.get()));
   await assert.rejects(encryption.download("no link"), library.ChatError);
 
-  for (const path of ["", "/omemo", "/node", "/react"]) {
+  for (const path of ["", "/omemo", "/calls", "/node", "/react"]) {
     const exported = require(`eider-client${path}`);
     const imported = await inProject("node", [
       "--input-type=module",

@@ -1,5 +1,7 @@
 // The public API. The modules in src/ are type-checked against this file.
 
+import type { Calls } from './calls.js';
+
 /**
  * Starts to connect, and reconnects until `close` or `logout` is called, or the login is refused.
  * If the platform lacks a function that the library needs, it throws a `ChatError` that names it.
@@ -25,6 +27,11 @@ export interface Options {
     /** From `omemo()` in `eider-client/omemo`. With a promise, the stored list shows while that code is loading. */
     encryption?: Encryption | Promise<Encryption | undefined>;
     /**
+     * From `calls()` in `eider-client/calls`. A function is called only when somebody calls, or by `chat.calls()`, so it can
+     * load that code. The first connection waits for a promise. Without this option, no caller is told that the app rings.
+     */
+    calls?: CallsSource | Promise<CallsSource | undefined>;
+    /**
      * Whose invitation to a private group is followed before the user has answered. The default, `contacts`, includes
      * administrators and the backend. With `anybody`, a stranger can learn the user's name and presence.
      */
@@ -36,6 +43,8 @@ export interface Options {
     /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
 }
+
+export type CallsSource = Calls | (() => Promise<Calls>);
 
 export interface Encryption {
     readonly protocol: string;
@@ -111,6 +120,8 @@ export interface Chat {
     readonly groups: Groups;
     readonly push: Push;
     readonly pubsub: Pubsub;
+    /** The object from the option `calls`, which is loaded if necessary. Without it, this rejects with `unsupported`. */
+    calls(): Promise<Calls>;
     /** Resolves when the server has answered. */
     ping(): Promise<void>;
     /** Sends an IQ request, by default to the user's account, and returns the payload of its result. */
@@ -376,6 +387,8 @@ export interface Message {
     acceptsInvitation?: boolean;
     /** Content that the library cannot show. */
     unsupported?: 'encrypted' | 'call';
+    /** Set in addition for an audio or video call between two people. `isOwn` says who has called. */
+    call?: CallSummary;
     /** Only with the option `encryption`, for a message that was sent encrypted. */
     encryption?: {
         /** The sender's device. */
@@ -393,6 +406,18 @@ export interface Message {
     error?: Reason;
     /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). `source` is that of a file's separate URL. */
     ids: { id?: string; origin?: string; stanza?: string; source?: string };
+}
+
+export interface CallSummary {
+    id: string;
+    isVideo: boolean;
+    /**
+     * With `busy`, the callee was in another call, and has missed this one. A `failed` call was answered, but never connected.
+     * A call without an outcome rings for a minute, and is missed after that. A preview and `onMessage` never have one.
+     */
+    outcome?: 'missed' | 'busy' | 'declined' | 'answered' | 'failed';
+    /** The time from the answer to the end, if one of the two apps has reported the end. */
+    seconds?: number;
 }
 
 export interface Contact {

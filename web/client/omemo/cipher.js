@@ -2,7 +2,6 @@
 
 import { Value } from '../src/live.js';
 import { utf8 } from '../src/platform.js';
-import { OWN_FEATURES } from '../src/protocol/discovery.js';
 import { toBase64 } from './bytes.js';
 import { Conversations } from './conversations.js';
 import { DEVICE_LIST, Directory } from './directory.js';
@@ -37,9 +36,9 @@ import { openVault } from './vault.js';
  * @typedef {{people: People, own: OwnDevice, conversations: Conversations, history: History}} Shared
  */
 
-/** The library's features and the interest in device lists, with their hash (XEP-0115 §5.1). */
-async function features() {
-    const names = [...OWN_FEATURES.names, `${DEVICE_LIST}+notify`].sort();
+/** The library's features and the interest in device lists, with their hash (XEP-0115 §5.1). @param {string[]} own */
+async function features(own) {
+    const names = [...own, `${DEVICE_LIST}+notify`].sort();
     const hash = await crypto.subtle.digest(
         'SHA-1',
         utf8(['client/web//', ...names, ''].join('<')),
@@ -137,7 +136,7 @@ export async function assemble(parts, tools, isOff) {
 
     /** @type {Cipher} */
     const cipher = {
-        features: await features(),
+        features: await features(parts.session.features.names),
         isEncrypted: (address) => conversations.isEncrypted(address),
         wasEncrypted: async (connection, address) =>
             Boolean(conversations.get(address)) ||

@@ -1,6 +1,7 @@
 // Builds a client from its parts.
 
 import { xml } from '../vendor/xmpp.js';
+import { followCalls } from './calls.js';
 import { Conversation } from './conversation.js';
 import { ChatError, expectReturn, ignoreRefusal, logUnexpected, skipFailure } from './errors.js';
 import { GroupActions } from './groups/actions.js';
@@ -74,7 +75,10 @@ export function createChat(options) {
     const hasPush = new Value(/** @type {boolean | undefined} */ (undefined));
     const push = pushActions(session, hasPush);
     waitInRemoteGroups(parts, hasPush);
+    /** @type {ReturnType<typeof followCalls>} */
+    let loadCalls;
     session.prepare = async () => {
+        loadCalls = followCalls(parts, await options.calls);
         const extension = /** @type {import('./cipher.js').Extension | undefined} */ (
             await options.encryption
         );
@@ -89,6 +93,7 @@ export function createChat(options) {
             putFile,
             deleteFiles,
         });
+        session.features = session.cipher?.features ?? session.features;
     };
     /** @type {Map<string, Conversation>} */
     const conversations = new Map();
@@ -127,6 +132,11 @@ export function createChat(options) {
         groups: new GroupActions(parts),
         push,
         pubsub: new Pubsub(session),
+        async calls() {
+            await session.prepared;
+            if (!loadCalls) throw new ChatError('unsupported', 'This client has no calls.');
+            return loadCalls();
+        },
         async ping() {
             await session.request('get', xml('ping', { xmlns: ns.PING }));
         },

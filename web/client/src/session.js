@@ -13,7 +13,7 @@ import {
 import { Signal, Value } from './live.js';
 import { RequestCache } from './protocol/cache.js';
 import { Connection } from './protocol/connection.js';
-import { answerTo, capabilities, findServices } from './protocol/discovery.js';
+import { answerTo, capabilities, findServices, OWN_FEATURES } from './protocol/discovery.js';
 import { Login } from './protocol/login.js';
 import * as ns from './protocol/ns.js';
 import { AccountStorage } from './storage.js';
@@ -44,6 +44,10 @@ export class Session {
     stanzas = new Signal();
     /** The `<show/>` of the user's presence. @type {string | undefined} */
     show;
+    /** The features that it announces. The other entry points add theirs before the first connection. */
+    features = OWN_FEATURES;
+    /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
+    handlers = new Map();
     /** @type {import('./cipher.js').Cipher | undefined} */
     cipher;
     /** This runs once the store is open, before the first connection. */
@@ -116,7 +120,7 @@ export class Session {
             xml(
                 'presence',
                 {},
-                capabilities(this.cipher?.features),
+                capabilities(this.features),
                 this.show && xml('show', {}, this.show),
             ),
         );
@@ -222,7 +226,9 @@ export class Session {
         const held = [];
         connection.received.on((element) => {
             const isRequest = element.is('iq') && ['get', 'set'].includes(element.attrs.type ?? '');
-            if (isRequest) connection.send(answerTo(element, this.account, this.cipher?.features));
+            const handler = isRequest && this.handlers.get(element.getChildElements()[0]?.getNS());
+            if (handler) return handler(element, connection);
+            if (isRequest) connection.send(answerTo(element, this.account, this.features));
             else if (!element.is('message') && !element.is('presence')) return;
             if (this.connection === connection) this.stanzas.emit(element);
             else held.push(element);

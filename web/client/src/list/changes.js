@@ -57,7 +57,8 @@ export function followChanges(parts) {
 
 /** @param {Parts} parts @param {import('../messages/feed.js').Arrival & {isArchived: boolean}} arrival */
 function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isArchived }) {
-    if (!['message', 'retraction', 'reactions'].includes(record.kind) || record.isStep) return;
+    if (!['message', 'retraction', 'reactions', 'call'].includes(record.kind) || record.isStep)
+        return;
     if (record.kind === 'reactions' && record.author === OWN) return;
     const address = record.conversation;
     if (!isArchived || resourceOf(address)) return unlisted.add(record);

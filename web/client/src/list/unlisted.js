@@ -92,7 +92,13 @@ export class Unlisted {
             .lastIndexOf(true);
         /** @param {Message} message */
         const isVisible = (message) => !message.retracted;
-        const unread = messages.slice(lastRead + 1).filter(isVisible);
+        const unread = messages
+            .slice(lastRead + 1)
+            .filter(
+                (message) =>
+                    isVisible(message) &&
+                    [undefined, 'missed', 'busy'].includes(message.call?.outcome),
+            );
         const { session, groups } = this.#parts;
         return {
             latest: messages.filter(isVisible).at(-1),

@@ -1,6 +1,7 @@
 // The pure function that turns a conversation's records into its messages. It decides who may change a message.
 
 import { isEqual } from '../live.js';
+import { withOutcome } from './calls.js';
 import { withSources } from './files.js';
 import { isEvent, OWN, ROOM } from './record.js';
 
@@ -118,7 +119,7 @@ export function foldEach(records, hasOlder) {
         }
     }
     return new Map(
-        index.items.map((item) => {
+        withCallOutcomes(index.items, unique).map((item) => {
             const { record, hasReadMarker, readers } = item;
             return [
                 record,
@@ -126,6 +127,25 @@ export function foldEach(records, hasOlder) {
             ];
         }),
     );
+}
+
+/** Leaves one item for each call. @param {Item[]} items @param {MessageRecord[]} records */
+function withCallOutcomes(items, records) {
+    const steps = records.filter((record) => record.kind === 'call');
+    const shown = new Set();
+    return items.filter((item) => {
+        const { content, record } = item;
+        if (!content?.call) return true;
+        const { id } = content.call;
+        const call = withOutcome(
+            content.call,
+            record.author,
+            steps.filter(({ target }) => target === id),
+        );
+        item.content = { ...content, call };
+        const key = `${record.author} ${id}`;
+        return call && !shown.has(key) && shown.add(key);
+    });
 }
 
 /** @param {readonly MessageRecord[]} records */
@@ -398,6 +418,7 @@ function toMessage(item, index) {
         mentions,
         invitesTo,
         unsupported,
+        ...(content?.call && { call: content.call }),
         ...(encryption && { encryption }),
         ...(content?.acceptsInvitation && { acceptsInvitation: true }),
         retracted,

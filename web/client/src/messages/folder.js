@@ -12,8 +12,8 @@ function linksOf(record) {
     const links = [id, origin, stanza || keyOf(record)];
     if ('target' in record) links.push(record.target);
     if (record.kind === 'message') {
-        const { reply, captionOf, sources } = record.content;
-        links.push(reply?.id, captionOf, sources?.id);
+        const { reply, captionOf, sources, call } = record.content;
+        links.push(reply?.id, captionOf, sources?.id, call?.id);
     }
     if (record.kind === 'tombstone') links.push(record.retraction);
     return new Set(links.flatMap((link) => link || []));

@@ -72,8 +72,8 @@ export class Markers {
             const { conversation, ids } = record;
             if (record.author === OWN && record.kind === 'read')
                 this.#move(conversation, record.target);
-            const isReadable =
-                record.kind === 'message' && record.content.unsupported !== 'encrypted';
+            // The receipt for a call means that it rings, which only the entry point for calls can know.
+            const isReadable = record.kind === 'message' && !record.content.unsupported;
             const wantsReceipt = isReadable && stanza?.getChild('request', ns.RECEIPTS);
             // A receipt reveals that the user is online.
             if (

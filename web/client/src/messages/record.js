@@ -4,6 +4,7 @@ import { bare, domainOf, resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { toPlain } from '../protocol/xml.js';
 import { errorOf, reasonOf } from '../errors.js';
+import { readCallStep, readProposal } from './calls.js';
 import { readFiles, readSources, withoutLinks } from './files.js';
 import { readMentions } from './mentions.js';
 
@@ -18,7 +19,7 @@ import { readMentions } from './mentions.js';
  * @property {import('./files.js').Sources} [sources] It is shown by itself only if their announcement is not loaded.
  *
  * @typedef {Pick<Message, 'text' | 'elements' | 'invitesTo' | 'acceptsInvitation' | 'unsupported' | 'encryption'
- *     | 'isForwarded' | 'isUnstyled'> & import('./files.js').Files & Links} Content
+ *     | 'call' | 'isForwarded' | 'isUnstyled'> & import('./files.js').Files & Links} Content
  *
  * @typedef {{kind: 'message', content: Content, target?: string}
  *     | {kind: 'tombstone', retracted: Message['retracted'], retraction?: string}
@@ -27,6 +28,7 @@ import { readMentions } from './mentions.js';
  *     | {kind: 'delivered' | 'read', target: string}
  *     | {kind: 'error', target: string, error: Reason}
  *     | {kind: 'event', event?: Message['event'], renamedTo?: string}
+ *     | import('./calls.js').CallStep
  *     | {kind: 'other'}} Payload A message with a target is an edit.
  *
  * @typedef {object} Author
@@ -174,6 +176,8 @@ export function readPayload(stanza) {
             target: stanza.getChild('replace', ns.CORRECT)?.attrs.id,
         };
 
+    const step = readCallStep(stanza);
+    if (step) return step;
     const read = stanza.getChild('displayed', ns.MARKERS)?.attrs.id;
     if (read) return { kind: 'read', target: read };
     const delivered = stanza.getChild('received', ns.RECEIPTS)?.attrs.id;
@@ -224,7 +228,7 @@ function readContent(stanza) {
     }
     const isCall =
         stanza.getChild('propose', ns.CALLS) || stanza.getChild('invite', ns.CALL_INVITES);
-    if (isCall) return { text: '', elements: [], unsupported: 'call' };
+    if (isCall) return { text: '', elements: [], unsupported: 'call', call: readProposal(stanza) };
     const { jid, reason = '' } = stanza.getChild('x', ns.DIRECT_INVITATION)?.attrs ?? {};
     if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
 

@@ -1,0 +1,454 @@
+// Calls without a browser or a server: their states, their rows in the history, the mapping to SDP, and who may ring.
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { describe, test } from "node:test";
+import { Capture } from "../../web/client/calls/capture.js";
+import {
+  readCandidates,
+  readContent,
+  readSdp,
+  writeCandidate,
+  writeContent,
+  writeSdp,
+} from "../../web/client/calls/contents.js";
+import { calls } from "../../web/client/calls/index.js";
+import { next } from "../../web/client/calls/states.js";
+import { createChat } from "../../web/client/index.js";
+import { FEATURES_WITH_CALLS } from "../../web/client/src/calls.js";
+import { fold } from "../../web/client/src/messages/fold.js";
+import { Folder } from "../../web/client/src/messages/folder.js";
+import { readRecord } from "../../web/client/src/messages/record.js";
+import { parse } from "../../web/client/vendor/xmpp.js";
+import { FakeClock } from "./support/fake-clock.js";
+import { ACCOUNT, FakeServer } from "./support/fake-server.js";
+
+const BERT = "bert@example.org";
+const JMI = "xmlns='urn:xmpp:jingle-message:0'";
+const RTP = "xmlns='urn:xmpp:jingle:apps:rtp:1'";
+const propose = (id, media = "audio") =>
+  `<propose ${JMI} id='${id}'><description ${RTP} media='${media}'/></propose>`;
+const step = (name, id, inner = "") => `<${name} ${JMI} id='${id}'>${inner}</${name}>`;
+const reason = (name) => `<reason xmlns='urn:xmpp:jingle:1'><${name}/></reason>`;
+
+describe("states", () => {
+  const from = `${BERT}/phone`;
+  const EVENTS = {
+    start: { type: "start", id: "m", peer: BERT, isVideo: false },
+    propose: { type: "propose", id: "m", from, isVideo: false },
+    "propose lower": { type: "propose", id: "a", from, isVideo: false },
+    "propose higher": { type: "propose", id: "z", from, isVideo: false },
+    "propose by carla": { type: "propose", id: "c", from: "carla@example.org/x", isVideo: false },
+    "reject busy": { type: "reject", from, isBusy: true },
+    "reject tie": { type: "reject", from, isTieBreak: true },
+    "retract tie": { type: "retract", from, isTieBreak: true },
+    "finish by another device": { type: "finish", from: `${BERT}/desk` },
+    "timeout without relay": { type: "timeout", lacksRelay: true },
+    ...Object.fromEntries(
+      ["ringing", "proceed", "reject", "retract", "finish"].map((type) => [type, { type, from }]),
+    ),
+    ...Object.fromEntries(
+      `accept hang-up leave devices-ready devices-failed confirmed answered-elsewhere busy-elsewhere undeliverable connected
+        interrupted terminated timeout failed`
+        .split(/\s+/)
+        .map((type) => [type, { type }]),
+    ),
+  };
+  const ANSWERED = ["propose", "accept", "devices-ready"];
+  const PATHS = {
+    idle: [],
+    preparing: ["start"],
+    calling: ["start", "devices-ready"],
+    "connecting as the caller": ["start", "devices-ready", "proceed"],
+    ringing: ["propose"],
+    answering: ["propose", "accept"],
+    "connecting as the callee": ANSWERED,
+    "connecting and confirmed": [...ANSWERED, "confirmed"],
+    active: [...ANSWERED, "connected"],
+    reconnecting: [...ANSWERED, "connected", "interrupted"],
+    ended: ["start", "hang-up"],
+  };
+
+  const idle = {
+    start: "preparing m: open-devices",
+    propose: "ringing m: ringing m",
+    "propose lower": "ringing a: ringing a",
+    "propose higher": "ringing z: ringing z",
+    "propose by carla": "ringing c: ringing c",
+  };
+  const busy = (state) => ({
+    "propose by carla": `${state} m: reject c busy automatic, report-missed`,
+  });
+  const both = (names, result) => Object.fromEntries(names.map((name) => [name, result]));
+  const crossed = { "propose lower": "answering a:", "propose higher": "answering z:" };
+  const ringing = {
+    "hang-up": "hung-up m: reject m busy",
+    ...both(["leave", "answered-elsewhere", "retract tie"], "elsewhere m:"),
+    ...both(
+      [
+        "retract",
+        "finish",
+        "finish by another device",
+        "busy-elsewhere",
+        "timeout",
+        "timeout without relay",
+      ],
+      "missed m: report-missed",
+    ),
+  };
+  const moved = (id) =>
+    `connecting ${id}: terminate expired, finish m expired ${id}, open-session, proceed ${id}`;
+  const inSession = (state, end) => ({
+    ...busy(state),
+    "propose lower": moved("a"),
+    "propose higher": moved("z"),
+    ...both(["finish", "terminated"], `peer-hung-up m: finish m ${end}`),
+    ...both(["hang-up", "leave"], `hung-up m: terminate ${end}, finish m ${end}`),
+  });
+  const notConnected = "m: terminate failed-transport, finish m failed-transport";
+  const connecting = {
+    ...inSession("connecting", "cancel"),
+    connected: "active m:",
+    ...both(["timeout", "failed"], `failed ${notConnected}`),
+    "timeout without relay": `no-relay ${notConnected}`,
+  };
+  const retracted = both(["retract", "retract tie"], "peer-hung-up m:");
+  const lost = both(
+    ["timeout", "timeout without relay", "failed"],
+    "lost m: terminate connectivity-error, finish m connectivity-error",
+  );
+
+  /** The state or the ending, the call's id, and the effects. Every event that a state does not list must leave it as it is. */
+  const TABLE = {
+    idle,
+    ended: idle,
+    preparing: {
+      ...busy("preparing"),
+      ...crossed,
+      "devices-ready": "calling m: propose m",
+      "devices-failed": "no-microphone m:",
+      ...both(["hang-up", "leave"], "hung-up m:"),
+    },
+    calling: {
+      ...busy("calling"),
+      "propose lower": "connecting a: retract m expired tie-break, open-session, proceed a",
+      "propose higher": "calling m: reject z expired tie-break",
+      proceed: "connecting m: open-session",
+      reject: "declined m:",
+      "reject busy": "busy m:",
+      undeliverable: "unreachable m:",
+      ...both(["timeout", "timeout without relay"], "unanswered m: retract m cancel"),
+      ...both(["hang-up", "leave"], "hung-up m: retract m cancel"),
+    },
+    ringing: {
+      ...busy("ringing"),
+      ...ringing,
+      "propose lower": idle["propose lower"],
+      "propose higher": idle["propose higher"],
+      accept: "answering m: open-devices",
+    },
+    answering: {
+      ...busy("answering"),
+      ...ringing,
+      ...crossed,
+      "devices-ready": "connecting m: open-session, proceed m",
+      "devices-failed": "ringing m:",
+    },
+    "connecting as the caller": connecting,
+    "connecting as the callee": {
+      ...connecting,
+      ...retracted,
+      ...both(["answered-elsewhere", "busy-elsewhere"], "elsewhere m:"),
+    },
+    "connecting and confirmed": { ...connecting, ...retracted },
+    active: { ...inSession("active", "success"), ...lost, interrupted: "reconnecting m:" },
+    reconnecting: { ...inSession("reconnecting", "success"), ...lost, connected: "active m:" },
+  };
+
+  function summary({ call, effects }) {
+    const words = (one) =>
+      [
+        one.do,
+        one.send,
+        one.id,
+        one.reason,
+        one.isTieBreak && "tie-break",
+        one.isAutomatic && "automatic",
+        one.migratedTo,
+      ]
+        .filter(Boolean)
+        .join(" ");
+    return `${call?.ending ?? call?.state} ${call?.id}: ${effects.map(words).join(", ")}`.trim();
+  }
+  const after = (names) =>
+    names.reduce((call, name) => Object.freeze(next(call, EVENTS[name]).call), undefined);
+
+  for (const [state, path] of Object.entries(PATHS)) {
+    test(`${state} meets each event`, () => {
+      const call = after(path);
+      for (const [name, event] of Object.entries(EVENTS))
+        assert.equal(
+          summary(next(call, event)),
+          TABLE[state][name] ?? summary({ call, effects: [] }),
+          name,
+        );
+    });
+  }
+
+  test("a proposal goes to all of the callee's devices, and everything else to the one in the call", () => {
+    const recipients = (path, name) =>
+      next(after(path), EVENTS[name]).effects.flatMap(({ to }) => to ?? []);
+    assert.deepEqual(recipients(PATHS.preparing, "devices-ready"), [BERT]);
+    assert.deepEqual(recipients(PATHS.calling, "hang-up"), [BERT]);
+    assert.deepEqual(recipients(PATHS["connecting as the caller"], "hang-up"), [from]);
+    assert.deepEqual(recipients(PATHS.ringing, "hang-up"), [from]);
+    assert.deepEqual(recipients(PATHS.active, "propose by carla"), ["carla@example.org/x"]);
+    assert(after([...PATHS.calling, "ringing"]).isPeerRinging);
+  });
+});
+
+describe("the history", () => {
+  const anna = (content) => `from='${ACCOUNT}/a' to='${BERT}'>${content}`;
+  const bert = (content) => `from='${BERT}/b'>${content}`;
+  /** The stanzas are ten seconds apart. */
+  const records = (stanzas) =>
+    stanzas.map((stanza, index) =>
+      readRecord(parse(`<message type='chat' id='${index}' ${stanza}</message>`), {
+        account: ACCOUNT,
+        now: () => index * 10_000,
+        find() {},
+      }),
+    );
+  const call = bert(propose("c"));
+  const answered = [call, anna(step("ringing", "c")), anna(step("proceed", "c"))];
+
+  for (const [name, stanzas, ...expected] of [
+    ["a call that rings", [call], "undefined"],
+    ["a cancelled call", [call, bert(step("retract", "c"))], "missed"],
+    ["a declined call", [call, anna(step("reject", "c", reason("busy")))], "declined"],
+    [
+      "a busy device",
+      [call, anna(`${step("reject", "c")}<automatic xmlns='urn:eider:conversations:0'/>`)],
+      "busy",
+    ],
+    ["an app that reports no end", answered, "answered"],
+    [
+      "two ends",
+      [...answered, anna(step("finish", "c", reason("success"))), bert(step("finish", "c"))],
+      "answered 10",
+    ],
+    [
+      "no connection",
+      [...answered, bert(step("finish", "c", reason("failed-transport")))],
+      "failed",
+    ],
+    ["a caller who answers himself", [call, bert(step("proceed", "c"))], "undefined"],
+    ["a repeated proposal", [call, call, bert(step("retract", "c"))], "missed"],
+    ["two calls", [call, bert(propose("d")), anna(step("reject", "d"))], "undefined", "declined"],
+    [
+      "calls that cross",
+      [
+        anna(propose("z")),
+        call,
+        anna(step("retract", "z", "<tie-break/>")),
+        anna(step("proceed", "c")),
+      ],
+      "answered",
+    ],
+  ]) {
+    test(name, () => {
+      const all = records(stanzas);
+      const messages = fold(all);
+      assert.deepEqual(
+        messages.map(({ call }) => `${call.outcome} ${call.seconds ?? ""}`.trim()),
+        expected,
+      );
+
+      const folder = new Folder();
+      const results = all.map((_, index) =>
+        folder.fold(all.slice(0, index + 1), { hasOlder: false }),
+      );
+      assert.deepEqual(results.at(-1), messages);
+    });
+  }
+
+  test("a proposal without media is no call", () => {
+    const [video, file] = fold(records([bert(propose("c", "video")), bert(step("propose", "f"))]));
+    assert.deepEqual(
+      [video.call, video.unsupported, file.call],
+      [{ id: "c", isVideo: true }, "call", undefined],
+    );
+  });
+});
+
+describe("descriptions", () => {
+  const lines = (text) => `${text.trim().replace(/\n\s*/g, "\r\n")}\r\n`;
+  const asSdp = (content) =>
+    writeSdp([readContent(parse(content))], { role: "initiator", isBundled: false, version: 1 });
+  const content = (description, attributes = "ufrag='abcd' pwd='secret'", candidates = "") =>
+    `<content xmlns='urn:xmpp:jingle:1' name='audio' senders='initiator'><description ${RTP} media='audio'>${description}</description>
+    <transport xmlns='urn:xmpp:jingle:transports:ice-udp:1' ${attributes}>${candidates}
+    <fingerprint xmlns='urn:xmpp:jingle:apps:dtls:0' hash='sha-256' setup='actpass'> AB:CD </fingerprint></transport></content>`;
+
+  test("a content gets the fingerprint and the msid that Firefox states elsewhere", () => {
+    const [own] = readSdp(
+      lines(`v=0
+      a=fingerprint:sha-256 AB:CD
+      a=ice-ufrag:abcd
+      a=ice-pwd:secret
+      m=audio 9 UDP/TLS/RTP/SAVPF 109 101
+      a=recvonly
+      a=mid:0
+      a=msid:{stream} {track}
+      a=setup:active
+      a=extmap:1 urn:ietf:params:rtp-hdrext:ssrc-audio-level
+      a=rtpmap:109 opus/48000/2
+      a=fmtp:109 stereo=1;useinbandfec=1
+      a=rtcp-fb:109 nack pli
+      a=rtpmap:101 telephone-event/8000
+      a=fmtp:101 0-15
+      a=ssrc:7 cname:{name}`),
+      "responder",
+    );
+    const element = String(writeContent(own, "initiator"));
+    for (const part of [
+      'senders="initiator"',
+      'name="msid" value="{stream} {track}"',
+      'setup="active">AB:CD<',
+      'name="" value="0-15"',
+    ])
+      assert(element.includes(part), part);
+
+    const again = asSdp(element);
+    for (const line of [
+      "fmtp:109 stereo=1;useinbandfec=1",
+      "fmtp:101 0-15",
+      "rtpmap:109 opus/48000/2",
+      "rtcp-fb:109 nack pli",
+      "extmap:1 urn:",
+      "ssrc:7 cname:{name}",
+    ])
+      assert(again.includes(`\r\na=${line}`), line);
+  });
+
+  test("SDES keys are ignored, and neither sources nor the names of static payload types are needed", () => {
+    const sdp = asSdp(
+      content(
+        "<payload-type id='0'/><encryption><crypto key-params='inline:key' tag='1'/></encryption>",
+      ),
+    );
+    assert.match(
+      sdp,
+      /a=rtpmap:0 PCMU\/8000\r\n.*a=sendonly\r\n.*a=fingerprint:sha-256 AB:CD\r\n/s,
+    );
+    assert.doesNotMatch(sdp, /crypto|ssrc|BUNDLE/);
+  });
+
+  test("no value can add a line or a field, and a fingerprint is required", () => {
+    const codec = "<payload-type id='0'/>";
+    for (const bad of [
+      content(codec, "ufrag='a&#13;&#10;a=crypto:1' pwd='x'"),
+      content(
+        "<payload-type id='96' name='x'><parameter name='a' value='1&#10;m=application'/></payload-type>",
+      ),
+      content(codec).replace("name='audio'", "name='a b'"),
+      content(codec).replace("media='audio'", "media='application'"),
+      content(codec).replace(/<fingerprint.*<\/fingerprint>/, ""),
+    ])
+      assert.throws(() => asSdp(bad), /not a valid value|neither audio nor video/);
+  });
+
+  test("only UDP candidates are sent, and an invalid one is not passed on", () => {
+    const relayed =
+      "candidate:1 1 UDP 41885439 192.0.2.1 50000 typ relay raddr 192.0.2.7 rport 4000";
+    assert.equal(
+      writeCandidate("candidate:2 1 tcp 1518280447 192.0.2.7 9 typ host tcptype active", 0),
+      undefined,
+    );
+    const element = String(writeCandidate(relayed, 0));
+    const both = element + element.replace("192.0.2.1", "192.0.2.1 typ host");
+    assert.deepEqual(readCandidates(parse(content("", "", both))), [relayed]);
+  });
+});
+
+test("a device that is allowed after the end of the call is stopped at once", async () => {
+  const track = { kind: "audio", stop: () => (track.isStopped = true) };
+  let allow;
+  const getUserMedia = () => new Promise((resolve) => (allow = resolve));
+  const capture = new Capture({ getUserMedia }, {}, () => {});
+  const opening = capture.open(false);
+  await null;
+  capture.close();
+  allow({ getTracks: () => [track] });
+  assert.deepEqual([await opening, track.isStopped], [false, true]);
+});
+
+test("the announced hash is that of the features", () => {
+  const { names, hash } = FEATURES_WITH_CALLS;
+  assert.equal(
+    createHash("sha1")
+      .update(["client/web//", ...names, ""].join("<"))
+      .digest("base64"),
+    hash,
+  );
+});
+
+describe("ringing", () => {
+  const PLATFORM = { RTCPeerConnection: class {}, mediaDevices: {} };
+  const ASKS = "<request xmlns='urn:xmpp:receipts'/>";
+
+  /** Bert is an absent member of Anna's private group. */
+  async function start(t, source) {
+    const clock = new FakeClock(t);
+    const server = new FakeServer(clock);
+    server.members.set("bert", "member");
+    const chat = createChat({
+      url: "wss://example.org/ws",
+      address: ACCOUNT,
+      password: () => "secret",
+      WebSocket: server.WebSocket,
+      calls: source,
+    });
+    await clock.pass(1000);
+    const answers = (user) =>
+      server
+        .conversation(`${user}@example.org/phone`)
+        .rows.map(({ stanza }) => parse(stanza).getChildElements()[0].name);
+    const write = (user, content) => (
+      server.write(`${user}@example.org`, user, content),
+      clock.pass(1000)
+    );
+    return { clock, server, chat, answers, write };
+  }
+
+  test("the code is loaded for the first call, which rings for a minute if a member of a group calls", async (t) => {
+    const ringer = calls(PLATFORM);
+    const [loads, missed] = [[], []];
+    ringer.onMissed(({ id }) => missed.push(id));
+    const { clock, chat, answers, write } = await start(t, async () => (loads.push(1), ringer));
+    await write("bert", "<body>I will call</body>");
+    assert.equal(loads.length, 0);
+
+    await write("mallory", propose("m") + ASKS);
+    assert.deepEqual([loads.length, ringer.current.get(), answers("mallory")], [1, undefined, []]);
+    await write("bert", propose("b") + ASKS);
+    assert.deepEqual(
+      [ringer.current.get().state, answers("bert")],
+      ["ringing", ["ringing", "received"]],
+    );
+
+    await write("mallory", step("finish", "b"));
+    await clock.pass(55_000);
+    assert.equal(ringer.current.get().state, "ringing");
+    await clock.pass(5000);
+    assert.deepEqual([ringer.current.get().ending, missed], ["missed", ["b"]]);
+    await clock.wait(chat.close());
+  });
+
+  test("a platform without WebRTC neither rings nor confirms", async (t) => {
+    const { clock, chat, answers, write } = await start(t, calls());
+    await write("bert", propose("b") + ASKS);
+    assert.deepEqual(answers("bert"), []);
+    await assert.rejects(chat.calls(), { code: "unsupported" });
+    await clock.wait(chat.close());
+  });
+});

@@ -1,0 +1,77 @@
+// Reads the messages of a call (XEP-0353), and sums them up for its row in the history.
+
+import * as ns from '../protocol/ns.js';
+
+/** @import { CallSummary } from '../../api.js' */
+/** @import { Element } from '../../vendor/xmpp.js' */
+/** @import { MessageRecord } from './record.js' */
+
+/**
+ * @typedef {object} CallStep A message that follows the proposal.
+ * @property {'call'} kind
+ * @property {string} target The call's id.
+ * @property {string} step The name of its element.
+ * @property {string} [reason] A condition of XEP-0166 §7.4.
+ * @property {boolean} isTieBreak
+ */
+
+const STEPS = ['proceed', 'reject', 'retract', 'finish'];
+/** With any other reason, the call has never been connected. */
+const REASONS_AFTER_TALK = [undefined, 'success', 'expired', 'gone', 'connectivity-error'];
+
+/** Jingle also proposes file transfers, which have no media. @param {Element} stanza @returns {CallSummary | undefined} */
+export function readProposal(stanza) {
+    const proposal = stanza.getChild('propose', ns.CALLS);
+    const media = proposal?.getChildren('description', ns.RTP).map(({ attrs }) => attrs.media);
+    const id = proposal?.attrs.id;
+    if (!id || !media?.length || stanza.attrs.type === 'groupchat') return undefined;
+    return { id, isVideo: media.includes('video') };
+}
+
+/** @param {Element} stanza @returns {CallStep | undefined} */
+export function readCallStep(stanza) {
+    const element = STEPS.map((name) => stanza.getChild(name, ns.CALLS)).find(Boolean);
+    if (!element?.attrs.id || stanza.attrs.type === 'groupchat') return undefined;
+    return {
+        kind: 'call',
+        target: element.attrs.id,
+        step: element.getName(),
+        reason: reasonIn(element),
+        isTieBreak: Boolean(element.getChild('tie-break')),
+    };
+}
+
+/** @param {Element} parent */
+export const reasonIn = (parent) =>
+    parent
+        .getChild('reason')
+        ?.getChildElements()
+        .find((child) => !child.is('text'))
+        ?.getName();
+
+/**
+ * Returns nothing for a call that has given way to one that crossed it. Only the caller can retract, and only the callee answer.
+ * @param {CallSummary} call
+ * @param {string} caller The author of the proposal.
+ * @param {(MessageRecord & CallStep)[]} records
+ * @returns {CallSummary | undefined}
+ */
+export function withOutcome(call, caller, records) {
+    const steps = records.filter(
+        ({ step, author }) => step === 'finish' || (step === 'retract') === (author === caller),
+    );
+    if (steps.some(({ isTieBreak }) => isTieBreak)) return undefined;
+
+    const answer = steps.find(({ step }) => step === 'proceed' || step === 'reject');
+    if (!answer) return steps.length > 0 ? { ...call, outcome: 'missed' } : call;
+    if (answer.step === 'reject')
+        return { ...call, outcome: answer.isAutomatic ? 'busy' : 'declined' };
+
+    const ends = steps.filter(({ step }) => step === 'finish' || step === 'retract');
+    const end = ends.find(
+        ({ step, reason }) => step === 'finish' && REASONS_AFTER_TALK.includes(reason),
+    );
+    if (!end) return { ...call, outcome: ends.length > 0 ? 'failed' : 'answered' };
+    const seconds = Math.max(0, Math.round((end.time - answer.time) / 1000));
+    return { ...call, outcome: 'answered', seconds };
+}
