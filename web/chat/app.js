@@ -1,6 +1,7 @@
 // Chooses between the login and the messenger, and lays out the messenger's two panes.
 
 import { LoginPage } from './account/login-page.js';
+import { CurrentCall } from './calls/state.js';
 import { ChatPane } from './conversation/pane.js';
 import { FirstSteps } from './list/new-chat.js';
 import { Sidebar } from './list/sidebar.js';
@@ -64,6 +65,7 @@ function Messenger() {
     if (useLive(client().status).state === 'offline' || isListCurrent) isReady.current = true;
     const summary = isReady.current && address && summaryOf(address);
     return html`
+        <${CurrentCall} />
         <main class=${classes('messenger', { 'has-chat': summary })}>
             <h1 class="unseen">${texts.title}</h1>
             <${Sidebar} />

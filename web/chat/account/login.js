@@ -1,6 +1,7 @@
 // Logs in and out. A trusted browser remembers the address, and the library's store has the token.
 
 import { ChatError, createChat, indexedDbStore, memoryStore } from '../../client/index.js';
+import { prepareCalls } from '../calls/state.js';
 import { forgetEncryption, startEncryption } from '../encryption/state.js';
 import { unsubscribeFromPush } from '../notifications/push.js';
 import { liveValue } from '../state/live.js';
@@ -43,6 +44,7 @@ function connect(credentials, isTrusted) {
         device: DEVICE,
         store,
         encryption: startEncryption(isTrusted),
+        calls: prepareCalls(),
         ...credentials,
     });
 }

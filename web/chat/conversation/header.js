@@ -1,5 +1,6 @@
 // The bar above a chat.
 
+import { CallButtons } from '../calls/buttons.js';
 import { encryptionItem } from '../encryption/signs.js';
 import { showGroupInfo } from '../groups/details.js';
 import { chatActions } from '../list/actions.js';
@@ -78,6 +79,7 @@ export function ChatHeader({ summary }) {
                 </button>
             </h2>
             <${MuteSign} summary=${summary} />
+            <${CallButtons} address=${address} />
             <${IconButton} icon="Search" label=${texts.searchChat} onClick=${() => showChatSearch(address)} />
             <${MenuButton} label=${texts.chatOptions} onClick=${openMenu} />
         </div>

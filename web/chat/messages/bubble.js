@@ -1,5 +1,6 @@
 // One message in the history.
 
+import { CallRow } from '../calls/buttons.js';
 import { beginReply } from '../composer/intent.js';
 import { mayRetry } from '../encryption/consent.js';
 import {
@@ -139,6 +140,7 @@ export function Bubble(props) {
 function Content({ message, caption, timeline, isExplainedBelow }) {
     const { retracted, unsupported, invitesTo, file, text } = message;
     useLive(client().people.blocked);
+    if (message.call) return html`<${CallRow} message=${message} call=${message.call} />`;
     const invitation =
         invitesTo &&
         html`<p><button class="link" onClick=${() => openGroup(invitesTo)}>${texts.openGroup}</button></p>`;

@@ -1,5 +1,6 @@
 // Notifications and the unread count while the page is open. The server sends no push to a connected page.
 
+import { hasCalls } from '../calls/state.js';
 import { previewOf, reactionText } from '../messages/preview.js';
 import { useEvent, useLive, useLoaded } from '../state/live.js';
 import { authorOf } from '../state/members.js';
@@ -20,7 +21,7 @@ const mayNotify = () =>
     globalThis.Notification?.permission === 'granted' && Boolean(session.get()?.isTrusted);
 
 /** @param {string} title @param {NotificationOptions & {renotify?: boolean}} options */
-async function notify(title, options) {
+export async function notify(title, options) {
     if (document.hasFocus() || !mayNotify()) return;
 
     await inTurn(async (worker) => {
@@ -47,6 +48,8 @@ function signal(summary, isMention, body) {
 
 /** @param {Message} message */
 function notifyOfMessage(message) {
+    // A call rings instead, and has notifications of its own.
+    if (message.call && hasCalls()) return;
     const summary = summaryOf(message.conversation);
     const { text } = previewOf(message);
     const isMention = client().conversation(summary.address).mentionsUser(message);

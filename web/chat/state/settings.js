@@ -3,7 +3,7 @@
 /**
  * `encryption` is this page's, and `omemo` that of the classic client.
  * @type {{domain: string | null, registration: boolean, sign_in: string | null, uploads: string[], encryption?: boolean,
- *     omemo?: unknown}}
+ *     omemo?: unknown, calls?: boolean}}
  */
 export const serverSettings = {
     domain: location.hostname,
