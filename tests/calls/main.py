@@ -6,6 +6,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pages
 import refusals
 import relaying
 import setups
@@ -22,16 +23,22 @@ LOG_LINES = 20
 def groups(form: str) -> list[list[Test]]:
     """The tests of a group run at the same time, because they mostly wait. Each has its own machines."""
     if form == "short":
-        print("left out: calls between browsers, and calls in a cluster; `tests/run calls` has them", flush=True)
-        return [SHORT]
+        print("left out: Firefox, most restarts, and calls in a cluster; `tests/run calls` has them", flush=True)
+        return [SHORT, [pages.test_short]]
+    if form == "pages":
+        return [[pages.test_long]]
+    if form == "firefox":
+        return [[pages.test_firefox]]
     if form == "speed":
         return [[speed.measure]]
-    assert form == "long", f"unknown form {form}"
+    assert form in ("long", "members"), f"unknown form {form}"
     # This import needs PostgreSQL.
     import browsers
     import members
 
-    return [SHORT, [browsers.test], [members.test]]
+    if form == "members":
+        return [[members.test]]
+    return [SHORT, [browsers.test], [pages.test_long], [pages.test_firefox], [members.test]]
 
 
 def main(binary: Path, directory: Path, form: str) -> int:

@@ -9,6 +9,7 @@ import subprocess
 from pathlib import Path
 
 import browsers
+import pages
 from database import AS_POSTGRES, PROGRAMS
 from network import GATEWAY, Internet
 from refusals import FORBIDDEN, Peer
@@ -100,3 +101,5 @@ def test(binary: Path, internet: Internet) -> None:
             members[host].wait_until_ready()
             until("the first two are listed", lambda: listed(third) == two, 60)
             until("the cluster tolerates a failure", lambda: tolerates_a_failure(third), 60)
+
+    pages.test_failover(internet, list(members.values()))

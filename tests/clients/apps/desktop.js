@@ -1,7 +1,7 @@
 // A desktop for one app: a screen, a keyboard, a session bus and a home directory.
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, openSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { env } from "./browser.js";
 import { PHOTO, until } from "./family.js";
@@ -54,6 +54,7 @@ export async function startDesktop(name, directories) {
     GSK_RENDERER: "cairo",
     GDK_DISABLE: "gl,vulkan",
     GTK_A11Y: "none",
+    PULSE_SERVER: `unix:/home/${name}/pulse`,
     // Otherwise the apps stay offline, because there is only a loopback interface.
     GIO_USE_NETWORK_MONITOR: "base",
   };
@@ -111,6 +112,41 @@ export async function startDesktop(name, directories) {
         `--object-path=${path}`,
         `--method=${method}`,
         ...values,
+      ),
+    /** Starts a sound server with a microphone that plays a tone, and a speaker that plays nothing. */
+    async startSound() {
+      const modules = [
+        `native-protocol-unix socket=/home/${name}/pulse auth-anonymous=1`,
+        "null-sink sink_name=speaker",
+        "sine-source source_name=microphone",
+      ];
+      start(
+        "pulseaudio",
+        "-n",
+        "--exit-idle-time=-1",
+        "--disable-shm",
+        ...modules.map((one) => `--load=module-${one}`),
+      );
+      await until("the sound server", () => existsSync(`${home}/pulse`));
+    },
+    /** Whether the speaker gets anything but silence in the next second. */
+    async playsSound() {
+      const record =
+        "parec --device=speaker.monitor --format=s16le --rate=8000 --channels=1 --latency-msec=100 | head -c 16000";
+      const { stdout } = await promisify(execFile)("chroot", [...inTree, "sh", "-c", record], {
+        env: variables,
+        encoding: "buffer",
+      });
+      return new Int16Array(Uint8Array.from(stdout).buffer).some(
+        (sample) => Math.abs(sample) > 500,
+      );
+    },
+    /** The width of the window that has the keyboard. */
+    width: async () =>
+      Number(
+        (await run("xdotool", "getactivewindow", "getwindowgeometry", "--shell")).match(
+          /WIDTH=(\d+)/,
+        )[1],
       ),
     keys: (...keys) => run("xdotool", "key", ...keys),
     async enter(text) {

@@ -7,6 +7,9 @@ const APP = ["im.dino.Dino", "/im/dino/Dino"];
 const DATABASE = ".local/share/dino/dino.db";
 const KEYS_DATABASE = ".local/share/dino/omemo.db";
 const [OMEMO, READ, COMPLETE] = [2, 2, 0];
+// The states of a call, and where the button for calls is, from the window's top right corner.
+const [RINGING, IN_PROGRESS] = [0, 2];
+const CALL_BUTTON = [-150, 24];
 // What the chats show: the latest version of each text, and the files.
 const TEXTS =
   "content_item item JOIN message ON item.content_type = 1 AND item.foreign_id = message.id AND NOT item.hide";
@@ -14,7 +17,7 @@ const FILES =
   "content_item item JOIN file_transfer file ON item.content_type = 2 AND item.foreign_id = file.id AND NOT item.hide";
 
 /** Dino encrypts by default. Without `encrypts`, its preference for that is turned off. */
-export async function startDino(account, { encrypts }) {
+export async function startDino(account, { encrypts, hasSound }) {
   const desktop = await startDesktop("dino", [".local/share/dino"]);
   const sql = (text) => desktop.sql(DATABASE, text);
   const row = (what, query) => until(`Dino ${what}`, async () => (await sql(query))[0]);
@@ -23,6 +26,7 @@ export async function startDino(account, { encrypts }) {
     CREATE TABLE account_settings (id INTEGER PRIMARY KEY, account_id, key, value, UNIQUE (account_id, key));
     INSERT INTO account VALUES (1, '${account}', 'dino', '${env.EIDER_PASSWORD}', NULL, 1, NULL, 0);
     ${encrypts ? "" : "INSERT INTO account_settings VALUES (1, 1, 'default-encryption', '0');"}`);
+  if (hasSound) await desktop.startSound();
   desktop.start("dino");
   await desktop.focuses(/Dino/);
 
@@ -87,6 +91,29 @@ export async function startDino(account, { encrypts }) {
       await desktop.activate(...APP, "quote", `(${conversation}, ${id})`);
       await self.say(text);
     },
+    async acceptCall() {
+      const { id, conversation } = await row(
+        "rings",
+        `SELECT call.id, conversation.id AS conversation FROM call JOIN conversation ON jid_id = counterpart_id WHERE state = ${RINGING}`,
+      );
+      await desktop.activate(...APP, "accept-call", `(${conversation}, ${id})`);
+    },
+    /** Starts an audio call, which is the first item of the button's menu. */
+    async call(address) {
+      await self.open(address);
+      await desktop.focuses(/Dino/);
+      await desktop.click((await desktop.width()) + CALL_BUTTON[0], CALL_BUTTON[1]);
+      await desktop.keys("Return");
+      await row("calls", `SELECT 1 FROM call WHERE direction AND state <= ${IN_PROGRESS}`);
+    },
+    /** Closes the call's window. */
+    hangUp: () => desktop.keys("alt+F4"),
+    hears: () => until("Dino plays sound", desktop.playsSound),
+    hasNoCall: () =>
+      until(
+        "Dino's call has ended",
+        async () => (await sql(`SELECT 1 FROM call WHERE state <= ${IN_PROGRESS}`)).length === 0,
+      ),
     async editLast(text) {
       await desktop.keys("Up", "ctrl+a");
       await self.say(text);

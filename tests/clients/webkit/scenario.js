@@ -208,6 +208,38 @@ await step("she finds an emoji, and deletes the message for everyone", async () 
   await erika.press("Delete", "Delete for everyone");
   await erika.sees(MESSAGES, "This message was deleted");
 });
+await step(
+  "without WebRTC, there is no button for calls, and a caller is not told that it rings",
+  async () => {
+    const audio = xml("description", { xmlns: "urn:xmpp:jingle:apps:rtp:1", media: "audio" });
+    const proposal = xml("propose", { xmlns: "urn:xmpp:jingle-message:0", id: "call" }, audio);
+    await anna.send(
+      xml(
+        "message",
+        { to: ERIKA, type: "chat", id: "call" },
+        proposal,
+        xml("request", "urn:xmpp:receipts"),
+      ),
+    );
+    const open = (address) =>
+      erika.until("it opens", (address) => (location.hash = `#chat=${address}`), address);
+    await open(ANNA);
+    await erika.sees(MESSAGES, "Voice call");
+    await erika.until(
+      "it has no button",
+      () => !window.RTCPeerConnection && !document.querySelector(".call, .call-menu"),
+    );
+    await send("I cannot talk here");
+    await hears("I cannot talk here");
+    assert(
+      !anna.seen.some(
+        (one) => one.getChild("ringing") || one.getChild("received")?.attrs.id === "call",
+      ),
+    );
+    await open(ROOM);
+    await erika.sees(MESSAGES, "This message was deleted");
+  },
+);
 if (IS_LONG) {
   await step("she listens to her voice message before she sends it", async () => {
     await erika.press("Record a voice message");
