@@ -12,7 +12,7 @@ use crate::statement_counts::StatementCounts;
 /// Part of the statement that reads a page of owed messages.
 const CATCH_UP: &str = "count(*) OVER () AS candidates";
 /// Part of each statement that reads a roster.
-const ROSTER: &str = "FROM roster WHERE";
+const ROSTER: &str = "SELECT r.jid, r.name, r.contact_groups";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_moved_session_that_is_owed_nothing_does_not_catch_up() -> Result<()> {
