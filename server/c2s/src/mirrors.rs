@@ -13,7 +13,7 @@ use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
 use eider_core::peers::Repeats;
 use eider_core::peers::messages::{Handover, MirrorShared, MirrorUpdate, PaidPositions};
 use eider_core::sessions::step::Step;
-use eider_storage::AccountId;
+use eider_storage::{AccountId, SavedSession};
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
@@ -272,6 +272,27 @@ impl Mirrors {
             sessions,
             is_complete,
         }
+    }
+
+    /// Removes and returns the sessions of moves that a shutdown has cut short: `own` is their home in `view`, but has not opened
+    /// their slot since they stopped. `opened_at` is the revision at which it last did.
+    pub fn take_stranded(
+        &self,
+        own: Run,
+        view: &View,
+        opened_at: impl Fn(Slot) -> u64,
+    ) -> Vec<SavedSession> {
+        let stranded = self.0.lock().handovers.take_where(|slot, held| {
+            view.home(slot) == own
+                && [held.from, held.next_home].contains(&own)
+                && held.epoch >= opened_at(slot)
+        });
+        let sessions = stranded
+            .into_iter()
+            .flat_map(|held| inherit_held(held, true, true));
+        sessions
+            .filter_map(|session| session.saved.stored(session.id, session.account?))
+            .collect()
     }
 
     /// The number of mirrors.

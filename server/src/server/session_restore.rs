@@ -103,7 +103,7 @@ pub(crate) fn with_progress(
 
 /// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Of two with the same full JID, the earlier in the
 /// list wins. Returns the number that have not expired.
-pub(crate) fn restore(parts: &Arc<SessionParts>, arrivals: Vec<Arrival>) -> usize {
+pub(crate) fn restore(parts: &Arc<SessionParts>, mut arrivals: Vec<Arrival>) -> usize {
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     let unexpired = arrivals.iter().filter(|one| !one.is_expired).count();
     // A single server restores nothing if all sessions have expired. Otherwise expired sessions are restored too, because the
@@ -113,6 +113,8 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, arrivals: Vec<Arrival>) -> usiz
         return 0;
     }
 
+    // A row that an earlier move has left in the database must not displace a live session.
+    arrivals.sort_by_key(|arrival| arrival.is_expired);
     let mut sessions = Vec::new();
     let mut acknowledged = HashMap::<Option<AccountId>, Acknowledged>::new();
     let mut may_be_owed = HashSet::new();

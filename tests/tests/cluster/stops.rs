@@ -8,7 +8,7 @@ use tokio::task::block_in_place;
 
 use super::command;
 use super::following::{EDGE, HOME, bystander, forwarded, start};
-use super::homes::{expect_chats, send_chats};
+use super::homes::{expect_chats, resume_session, send_chats};
 use crate::waiting::until;
 
 const NO_MOVES: &str = "no slots move until the database answers again";
@@ -88,6 +88,32 @@ async fn a_session_is_served_while_its_move_waits_and_after_a_second_signal() ->
     cluster.database.resume();
     ensure!(code == Some(1), "it ended with {code:?}");
     is_served(&mut other, &mut client).await
+}
+
+/// The first member begins to move its sessions, because the others get their signals a moment later.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sessions_outlast_a_stop_of_all_members_in_the_middle_of_a_move() -> Result<()> {
+    let (cluster, users) = start(3).await?;
+    let mut clients = Vec::new();
+    for user in &users {
+        clients.push(forwarded(&cluster, user, Transport::Starttls, true).await?);
+    }
+
+    send_sigterm(&cluster.members[HOME])?;
+    until_logged(&cluster.members[HOME], SIGNALLED).await?;
+    for member in &cluster.members[HOME + 1..] {
+        send_sigterm(member)?;
+    }
+    for member in &cluster.members {
+        let code = block_in_place(|| member.await_exit())?;
+        ensure!(code == Some(0), "a member ended with {code:?}");
+    }
+
+    block_in_place(|| cluster.run(&[0, 1, 2]).and(cluster.await_balanced()))?;
+    for (user, client) in users.iter().zip(&clients) {
+        resume_session(&cluster.members[EDGE], user, client).await?;
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

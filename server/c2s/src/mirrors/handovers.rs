@@ -18,7 +18,7 @@ pub(super) struct HeldSlot {
     /// `NOBODY` if the copies are only those of anonymous sessions, and the others are in the database.
     pub next_home: Run,
     /// The revision of the slot table at which `from` got the slot. A later move has a higher one, and replaces this entry.
-    epoch: u64,
+    pub epoch: u64,
     until: Instant,
     /// By resumption id.
     pub sessions: HashMap<String, DepartedSession>,
@@ -61,6 +61,11 @@ impl Handovers {
             let is_outdated = slots.contains(slot) && held.epoch < revision;
             !is_outdated && now < held.until
         });
+    }
+
+    pub fn take_where(&mut self, is_wanted: impl Fn(Slot, &HeldSlot) -> bool) -> Vec<HeldSlot> {
+        let taken = self.0.extract_if(|slot, held| is_wanted(*slot, held));
+        taken.map(|(_, held)| held).collect()
     }
 
     pub fn take(&mut self, slot: Slot) -> Option<HeldSlot> {

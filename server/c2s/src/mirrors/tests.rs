@@ -115,3 +115,21 @@ fn only_a_later_opening_of_the_slot_outdates_the_copy() {
         assert_eq!(sessions.len(), remaining);
     }
 }
+
+#[test]
+fn a_stop_saves_only_the_copies_that_this_run_should_have_restored() {
+    for (own, home, opened_at, expected) in [
+        (OLD, OLD, EPOCH, 1),
+        (NEXT, NEXT, 0, 1),
+        (OLD, NEXT, EPOCH, 0),
+        (NEXT, OLD, 0, 0),
+        (STANDBY, STANDBY, 0, 0),
+        // The copy has arrived after the slot was opened.
+        (NEXT, NEXT, EPOCH + 1, 0),
+    ] {
+        let mut view = View::default();
+        view.homes[slot().index()] = home;
+        let stranded = after_handover().take_stranded(own, &view, |_| opened_at);
+        assert_eq!(stranded.len(), expected, "{own}, with the slot at {home}");
+    }
+}

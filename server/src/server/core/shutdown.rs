@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use eider_c2s::late::save_late_stanzas;
 use eider_core::sessions::SessionHandle;
-use futures_util::future::OptionFuture;
+use futures_util::future::{OptionFuture, join_all};
 
 use super::Core;
 use crate::server::session_transfer::drain_sessions;
@@ -17,7 +17,7 @@ const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 const PUSH_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for each of the rooms, the pubsub services and the streams to remote servers.
 const SERVICE_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a shutdown waits until the stanzas that arrived for saved sessions have been stored.
+/// How long a shutdown waits for each of its last writes to the saved sessions.
 const LATE_SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Core {
@@ -47,6 +47,7 @@ impl Core {
         let _ = tokio::time::timeout(PUSH_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
         self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
         self.close_outbound().await;
+        let _ = tokio::time::timeout(LATE_SAVE_TIMEOUT, self.save_stranded_sessions()).await;
         // Stanzas still arrived for sessions that were already saved. Add them to the saved sessions, now that their sources are
         // closed.
         let late = tokio::time::timeout(LATE_SAVE_TIMEOUT, save_late_stanzas(&self.parts));
@@ -55,6 +56,23 @@ impl Core {
                 "cannot save the stanzas that arrived during the shutdown: the database is unavailable"
             );
         }
+    }
+
+    /// Saves the sessions that have stopped for a move which will not end. Their other copies are in memory, and are lost if all
+    /// members stop. The saver logs a failure.
+    async fn save_stranded_sessions(&self) {
+        let peers = &self.parts.sessions.peers;
+        let Some(view) = peers.views().map(|views| views.borrow().clone()) else {
+            return;
+        };
+        let mirrors = &self.dispatcher.mirrors;
+        let stranded =
+            mirrors.take_stranded(peers.own_run(), &view, |slot| peers.epoch_of_slot(slot));
+        let mut saves = Vec::new();
+        for session in stranded {
+            saves.push(self.parts.saver.save(session));
+        }
+        join_all(saves).await;
     }
 
     /// Closes the streams to remote servers and components. This comes last, because ending sessions and rooms still use them.
