@@ -64,7 +64,7 @@ impl Session {
     ) -> Progress {
         let continuation = moved.after_failure();
         let owes_answer = continuation.is_some_and(|continuation| continuation.owes_answer);
-        let handled = continuation.and_then(|known| self.repeated_stanzas(moved.sent, known));
+        let handled = continuation.and_then(|known| self.repeated_stanzas(known));
         let Some(nonzas) = handled.and_then(|count| skip_stanzas(&mut stream, count)) else {
             refuse(stream, None);
             return Progress::Some;
@@ -85,13 +85,20 @@ impl Session {
         Progress::Some
     }
 
+    /// Whether a carried stream is ahead of the copy from which the session was restored. That can happen even in a planned move,
+    /// if the old home fails before its successor has the last copy.
+    pub(super) fn is_behind(&self, moved: &MovedSession) -> bool {
+        let counts = self.sm.as_deref().zip(moved.continuation.as_deref());
+        self.has_passed_mirror(moved.sent)
+            || counts
+                .is_some_and(|(sm, known)| sm.handled.wrapping_sub(known.handled).cast_signed() < 0)
+    }
+
     /// The number of stanzas at the start of a stream's input that the session has handled already. `None` if the stream cannot
-    /// continue: its client has seen more than the mirror had, has resumed on another stream, or has missed stanzas.
-    fn repeated_stanzas(&self, sent: u32, continuation: &Continuation) -> Option<u32> {
+    /// continue: its client has resumed on another stream, or has missed stanzas.
+    fn repeated_stanzas(&self, continuation: &Continuation) -> Option<u32> {
         let sm = self.sm.as_ref()?;
-        let is_behind = self.has_passed_mirror(sent)
-            || sm.handled.wrapping_sub(continuation.handled).cast_signed() < 0;
-        if is_behind || sm.resumed_at != Timestamp(0) || self.handle.mailbox.gap().is_some() {
+        if sm.resumed_at != Timestamp(0) || self.handle.mailbox.gap().is_some() {
             return None;
         }
         Some(sm.handled.wrapping_sub(continuation.input_stanzas))

@@ -92,6 +92,9 @@ impl Session {
                     failed,
                 },
             ) => self.resume(stream, previd, h, inline, failed),
+            (stream, Resume::Carried(transfer)) if self.is_behind(&transfer) => {
+                refuse(stream, None);
+            }
             (stream, Resume::Carried(transfer)) if transfer.after_failure().is_some() => {
                 return self.take_followed(stream, transfer);
             }
