@@ -100,6 +100,8 @@ pub(crate) async fn give_away(
         sessions: Mutex::default(),
         delivered: CancellationToken::new(),
     });
+    // A session that was bound too late stops by itself, and must not wait forever if no slot closes.
+    let _delivered = departure.delivered.clone().drop_guard();
     let slots: Slots = moves.keys().copied().collect();
     let mut backlogged = Vec::new();
     if slots.len() == 1 {
