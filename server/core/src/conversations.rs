@@ -18,6 +18,7 @@ mod group;
 mod notices;
 mod recent_rooms;
 mod scan;
+mod shared_rooms;
 mod state;
 mod update;
 

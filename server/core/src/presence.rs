@@ -123,6 +123,7 @@ impl Presence {
                 &storage,
                 &sessions,
                 &cache,
+                &rosters,
                 &remote_domains,
                 &metrics,
             ),

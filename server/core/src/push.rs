@@ -10,6 +10,7 @@
 //! conversation list.
 
 mod app_server;
+mod callers;
 mod calls;
 mod departures;
 mod devices;
@@ -64,6 +65,7 @@ use crate::messages::delivery::Recipients;
 use crate::messages::federation::RemoteDomains;
 use crate::messages::message::Message;
 use crate::peers::messages;
+use crate::roster::Rosters;
 use crate::sessions::{SessionHandle, Sessions};
 
 /// The most events whose accounts are being loaded in the background.
@@ -83,6 +85,7 @@ pub struct Push {
     storage: Arc<dyn Storage>,
     sessions: Arc<Sessions>,
     accounts: Arc<AccountCache>,
+    rosters: Arc<Rosters>,
     remote_domains: Arc<RemoteDomains>,
     metrics: Arc<Metrics>,
     queue: Mutex<Queue>,
@@ -142,6 +145,7 @@ impl Push {
         storage: &Arc<dyn Storage>,
         sessions: &Arc<Sessions>,
         accounts: &Arc<AccountCache>,
+        rosters: &Arc<Rosters>,
         remote_domains: &Arc<RemoteDomains>,
         metrics: &Arc<Metrics>,
     ) -> Arc<Push> {
@@ -150,6 +154,7 @@ impl Push {
             storage: storage.clone(),
             sessions: sessions.clone(),
             accounts: accounts.clone(),
+            rosters: rosters.clone(),
             remote_domains: remote_domains.clone(),
             metrics: metrics.clone(),
             queue: Mutex::default(),

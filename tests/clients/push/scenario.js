@@ -264,6 +264,58 @@ async function answeredCalls() {
   await desk.stop();
 }
 
+async function knownCallers() {
+  const [account, cousin] = [await newAccount("shy"), await newAccount("cousin")];
+  const page = { ...(await deviceOf(browser)), known_callers: "true" };
+  const app = await deviceOf(browser);
+  await register(account, page, app);
+  const [desk, caller] = [await online(account, "desk"), await online(cousin, "desk")];
+  const typesOf = (device, id) =>
+    sentTo(device).flatMap(({ data }) => (data.call_id === id ? data.type : []));
+  async function call(from, id, rings) {
+    await from.send(callMessage(account, "propose", id));
+    await until(`${id} rings`, () => typesOf(rings ? page : app, id).includes("call"));
+    await from.send(callMessage(account, "retract", id));
+    await until(`${id} is missed`, () => typesOf(page, id).includes("missed_call"));
+    assert.equal(typesOf(page, id).includes("call"), rings, id);
+  }
+  const MUC = "http://jabber.org/protocol/muc";
+  const roomOf = (name) => `push-${name}@conference.${env.EIDER_HOST}`;
+  const create = (name, ...more) =>
+    succeed("room", "create", roomOf(name), "whois=anyone", "--owner", ...more);
+  async function invite(owner, name) {
+    const room = roomOf(name);
+    await owner.send(xml("presence", { to: `${room}/owner` }, xml("x", MUC)));
+    await owner.stanza(
+      "the subject",
+      (one) => one.attrs.from?.startsWith(room) && one.getChild("subject"),
+    );
+    await owner.send(
+      xml("message", { to: room }, xml("x", `${MUC}#user`, xml("invite", { to: account }))),
+    );
+    await until("the invitation", () => sentTo(app).some(({ data }) => data.chat === room));
+  }
+
+  await call(romeo, "a contact", true);
+  await call(caller, "a stranger", false);
+  await create("square", cousin, "--member", account, "membersonly=0");
+  await call(caller, "a member of a public group", false);
+  await create("lure", cousin, "membersonly=1");
+  await invite(caller, "lure");
+  await call(caller, "a stranger who has invited her", false);
+
+  await romeo.send(xml("presence", { type: "subscribe", to: account }));
+  await gets(app, "Contact request");
+  await desk.send(xml("presence", { type: "subscribed", to: env.EIDER_ROMEO }));
+  await desk.iqCaller.get(xml("ping", "urn:xmpp:ping"));
+  await create("cousins", env.EIDER_ROMEO, "--member", cousin, "membersonly=1");
+  await invite(romeo, "cousins");
+  await call(caller, "a member of her contact's group", true);
+  await create("office", env.EIDER_JULIET, "--member", account, "membersonly=1");
+  await call(juliet, "a member of an assigned group", true);
+  await Promise.all([desk.stop(), caller.stop()]);
+}
+
 /** It takes the minute for which a call rings. */
 async function vanishedCaller() {
   const [account, answering] = [await newAccount("missed"), await newAccount("not-missed")];
@@ -486,6 +538,7 @@ await Promise.all([
 ]);
 await test("no details by default, data-only messages, and VoIP", variants);
 await test("an answer ends the ringing on the other devices", answeredCalls);
+await test("only known callers ring on a device that asks for that", knownCallers);
 if (env.EIDER_TESTS_LONG) await test("a call is missed if its caller vanishes", vanishedCaller);
 await test("an APNs token that was registered after it expired is kept", reinstalled);
 await test("names in groups, and a service's own content", groups);

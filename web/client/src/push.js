@@ -57,7 +57,11 @@ export function pushActions(session, hasPush) {
     return {
         key: async () =>
             (await session.request('get', xml('vapid', { xmlns: ns.EIDER_PUSH })))?.text() ?? '',
-        enable: async (target) => register(fieldsOf(target)),
+        enable: async (target) =>
+            register({
+                ...fieldsOf(target),
+                known_callers: session.options.calls ? 'true' : undefined,
+            }),
         async disable(node) {
             await (node
                 ? session.request('set', xml('disable', { ...service, node }))

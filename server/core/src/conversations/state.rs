@@ -267,7 +267,7 @@ impl States {
 pub struct Bookmarked {
     /// The nickname and the XEP-0492 setting.
     pub setting: RoomSetting,
-    autojoin: bool,
+    pub(super) autojoin: bool,
     is_pinned: bool,
 }
 

@@ -55,6 +55,12 @@ impl Device {
         self.direct.is_some() && !self.is_for_calls()
     }
 
+    /// Whether it must not ring for a stranger (`callers.rs`).
+    pub(super) fn wants_known_callers(&self) -> bool {
+        let target = self.direct.as_deref();
+        target.is_some_and(|target| target.wants_known_callers)
+    }
+
     /// Whether a retraction can remove or replace a notification.
     pub(super) fn accepts_retractions(&self) -> bool {
         self.direct.is_some() || !self.always_alerts()

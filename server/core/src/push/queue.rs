@@ -65,7 +65,7 @@ pub(super) struct PendingEvent {
     pub may_be_stale: bool,
     /// For an edit that alerts in place of an unannounced message, the time of that message.
     pub stands_for: Option<i64>,
-    /// Whether it is a call whose ringing has been announced. It is announced again as missed, unless another event replaces it.
+    /// Whether it is a call whose ringing has been announced or skipped. It is announced as missed, unless an event replaces it.
     pub has_rung: bool,
 }
 

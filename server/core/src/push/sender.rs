@@ -42,6 +42,8 @@ enum Step {
     /// It is connected, and may still acknowledge the stanza, or the notification is not due yet.
     Wait,
     Send(Arc<CachedAccount>, Arc<Device>),
+    /// A stranger's call does not ring, but is announced when it has been missed.
+    SkipRinging,
     /// The account could not be read.
     Failed,
 }
@@ -79,6 +81,10 @@ impl Sender {
             let wait = match self.next_step(&pending).await {
                 Step::Settled => {
                     self.push.queue.lock().settle(self.key, &pending);
+                    continue;
+                }
+                Step::SkipRinging => {
+                    self.push.queue.lock().keep_rung(self.key, &pending);
                     continue;
                 }
                 Step::Wait => POLL_INTERVAL,
@@ -135,7 +141,10 @@ impl Sender {
         };
         // A call that can still be answered is sent at once, even to a connected device. So is the end of its time, of which
         // no stanza tells the device.
-        if pending.summary.is_ringing(now) || pending.has_rung {
+        if pending.summary.is_ringing(now) {
+            return Box::pin(self.ringing_step(account, device, &pending.summary)).await;
+        }
+        if pending.has_rung {
             return Step::Send(account, device);
         }
         if pending.summary.is_answered_by(&device.resource) {
@@ -168,6 +177,24 @@ impl Sender {
                 Step::Settled
             }
             None => Step::Wait,
+        }
+    }
+
+    async fn ringing_step(
+        &self,
+        account: Arc<CachedAccount>,
+        device: Arc<Device>,
+        call: &Summary,
+    ) -> Step {
+        if call.is_group || !device.wants_known_callers() {
+            return Step::Send(account, device);
+        }
+        let may_ring = self.push.may_ring(&account, &call.sender).await;
+        match may_ring {
+            Ok(true) => Step::Send(account, device),
+            Ok(false) if self.push.follows_call(&device, call) => Step::SkipRinging,
+            Ok(false) => Step::Settled,
+            Err(_) => Step::Failed,
         }
     }
 

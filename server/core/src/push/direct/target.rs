@@ -27,6 +27,8 @@ pub struct Target {
     pub(super) is_data_only: bool,
     /// Whether it is a browser that gets its notifications through FCM or a webhook.
     is_browser: bool,
+    /// Whether a stranger's call is only announced as missed.
+    pub wants_known_callers: bool,
     /// Web Push: the browser's public P-256 key, for which notifications are encrypted (RFC 8291), in Base64url.
     pub(super) p256dh: Option<String>,
     /// Web Push: the browser's authentication secret for that encryption, in Base64url.
@@ -54,6 +56,7 @@ impl Target {
             topic: field("topic"),
             is_data_only: is_set("silent"),
             is_browser: is_set("browser"),
+            wants_known_callers: is_set("known_callers"),
             p256dh: field("p256dh"),
             auth: field("auth"),
         })
