@@ -1,14 +1,14 @@
 // An open timeline, list or member list becomes what a newly opened one shows. It needs no server, and each seed repeats exactly.
-// SEEDS sets the number of runs, and SEED selects one.
+// SEEDS sets the number of runs, and SEED selects one. drift-server.test.js checks the same against the real server.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { library } from "./support/devices.js";
 import { FakeClock, replace } from "./support/fake-clock.js";
-import { ACCOUNT, FakeServer, JOINED, SUBSCRIBED } from "./support/fake-server.js";
+import { ACCOUNT, FakeServer, JOINED, ORDER, SUBSCRIBED } from "./support/fake-server.js";
 
 const BERT = "bert@example.org";
-const CONVERSATIONS = [BERT, "carla@example.org", SUBSCRIBED, JOINED];
+const CONVERSATIONS = [BERT, "carla@example.org", SUBSCRIBED, JOINED, ORDER];
 const SKEWS_MS = [0, 5000, -5000, 600_000, -600_000];
 const NO_STORE = "<no-store xmlns='urn:xmpp:hints'/>";
 const body = (text) => `<body>${text}</body>`;
@@ -32,25 +32,30 @@ function openScreens(chat) {
   const timelines = new Map(
     CONVERSATIONS.map((address) => [address, chat.conversation(address).timeline()]),
   );
-  let members;
-  chat.groups.onMembers((group) =>
-    chat.groups.members(group).then((found) => (members = found), assertOffline),
-  );
-  async function read() {
-    for (const timeline of timelines.values())
-      while (timeline.get().hasOlder) await timeline.loadOlder();
+  const members = {};
+  const readMembers = (group) =>
+    group !== ORDER &&
+    chat.groups.members(group).then((found) => (members[group] = found), assertOffline);
+  chat.groups.onMembers(readMembers);
+  chat.status.subscribe(({ state }) => state === "online" && readMembers(SUBSCRIBED));
+
+  /** The timeline of a group from which Anna is removed keeps its messages. */
+  async function read(isInOrder) {
+    const readable = [...timelines].filter(([address]) => isInOrder || address !== ORDER);
+    for (const [, timeline] of readable) while (timeline.get().hasOlder) await timeline.loadOlder();
     return {
-      timelines: [...timelines.values()].map((timeline) => timeline.get()),
+      timelines: new Map(readable.map(([address, timeline]) => [address, timeline.get()])),
+      error: timelines.get(ORDER).get().error,
       list: chat.conversations.get(),
       members,
     };
   }
-  return { timelines, read };
+  return { chat, timelines, read };
 }
 
 const assertOffline = (error) => assert.equal(error.code, "offline");
 
-function actions({ server, clock, chat, timelines, random, pick }) {
+function actions({ server, clock, devices, isUpgrading, random, pick }) {
   let count = 0;
   const text = () => `text${++count}`;
   const other = (address) =>
@@ -58,7 +63,16 @@ function actions({ server, clock, chat, timelines, random, pick }) {
   const anybody = (address) => pick(["anna", other(address), other(address)]);
   const recent = (address) => pick(server.conversation(address).messages.slice(-4));
   const reference = (address, { id, row }) => (address.includes("@rooms.") ? row.id : id);
-  const shown = (address) => pick(timelines.get(address).get().messages.slice(-3));
+  const onDevice = (work) => (address) => {
+    const { chat, timelines } = pick(devices);
+    const message = pick(timelines.get(address).get().messages.slice(-3));
+    return work(chat.conversation(address), message, chat);
+  };
+  /** An older server does not announce these changes, so only the next connection learns of them. */
+  const unannounced = (work) => (address) => {
+    work(address);
+    if (server.release < 6) server.cut();
+  };
   const withRecent = (work) => (address) => {
     const message = recent(address);
     if (message && !message.isRetracted && !message.isStreaming) work(address, message);
@@ -104,19 +118,23 @@ function actions({ server, clock, chat, timelines, random, pick }) {
         message.isStreaming = false;
       }, due + 1);
     },
-    (address) => chat.conversation(address).send({ text: text() }),
-    function editOwn(address) {
-      const message = shown(address);
-      if (message?.isOwn && !message.retracted)
-        return chat.conversation(address).edit(message, text());
-    },
-    function read(address) {
-      const message = shown(address);
-      if (message) chat.conversation(address).markRead(message);
-    },
-    (address) =>
-      server.conversation(address).messages.length > 0 && server.pin(address, random(2) > 0),
-    () =>
+    onDevice(
+      (conversation) => conversation.address === ORDER || conversation.send({ text: text() }),
+    ),
+    onDevice(function editOwn(conversation, message) {
+      if (message?.isOwn && !message.retracted && conversation.address !== ORDER)
+        return conversation.edit(message, text());
+    }),
+    onDevice((conversation, message) => message && conversation.markRead(message)),
+    onDevice((conversation, message) => {
+      if (message) conversation.setFlags({ pinned: random(2) > 0 }).catch(assert.fail);
+    }),
+    onDevice((conversation, message, chat) => {
+      if (random(3)) return;
+      chat.pause();
+      setTimeout(chat.reconnect, random(10_000));
+    }),
+    unannounced(() =>
       server.setMember(
         pick(["bert", "carla"]),
         ...pick([
@@ -125,10 +143,23 @@ function actions({ server, clock, chat, timelines, random, pick }) {
           ["none", false],
         ]),
       ),
+    ),
+    unannounced(() => {
+      const membership = pick([undefined, "subscriber", isUpgrading ? "subscriber" : "member"]);
+      server.setMembership(ORDER, membership);
+    }),
+    (address) => address.includes("@rooms.") && server.setData(address, { price: random(100) }),
+    unannounced(function rewrite(address) {
+      const group = address.includes("@rooms.") ? address : undefined;
+      if (random(4) === 0) server.clearHistory(group);
+      // Eider 0.5 leaves no sign of an erasure among the rows that a timeline has already.
+      else if (group && !isUpgrading && random(2)) server.erase(group, other(address));
+    }),
     function cut() {
+      if (random(2)) return;
       // The next connection can reach a member of another version.
-      if (random(8) === 0) server.hasVersions = !server.hasVersions;
-      if (random(2)) server.cut();
+      if (isUpgrading && random(4) === 0) server.release = pick([4, 5, 6]);
+      server.cut();
     },
     () => random(4) || (clock.skewMs = pick(SKEWS_MS)),
   ];
@@ -145,41 +176,48 @@ for (const seed of SEED ? [SEED] : Array.from({ length: SEEDS }, (_, index) => i
     const { clock, server, connect } = start(t, pick(SKEWS_MS));
     const latencyMax = pick([2, 150, 900]);
     server.latency = () => random(latencyMax);
-    server.hasVersions = random(4) > 0;
-    const chat = connect();
-    const { timelines, read } = openScreens(chat);
-    const table = actions({ server, clock, chat, timelines, random, pick });
+    const isUpgrading = random(3) === 0;
+    server.release = isUpgrading ? pick([4, 5]) : 6;
+    server.erasesRetracted = random(2) > 0;
+    const devices = [connect(), connect()].map(openScreens);
+    const table = actions({ server, clock, devices, isUpgrading, random, pick });
 
     for (let round = 0; round < 2; round++) {
-      for (let step = 0; step < 40; step++) {
+      for (let step = 0; step < 50; step++) {
         await pick(table)(pick(CONVERSATIONS));
         await clock.pass(pick([0, 0, 20, 400, 3000]));
       }
       await clock.pass(120_000);
 
-      const fresh = connect();
-      const { read: readFresh } = openScreens(fresh);
+      const fresh = openScreens(connect());
       await clock.pass(30_000);
-      const screens = await clock.wait(read());
-      assert.deepEqual(screens, await clock.wait(readFresh()));
-      await clock.wait(fresh.close());
-
-      for (const [address, timeline] of timelines) {
-        const expected = server
-          .conversation(address)
-          .messages.map(({ text, isRetracted }) => (isRetracted ? "" : text));
-        assert.deepEqual(texts(timeline), expected);
-      }
-      assert.deepEqual(
-        screens.list.flatMap(({ address, latest, unread }) =>
-          latest ? [[address, latest.text, unread]] : [],
-        ),
-        server.list().map(({ address, latest, unread }) => [address, latest.text, unread]),
-      );
-      assert.equal(screens.members.length, server.members.size);
+      const isInOrder = Boolean(server.conversation(ORDER).membership);
+      const screens = await clock.wait(fresh.read(isInOrder));
+      await clock.wait(fresh.chat.close());
+      for (const { read } of devices) assert.deepEqual(await clock.wait(read(isInOrder)), screens);
+      assertModel(server, screens);
     }
-    await clock.wait(chat.close());
+    for (const { chat } of devices) await clock.wait(chat.close());
   });
+}
+
+function assertModel(server, { timelines, list, members }) {
+  for (const [address, { messages }] of timelines) {
+    const expected = server.conversation(address).messages.filter((one) => !one.isRetracted);
+    assert.deepEqual(
+      messages.filter(({ retracted }) => !retracted).map(({ text }) => text),
+      expected.map(({ text }) => text),
+    );
+  }
+  const rows = (entries) =>
+    entries.flatMap(({ address, latest, unread }) =>
+      latest ? [[address, latest.text, unread]] : [],
+    );
+  assert.deepEqual(rows(list), rows(server.list()));
+  for (const { address, group } of server.release < 6 ? [] : server.list(true))
+    assert.deepEqual(list.find((summary) => summary.address === address).data, group?.data);
+  for (const group of [JOINED, SUBSCRIBED])
+    assert.equal(members[group].length, server.members.size);
 }
 
 async function openChat(t, skewMs) {
@@ -304,4 +342,71 @@ test("the last list shows offline, until a logout", async (t) => {
   await clock.wait(second.logout());
   await clock.pass(10_000);
   for (const key of keys) assert.equal(await store.get(key), undefined, key);
+});
+
+test("a message that is edited and then erased by its retraction is shown once", async (t) => {
+  const { clock, server, timeline, write } = await openChat(t, 0);
+  server.erasesRetracted = true;
+  const id = write(body("Helo"));
+  await clock.pass(15_000);
+  write(edit(id, "Hello"));
+  write(`<retract xmlns='urn:xmpp:message-retract:1' id='${id}'/>`);
+  await clock.pass(15_000);
+  assert.deepEqual(
+    timeline.get().messages.map(({ retracted }) => retracted),
+    [{ by: "sender" }],
+  );
+});
+
+for (const release of [5, 6]) {
+  test(`with Eider 0.${release}, a text goes if its retraction was erased during an absence`, async (t) => {
+    const { clock, server, chat } = await openChat(t, 0);
+    server.release = release;
+    server.write(SUBSCRIBED, "bert", body("secret"));
+    const timeline = chat.conversation(SUBSCRIBED).timeline();
+    await clock.pass(15_000);
+    await clock.wait(chat.pause());
+
+    const { id } = server.conversation(SUBSCRIBED).rows[0];
+    server.write(SUBSCRIBED, "bert", `<retract xmlns='urn:xmpp:message-retract:1' id='${id}'/>`);
+    server.erase(SUBSCRIBED, "bert");
+    assert.deepEqual(texts(timeline), ["secret"]);
+    chat.reconnect();
+    await clock.pass(5000);
+    assert.deepEqual(texts(timeline).filter(Boolean), []);
+  });
+}
+
+test("a timeline loses the rows that have expired during an absence", async (t) => {
+  const { clock, server, timeline, write } = await openChat(t, 0);
+  for (const text of ["old", "new", "newest"]) write(body(text));
+  await clock.pass(15_000);
+  server.conversation(BERT).rows.shift();
+  server.cut();
+  await clock.pass(5000);
+  assert.deepEqual(texts(timeline), ["new", "newest"]);
+});
+
+test("a window that does not reach the end follows an erasure, and a cleared history", async (t) => {
+  const { clock, server, chat } = await openChat(t, 0);
+  for (let count = 0; count < 300; count++)
+    server.write(SUBSCRIBED, count % 2 ? "bert" : "carla", body(count));
+  const around = { ids: { stanza: server.conversation(SUBSCRIBED).rows[100].id } };
+  const timeline = chat.conversation(SUBSCRIBED).timeline({ around });
+  await clock.pass(15_000);
+  const before = texts(timeline);
+  assert.deepEqual([before.length, timeline.get().hasNewer], [100, true]);
+
+  server.cut();
+  server.erase(SUBSCRIBED, "bert");
+  await clock.pass(10_000);
+  assert.deepEqual(
+    texts(timeline),
+    before.map((text) => (text % 2 ? "" : text)),
+  );
+
+  server.clearHistory(SUBSCRIBED);
+  server.write(SUBSCRIBED, "carla", body("again"));
+  await clock.pass(5000);
+  assert.deepEqual([texts(timeline), timeline.get().hasNewer], [["again"], false]);
 });

@@ -27,6 +27,8 @@ const refusal = ({ attrs }, condition) =>
 async function start(t, { isRemote = false, intercept = () => undefined } = {}) {
   const clock = new FakeClock(t);
   const server = new FakeServer(clock);
+  // That list lacks an empty group, as any list lacks a remote one.
+  if (isRemote) server.release = 5;
   const store = memoryStore();
   const world = { clock, server, sent: [] };
 

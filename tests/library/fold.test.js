@@ -279,9 +279,9 @@ test("a person's reactions replace the earlier ones", () => {
     bert(3, react(1, "🎉")),
     bert(4, react(1, "👍", "👍")),
   );
-  assert.deepEqual(reactions, [
-    { emoji: "👍", senders: [account, "bert@example.org"], isOwn: true },
-  ]);
+  const senders = [account, "bert@example.org"];
+  const people = senders.map((address) => ({ address, nickname: undefined }));
+  assert.deepEqual(reactions, [{ emoji: "👍", senders, people, isOwn: true }]);
 });
 
 test("a reply shows the original instead of its sender's quotation", () => {

@@ -62,6 +62,15 @@ export interface Live<T> {
     subscribe: (listener: (value: T) => void) => () => void;
 }
 
+/** The app's own JSON object, nested at most 32 deep. */
+export type Data = { readonly [key: string]: unknown };
+
+/** As in a message: `nickname` is set in a group, and an anonymous group hides `address`. */
+export interface Person {
+    address?: string;
+    nickname?: string;
+}
+
 export interface Reason {
     /** An XMPP error condition such as `forbidden`, or one of the library's own codes, which the README lists. */
     code: string;
@@ -100,7 +109,7 @@ export interface Chat {
     conversation(address: string): Conversation;
     /**
      * Reports others' new messages as they arrive, and a streamed answer again when it is complete. It can miss or repeat some
-     * around a reconnection, unlike a timeline.
+     * around a reconnection, unlike a timeline. Those that have waited for the client have `isDelayed`.
      */
     onMessage(listener: (message: Message) => void): () => void;
     /** Reports the conversation in which a retraction arrives, so that the app can close its notifications. */
@@ -127,6 +136,11 @@ export interface Chat {
     /** Sends an IQ request, by default to the user's account, and returns the payload of its result. */
     request(type: 'get' | 'set', payload: XmlElement, to?: string): Promise<XmlElement | undefined>;
 
+    /**
+     * Disconnects until `reconnect`, so that the server sends push notifications. Call it when a phone's app goes to the
+     * background. It first waits up to three seconds for the outbox. The state is then `offline`, with the code `paused`.
+     */
+    pause(): Promise<void>;
     /**
      * Connects now, or replaces the connection unless it answers within 1.5 seconds. Call it when the network returns, or the app
      * comes to the foreground.
@@ -166,8 +180,12 @@ export interface Flags {
 export interface ConversationSummary extends Flags {
     address: string;
     name?: string;
+    /** The person's picture, if the backend has set its URL. */
+    pictureUrl?: string;
+    /** What the backend has set for this group. Users cannot change it. */
+    data?: Data;
     isGroup: boolean;
-    /** Whether it is a group that needs no membership. For a subscribed group, that is known once it has been opened. */
+    /** Whether it is a group that needs no membership. */
     isPublic: boolean;
     /** Whether it is a group that the user has left, or cannot enter any more. */
     left: boolean;
@@ -179,11 +197,11 @@ export interface ConversationSummary extends Flags {
     mentioned?: boolean;
     /** Somebody's reaction to one of the user's messages, until the next message. */
     reaction?: ReactionNotice;
-    /** A preview, without reactions and read state. In a group, it names others only by `nickname`. */
+    /** A preview, without reactions and read state. In an anonymous group, it names others only by `nickname`. */
     latest?: Message;
 }
 
-/** It has `nickname` in a group, and otherwise `sender`. */
+/** It has `nickname` in a group, and `sender` unless that group is anonymous or on another server. */
 export interface ReactionNotice {
     /** Another reaction has another id. */
     id: string;
@@ -200,6 +218,8 @@ export interface Content {
     replyTo?: Message;
     /** The members of a group whom the text names. */
     mentions?: readonly Mention[];
+    /** An encrypted conversation refuses this and `elements`. */
+    data?: Data;
     /** The app's own elements. Each needs an `xmlns` attribute. */
     elements?: readonly XmlElement[];
 }
@@ -284,21 +304,28 @@ export interface Conversation {
      * Marks everything up to this message as read, on all devices, and ends `markedUnread`. It can be the user's own message.
      * A contact learns that, and so does a private group of up to 32 people. Undecrypted messages and files without a URL
      * remain unread, unless a readable message follows them. With `includesUnreadable`, which is for the user's explicit choice,
-     * they count as read, but their senders are not told.
+     * they count as read, but their senders are not told. A message before the last one that was read changes nothing.
      */
     markRead(message: Message, options?: { includesUnreadable?: boolean }): void;
     /** Searches the newest 1,000 rows of the archive for the oldest unread message. Below 100, `unread` tells that for less. */
     firstUnread(): Promise<Message | undefined>;
     /** Whether somebody else's message in a group refers to the user, answers her, or has her nickname in its text. */
     mentionsUser(message: Message): boolean;
+    /**
+     * Changes the summary at once. It resolves when the server has answered, or while offline when the change is stored.
+     * A message that arrives before the server has the change ends `archived` and `markedUnread`, and stays unread.
+     */
     setFlags(flags: Partial<Flags>): Promise<void>;
     /** Hides the history from this user, permanently. */
     delete(): Promise<void>;
 
     readonly draft: Live<string>;
+    /** Changes `draft` at once, and resolves when the store has it. */
     setDraft(text: string): Promise<void>;
     /** The address of the contact who is typing, or nicknames in a group. */
     readonly typing: Live<readonly string[]>;
+    /** The same people, with their addresses. */
+    readonly typists: Live<readonly Person[]>;
     /** Call it for each keystroke. It limits the rate itself. */
     setTyping(isTyping: boolean): void;
 }
@@ -376,10 +403,13 @@ export interface Message {
     };
     /** In the order of the text, and without overlaps. */
     mentions: readonly Mention[];
-    /** `senders` has addresses, or nicknames in a group. */
-    reactions: readonly { emoji: string; senders: readonly string[]; isOwn: boolean }[];
+    reactions: readonly Reaction[];
+    /** The JSON that the sender has attached (XEP-0335). Any user can send any object, so check `sender` before you trust it. */
+    data?: Data;
     elements: readonly XmlElement[];
     isEdited: boolean;
+    /** Only in `onMessage`: it was sent while this client was away, so a push notification may have announced it. */
+    isDelayed?: boolean;
     retracted?: { by: 'sender' | 'moderator'; reason?: string };
     /** The group to which this message invites. Its text can be empty. */
     invitesTo?: string;
@@ -401,7 +431,7 @@ export interface Message {
     /** Others' messages are always `sent`. `delivered` and `read` occur only in one-to-one chats. */
     state: 'queued' | 'sent' | 'delivered' | 'read' | 'failed' | 'unconfirmed';
     /** In a group, the others whose apps have reported reading it, without its sender. It is missing if there are none. */
-    readBy?: readonly { address?: string; nickname?: string }[];
+    readBy?: readonly Person[];
     /** Why it is failed or unconfirmed. In another state, why an edit, reaction or retraction has failed. */
     error?: Reason;
     /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). `source` is that of a file's separate URL. */
@@ -418,6 +448,15 @@ export interface CallSummary {
     outcome?: 'missed' | 'busy' | 'declined' | 'answered' | 'failed';
     /** The time from the answer to the end, if one of the two apps has reported the end. */
     seconds?: number;
+}
+
+export interface Reaction {
+    emoji: string;
+    /** Addresses, or nicknames in a group. */
+    senders: readonly string[];
+    /** The same people, with their addresses. The library always sets this. */
+    people?: readonly Person[];
+    isOwn: boolean;
 }
 
 export interface Contact {
@@ -459,6 +498,8 @@ export interface People {
     profile(address: string): Promise<Profile>;
     /** The names of contacts and of this server's users, by address. It takes one request for 100 people, and is cached too. */
     names(addresses: readonly string[]): Promise<Map<string, string>>;
+    /** The URLs that the backend has set for these people's pictures, by address. They come with the names. */
+    pictureUrls(addresses: readonly string[]): Promise<Map<string, string>>;
     /** Reports that a profile may have changed: the user's own, a group's, or a contact's. */
     onProfile(listener: (address: string) => void): () => void;
     setProfile(changes: Profile): Promise<void>;
@@ -497,6 +538,8 @@ export interface Member {
     nickname?: string;
     /** The user's name for this contact, or else the name in the member's profile. */
     name?: string;
+    /** The member's picture, if the backend has set its URL. */
+    pictureUrl?: string;
     role: Role;
     /** Whether a moderator has taken the member's voice. Of those who are absent, only Eider 0.5 and newer tell that. */
     isMuted: boolean;
@@ -546,7 +589,7 @@ export interface Groups {
     /** One entry for each person. */
     members(group: string): Promise<(Member & MemberRights)[]>;
     rights(group: string): Promise<GroupRights>;
-    /** Reports that `members` or `rights` has changed for a group that this client has joined, at most once a second. */
+    /** Reports that `members` or `rights` has changed for a joined or subscribed group, at most once a second. */
     onMembers(listener: (group: string) => void): () => void;
     /** `none` removes a person from a private group. */
     setRole(group: string, address: string, role: Role): Promise<void>;

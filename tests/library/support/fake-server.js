@@ -1,11 +1,14 @@
-// A model of the server for one account, behind a WebSocket with delays. It keeps each conversation both as archive rows and as
-// the messages that they amount to, so a test can tell what a screen must show.
+// A model of the server for one account, behind a WebSocket with delays. A test can ask it what a screen must show.
 import { createHash } from "node:crypto";
 import { parse } from "../../../web/client/vendor/xmpp.js";
+import { FakeConversation } from "./fake-conversation.js";
 
 export const ACCOUNT = "anna@example.org";
 export const SUBSCRIBED = "subscribed@rooms.example.org";
 export const JOINED = "joined@rooms.example.org";
+/** Anna has no bookmark for this group, and takes part only after `setMembership`. */
+export const ORDER = "order@rooms.example.org";
+const LIST = "xmlns='urn:eider:conversations:0'";
 const MUC_USER = "xmlns='http://jabber.org/protocol/muc#user'";
 const EVENT = "xmlns='http://jabber.org/protocol/pubsub#event'";
 const BOOKMARKS = "urn:xmpp:bookmarks:1";
@@ -15,20 +18,33 @@ const ROOM_FEATURES = [
   "muc_membersonly",
   "muc_nonanonymous",
 ];
-const REFUSAL = "<error type='cancel'><service-unavailable/></error>";
 
+const refusal = (condition) => `<error type='cancel'><${condition}/></error>`;
 const isGroup = (address) => address.includes("@rooms.");
 const wrap = (from, content) => `<message from='${from}'>${content}</message>`;
 const delay = (time) => `<delay xmlns='urn:xmpp:delay' stamp='${new Date(time).toISOString()}'/>`;
+const withSender = (stanza, user) =>
+  stanza.replace(/<\/message>$/, `<x ${MUC_USER}><item jid='${user}@example.org'/></x>$&`);
+const archived = (address, { stanza, user }) =>
+  isGroup(address) && user ? withSender(stanza, user) : stanza;
+const event = (from, node, content) =>
+  wrap(
+    from,
+    `<event ${EVENT}><items node='urn:xmpp:mucsub:nodes:${node}'><item>${content}</item></items></event>`,
+  );
 const result = (queryid, id, time, stanza) =>
   `<result xmlns='urn:xmpp:mam:2' queryid='${queryid}' id='${id}'><forwarded>${delay(time)}${stanza}</forwarded></result>`;
 
 export class FakeServer {
   /** The delay of the next frame, in either direction. */
   latency = () => 1;
-  /** False stands for Eider 0.4, which returns only the whole list. */
-  hasVersions = true;
-  /** The affiliations in the joined group, by user name, and who is in it. */
+  /** Eider 0.4 returns only the whole list. Eider 0.5 names no groups, lists no readers, and announces less. */
+  release = 6;
+  /** Whether retractions leave tombstones in a chat, as they do in a group. */
+  erasesRetracted = false;
+  /** The requests and stanzas of all clients. */
+  received = [];
+  /** The affiliations in each group, by user name, and who is in the joined one. */
   members = new Map([["anna", "owner"]]);
   present = new Set();
   #conversations = new Map();
@@ -38,9 +54,12 @@ export class FakeServer {
 
   constructor(clock) {
     this.#clock = clock;
+    this.conversation(SUBSCRIBED).membership = "subscriber";
+    this.conversation(JOINED).membership = "member";
     const server = this;
     this.WebSocket = class {
       handled = 0;
+      joined = new Set();
       #due = { up: 0, down: 0 };
 
       constructor() {
@@ -64,18 +83,21 @@ export class FakeServer {
     for (const socket of this.#sockets) socket.onclose();
   }
 
+  /** The number of connections that get messages. */
+  get sessions() {
+    return [...this.#sockets].filter((socket) => socket.isAvailable).length;
+  }
+
   conversation(address) {
-    if (!this.#conversations.has(address))
-      this.#conversations.set(address, { rows: [], messages: [], read: 0, pinned: false });
+    if (!this.#conversations.has(address)) this.#conversations.set(address, new FakeConversation());
     return this.#conversations.get(address);
   }
 
   /**
    * `user` writes in a conversation, on another device. Returns the stanza's id.
-   * `isMissed` stands for a copy that a full queue has dropped.
+   * `isMissed` stands for a copy that a full queue has dropped, and `isDelayed` for one that has waited.
    */
-  write(address, user, content, { id = `m${++this.#count}`, isMissed = false } = {}) {
-    const conversation = this.conversation(address);
+  write(address, user, content, { id = `m${++this.#count}`, isMissed, isDelayed } = {}) {
     const isOwn = user === "anna";
     const chat = isOwn
       ? `from='${ACCOUNT}/other' to='${address}'`
@@ -83,33 +105,26 @@ export class FakeServer {
     const envelope = isGroup(address)
       ? `type='groupchat' from='${address}/${user}'`
       : `type='chat' ${chat}`;
-    const sender = isGroup(address) ? `<x ${MUC_USER}><item jid='${user}@example.org'/></x>` : "";
     const occupant = isGroup(address)
       ? `<occupant-id xmlns='urn:xmpp:occupant-id:0' id='${user}'/>`
       : "";
-    const origin = content.includes("origin-id")
-      ? ""
-      : `<origin-id xmlns='urn:xmpp:sid:0' id='${id}'/>`;
-    const stanza = (more) =>
-      `<message xmlns='jabber:client' ${envelope} id='${id}'>${content}${origin}${occupant}${more}</message>`;
+    const build = (inner) => {
+      const origin = inner.includes("origin-id")
+        ? ""
+        : `<origin-id xmlns='urn:xmpp:sid:0' id='${id}'/>`;
+      return `<message xmlns='jabber:client' ${envelope} id='${id}'>${inner}${origin}${occupant}</message>`;
+    };
 
-    let stanzaId = "";
-    if (!content.includes("<no-store")) {
-      // Each row has a time of its own, as the server's microseconds ensure.
-      const row = { id: `row${++this.#count}`, time: ++this.#clock.now, stanza: stanza(sender) };
-      conversation.rows.push(row);
-      this.#apply(conversation, user, parse(row.stanza), row);
-      stanzaId = `<stanza-id xmlns='urn:xmpp:sid:0' by='${isGroup(address) ? address : ACCOUNT}' id='${row.id}'/>`;
-    }
-    if (!isMissed)
-      this.#deliver(address, isOwn, stanza(stanzaId + (address === SUBSCRIBED ? sender : "")));
+    const isStored = !content.includes("<no-store") && !content.includes("<composing");
+    const stanzaId = isStored ? this.#store(address, { user, build, stanza: build(content) }) : "";
+    const stanza = build(content + stanzaId + (isDelayed ? delay(this.#clock.now) : ""));
+    if (!isMissed) this.#deliver(address, user, stanza);
     return id;
   }
 
   pin(address, pinned) {
     this.conversation(address).pinned = pinned;
-    const change = `<conversation xmlns='urn:eider:conversations:0' jid='${address}' pinned='${pinned}'/>`;
-    this.#broadcast(`<message type='headline' from='${ACCOUNT}'>${change}</message>`);
+    this.#headline(`<conversation ${LIST} jid='${address}' pinned='${pinned}'/>`);
     if (address === JOINED)
       this.#broadcast(wrap(ACCOUNT, `<event ${EVENT}>${this.#bookmarks()}</event>`));
   }
@@ -120,63 +135,126 @@ export class FakeServer {
     else this.members.set(user, affiliation);
     if (isPresent) this.present.add(user);
     const notice = `<message from='${JOINED}'><x ${MUC_USER}><item jid='${user}@example.org'/></x></message>`;
-    this.#broadcast(
-      isPresent || wasPresent ? this.#presence(user) : notice,
-      (socket) => socket.hasJoined,
+    this.#broadcast(isPresent || wasPresent ? this.#presence(JOINED, user) : notice, (socket) =>
+      socket.joined.has(JOINED),
     );
+    const change = wrap(SUBSCRIBED, "<members-changed xmlns='urn:eider:membership:0'/>");
+    if (this.release >= 6) this.#broadcast(event(SUBSCRIBED, "config", change));
+  }
+
+  /** The backend makes Anna a "member" or "subscriber", or else removes her. Her invitation has gone to another device. */
+  setMembership(address, membership) {
+    this.conversation(address).membership = membership;
+    if (!membership) {
+      const item = `<x ${MUC_USER}><item affiliation='none'/><status code='110'/></x>`;
+      const removal = `<presence from='${address}/anna' type='unavailable'>${item}</presence>`;
+      this.#broadcast(removal, (socket) => socket.joined.delete(address));
+    }
+    this.#report(`<conversation ${LIST} jid='${address}'/>`);
+  }
+
+  /** The backend's invitation to a group. */
+  invite(group) {
+    this.#broadcast(wrap(group, `<x ${MUC_USER}><invite from='${group}'/></x>`));
+  }
+
+  setData(address, data) {
+    this.conversation(address).data = data;
+    this.#report(`<conversation ${LIST} jid='${address}'/>`);
+  }
+
+  /** Clears the archive of a group, or else that of the account. */
+  clearHistory(group) {
+    for (const [address, conversation] of this.#conversations) {
+      if (group ? address === group : !isGroup(address)) conversation.clear();
+    }
+    if (!group) return this.#report(`<history-changed ${LIST}/>`);
+    if (this.release >= 6) this.#deliver(group, undefined, this.#historyNotice(group));
+    this.#report(`<conversation ${LIST} jid='${group}'/>`);
+  }
+
+  erase(group, user) {
+    this.conversation(group).erase(group, user);
+    if (this.release < 6) return;
+    const stanzaId = this.#store(group, { stanza: this.#historyNotice(group) });
+    this.#deliver(group, undefined, this.#historyNotice(group, stanzaId));
   }
 
   /** The conversation list, in its order. */
-  list() {
-    const entries = [...this.#conversations].flatMap(([address, { messages, read, pinned }]) => {
-      const latest = messages.findLast(({ isRetracted }) => !isRetracted);
-      const unread = messages.slice(read).filter(({ isRetracted }) => !isRetracted).length;
-      return latest ? { address, latest, unread, pinned } : [];
+  list(hasAllGroups = false) {
+    const entries = [...this.#conversations].flatMap(([address, conversation]) => {
+      const { pinned, membership, data } = conversation;
+      const latest = conversation.latest();
+      const group = hasAllGroups && membership ? { membership, data } : undefined;
+      const isListed = group || (latest && (membership || !isGroup(address)));
+      return isListed ? { address, latest, unread: conversation.unread(), pinned, group } : [];
     });
-    return entries.sort(
-      (one, other) => other.pinned - one.pinned || other.latest.row.time - one.latest.row.time,
-    );
+    const timeOf = ({ latest }) => latest?.row.time ?? 0;
+    return entries.sort((one, other) => other.pinned - one.pinned || timeOf(other) - timeOf(one));
   }
 
-  #apply(conversation, user, stanza, row) {
-    const { messages } = conversation;
-    const named = (name) =>
-      messages.find((one) => [one.id, one.row.id].includes(stanza.getChild(name).attrs.id));
-    const text = stanza.getChildText("body");
-    if (stanza.getChild("retract")) named("retract").isRetracted = true;
-    else if (stanza.getChild("replace")) Object.assign(named("replace"), { text, shown: row });
-    else if (text) messages.push({ id: stanza.attrs.id, user, text, row, shown: row });
-    if (user !== "anna") return;
-
-    if (stanza.getChild("displayed"))
-      conversation.read = Math.max(conversation.read, messages.indexOf(named("displayed")) + 1);
-    else if (messages.at(-1)?.row === row) conversation.read = messages.length;
+  #historyNotice(group, more = "") {
+    return `<message xmlns='jabber:client' type='groupchat' from='${group}'><history-changed ${LIST}/>${more}</message>`;
   }
 
-  #deliver(address, isOwn, stanza) {
-    if (address === JOINED) return this.#broadcast(stanza, (socket) => socket.hasJoined);
-    const event = `<event ${EVENT}><items node='urn:xmpp:mucsub:nodes:messages'>`;
-    if (address === SUBSCRIBED)
-      return this.#broadcast(wrap(address, `${event}<item>${stanza}</item></items></event>`));
-    const carbon = `<sent xmlns='urn:xmpp:carbons:2'><forwarded>${stanza}</forwarded></sent>`;
-    this.#broadcast(isOwn ? wrap(ACCOUNT, carbon) : stanza);
+  /** Returns the row's `<stanza-id/>`. Each row has a time of its own, as the server's microseconds ensure. */
+  #store(address, fields) {
+    const row = { id: `row${++this.#count}`, time: ++this.#clock.now, ...fields };
+    this.conversation(address).add(row, isGroup(address) || this.erasesRetracted);
+    return `<stanza-id xmlns='urn:xmpp:sid:0' by='${isGroup(address) ? address : ACCOUNT}' id='${row.id}'/>`;
+  }
+
+  #deliver(address, user, stanza) {
+    if (!isGroup(address)) {
+      const carbon = `<sent xmlns='urn:xmpp:carbons:2'><forwarded>${stanza}</forwarded></sent>`;
+      return this.#broadcast(user === "anna" ? wrap(ACCOUNT, carbon) : stanza);
+    }
+    this.#broadcast(stanza, (socket) => socket.joined.has(address));
+    if (this.conversation(address).membership === "subscriber") {
+      const copy = event(address, "messages", archived(address, { stanza, user }));
+      this.#broadcast(copy, (socket) => socket.isAvailable && !socket.joined.has(address));
+    }
+  }
+
+  #headline(payload, gets) {
+    this.#broadcast(`<message type='headline' from='${ACCOUNT}'>${payload}</message>`, gets);
+  }
+
+  #report(payload) {
+    this.#headline(payload, (socket) => socket.followsGroups);
   }
 
   #broadcast(frame, gets = (socket) => socket.isAvailable) {
     for (const socket of this.#sockets) if (gets(socket)) socket.write(frame);
   }
 
-  #presence(user) {
+  #presence(group, user) {
     const type = this.present.has(user) || user === "anna" ? "" : "type='unavailable'";
     const item = `<item jid='${user}@example.org/phone' affiliation='${this.members.get(user) ?? "none"}' role='participant'/>`;
     const occupant = `<occupant-id xmlns='urn:xmpp:occupant-id:0' id='${user}'/>`;
     const own = user === "anna" ? "<status code='110'/>" : "";
-    return `<presence from='${JOINED}/${user}' ${type}><x ${MUC_USER}>${item}${own}</x>${occupant}</presence>`;
+    return `<presence from='${group}/${user}' ${type}><x ${MUC_USER}>${item}${own}</x>${occupant}</presence>`;
+  }
+
+  #receivePresence(socket, { to, type }) {
+    if (!to) return void (socket.isAvailable = true);
+    const [group] = to.split("/");
+    if (type) return void socket.joined.delete(group);
+    if (!this.conversation(group).membership)
+      return socket.write(
+        `<presence from='${to}' type='error'>${refusal("registration-required")}</presence>`,
+      );
+    socket.joined.add(group);
+    for (const user of [...(group === JOINED ? this.present : []), "anna"])
+      socket.write(this.#presence(group, user));
   }
 
   #receive(socket, element) {
     const { name, attrs } = element;
-    if (["iq", "message", "presence"].includes(name)) socket.handled++;
+    if (["iq", "message", "presence"].includes(name)) {
+      socket.handled++;
+      this.received.push(String(element));
+    }
     if (name === "open")
       socket.write("<features><authentication xmlns='urn:xmpp:sasl:2'/></features>");
     if (name === "close") socket.write("<close/>");
@@ -186,19 +264,20 @@ export class FakeServer {
       socket.write(`<success xmlns='urn:xmpp:sasl:2'>${bound}</success>`);
       socket.write("<features/>");
     }
-    if (name === "presence" && !attrs.to) socket.isAvailable = true;
-    if (name === "presence" && attrs.to) {
-      socket.hasJoined = true;
-      for (const user of [...this.present, "anna"]) socket.write(this.#presence(user));
-    }
-    if (name === "message")
+    if (name === "presence") this.#receivePresence(socket, attrs);
+    if (name === "message" && this.#mayAccess(attrs.to))
       this.write(attrs.to, "anna", element.children.join(""), { id: attrs.id });
     if (name === "iq") {
-      const payload = this.#answer(socket, attrs, element.getChildElements()[0]);
-      socket.write(
-        `<iq type='${payload === undefined ? "error" : "result"}' id='${attrs.id}'>${payload ?? REFUSAL}</iq>`,
-      );
+      const payload =
+        this.#answer(socket, attrs, element.getChildElements()[0]) ??
+        refusal("service-unavailable");
+      const type = payload.startsWith("<error") ? "error" : "result";
+      socket.write(`<iq type='${type}' id='${attrs.id}'>${payload}</iq>`);
     }
+  }
+
+  #mayAccess(address) {
+    return !isGroup(address) || Boolean(this.conversation(address).membership);
   }
 
   /** Returns nothing for a request that it refuses. */
@@ -214,8 +293,12 @@ export class FakeServer {
         );
         return `<query><identity category='conference' type='text'/>${features.join("")}</query>`;
       }
-      case "urn:xmpp:mucsub:0":
-        return `<subscriptions><subscription jid='${SUBSCRIBED}' nick='anna'/></subscriptions>`;
+      case "urn:xmpp:mucsub:0": {
+        const items = [...this.#conversations].map(([address, { membership }]) =>
+          membership === "subscriber" ? `<subscription jid='${address}' nick='anna'/>` : "",
+        );
+        return `<subscriptions>${items.join("")}</subscriptions>`;
+      }
       case "muc#admin": {
         const users = [...this.members].filter(
           ([, affiliation]) => affiliation === request.getChild("item").attrs.affiliation,
@@ -229,23 +312,30 @@ export class FakeServer {
           ? "<prefs default='always'/>"
           : this.#history(socket, id, to, request);
       case "urn:eider:conversations:0":
-        return this.hasVersions && request.is("compare")
-          ? this.#compare(request.text().split(" "))
-          : undefined;
+        if (request.is("conversation")) return this.#change(request.attrs);
+        return this.release >= 5 ? this.#compare(socket, request) : undefined;
       case "urn:xmpp:inbox:1":
         return this.#inbox(socket, id, request);
     }
   }
 
+  /** It knows only pinning, and marking as read. */
+  #change({ jid, pinned, read }) {
+    const conversation = this.conversation(jid);
+    if (read && !conversation.latest()) return refusal("item-not-found");
+    if (read === "true") conversation.markRead(conversation.latest().id);
+    this.pin(jid, pinned ? pinned === "true" : conversation.pinned);
+    return "";
+  }
+
   #pubsub(request) {
-    const item = request.getChild("publish")?.getChild("item");
+    const publication = request.getChild("publish");
+    const item = publication?.getChild("item");
     if (item) {
-      const conversation = this.conversation(item.attrs.id);
       const { id } = item.getChild("displayed").getChild("stanza-id").attrs;
-      conversation.read = Math.max(
-        conversation.read,
-        conversation.messages.findIndex(({ row }) => row.id === id) + 1,
-      );
+      this.conversation(item.attrs.id).markRead(id);
+      const items = `<items node='${publication.attrs.node}'>${item}</items>`;
+      this.#broadcast(wrap(ACCOUNT, `<event ${EVENT}>${items}</event>`));
       return "";
     }
     if (request.getChild("items").attrs.node === BOOKMARKS)
@@ -260,34 +350,48 @@ export class FakeServer {
 
   #history(socket, id, to, query) {
     const fields = query.getChild("x").getChildren("field");
-    const { rows } = this.conversation(
-      fields.find(({ attrs }) => attrs.var === "with")?.getChildText("value") ?? to,
-    );
+    const address = fields.find(({ attrs }) => attrs.var === "with")?.getChildText("value") ?? to;
+    // The account's archive has no invitations.
+    if (isGroup(address) && to === ACCOUNT) return "<fin complete='true'/>";
+    if (!this.#mayAccess(address)) return refusal("forbidden");
+
     const [max, before, after] = ["max", "before", "after"].map((name) =>
       query.getChild("set").getChildText(name),
     );
-    const position = (wanted) => rows.findIndex((row) => row.id === wanted);
-    const range =
-      before === null
-        ? rows.slice(position(after) + 1)
-        : rows.slice(0, before ? position(before) : undefined);
-    for (const row of before === null ? range.slice(0, max) : range.slice(-max)) {
-      socket.write(wrap(to, result(id, row.id, row.time, row.stanza)));
-    }
-    return `<fin complete='${range.length <= max}'/>`;
+    const omitsMarkers = this.release >= 6 && Boolean(query.getChild("readers"));
+    const page = this.conversation(address).page({ max: Number(max), before, after, omitsMarkers });
+    for (const row of page.rows)
+      socket.write(wrap(to, result(id, row.id, row.time, archived(address, row))));
+    const readers = [...page.readers].map(
+      ([user, marked]) =>
+        `<reader id='${marked}' nick='${user}' occupant-id='${user}' jid='${user}@example.org'/>`,
+    );
+    const list = omitsMarkers
+      ? `<readers xmlns='urn:eider:mam:0'>${readers.join("")}</readers>`
+      : "";
+    return `<fin complete='${page.isComplete}'>${list}</fin>`;
+  }
+
+  /** The list that a `<select/>` or `<compare/>` asks for, and the attribute with which its result confirms that. */
+  #listFor(socket, request) {
+    const hasAllGroups = this.release >= 6 && request?.attrs.groups === "all";
+    socket.followsGroups ||= hasAllGroups;
+    return { all: this.list(hasAllGroups), echo: hasAllGroups ? "groups='all'" : "" };
   }
 
   /** Two buckets make entries share them. */
-  #version({ address, latest, unread, pinned }) {
+  #version({ address, latest, unread, pinned, group }) {
     const hash = createHash("sha256").update(
-      [address, latest.row.id, latest.shown.id, unread, pinned].join(),
+      JSON.stringify([address, latest?.row.id, latest?.shown.id, unread, pinned, group]),
     );
     return `0${Number(isGroup(address))}${hash.digest("hex").slice(0, 12)}`;
   }
 
-  #compare(sums) {
+  #compare(socket, request) {
+    const sums = request.text().split(" ");
+    const { all, echo } = this.#listFor(socket, request);
     const buckets = ["00", "01"].map((id) => {
-      const entries = this.list().filter((entry) => this.#version(entry).startsWith(id));
+      const entries = all.filter((entry) => this.#version(entry).startsWith(id));
       const sum = entries.reduce(
         (total, entry) => total + BigInt(`0x${this.#version(entry).slice(2)}`),
         0n,
@@ -300,25 +404,35 @@ export class FakeServer {
         ? ""
         : `<bucket id='${id}'>${items.join("")}</bucket>`;
     });
-    return `<compare>${buckets.join("")}</compare>`;
+    return `<compare ${echo}>${buckets.join("")}</compare>`;
   }
 
   #inbox(socket, id, request) {
-    const all = this.list();
-    const select = this.hasVersions && request.getChild("select");
-    const selected = select ? select.getChildren("item").map(({ attrs }) => attrs.jid) : [];
+    const select = this.release >= 5 ? request.getChild("select") : undefined;
+    const { all, echo } = this.#listFor(socket, select);
+    const selected = select?.getChildren("item").map(({ attrs }) => attrs.jid) ?? [];
     const list = all.filter(({ address }) => selected.length === 0 || selected.includes(address));
-    const own = "xmlns='urn:eider:conversations:0'";
     for (const one of list) {
-      const { address, latest, unread, pinned } = one;
-      const state = pinned ? `<conversation ${own} pinned='true'/>` : "";
-      const version = select ? `<version ${own}>${this.#version(one)}</version>` : "";
-      const entry = `<entry xmlns='urn:xmpp:inbox:1' jid='${address}' unread='${unread}'>${state}${version}</entry>`;
-      socket.write(
-        wrap(ACCOUNT, entry + result(id, latest.row.id, latest.row.time, latest.shown.stanza)),
-      );
+      const { address, latest, unread, pinned, group } = one;
+      const state = pinned ? `<conversation ${LIST} pinned='true'/>` : "";
+      const version = select ? `<version ${LIST}>${this.#version(one)}</version>` : "";
+      const details = state + groupElement(group) + version;
+      const entry = `<entry xmlns='urn:xmpp:inbox:1' jid='${address}' unread='${unread}'>${details}</entry>`;
+      const stanza = latest && (group ? archived(address, latest.shown) : latest.shown.stanza);
+      const message = latest
+        ? result(id, latest.row.id, latest.row.time, stanza)
+        : `<result xmlns='urn:xmpp:mam:2' queryid='${id}'/>`;
+      socket.write(wrap(ACCOUNT, entry + message));
     }
     const totals = `total='${all.length}' all-unread='${all.reduce((sum, { unread }) => sum + unread, 0)}'`;
-    return `<fin ${totals}>${select ? `<select ${own}/>` : ""}<set><count>${list.length}</count></set></fin>`;
+    return `<fin ${totals}>${select ? `<select ${LIST} ${echo}/>` : ""}<set><count>${list.length}</count></set></fin>`;
   }
+}
+
+function groupElement(group) {
+  if (!group) return "";
+  const { membership, data } = group;
+  const nickname = membership === "subscriber" ? "nick='anna'" : "";
+  const json = data ? `<json xmlns='urn:xmpp:json:0'>${JSON.stringify(data)}</json>` : "";
+  return `<group ${LIST} membership='${membership}' ${nickname} added-by='operator'>${json}</group>`;
 }

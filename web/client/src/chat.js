@@ -10,6 +10,7 @@ import { followInviters } from './groups/inviters.js';
 import { waitInRemoteGroups } from './groups/waiting.js';
 import { Entries } from './list/entries.js';
 import { List } from './list/list.js';
+import { PendingFlags } from './list/pending.js';
 import { Unlisted } from './list/unlisted.js';
 import { derive, Value } from './live.js';
 import { announceMessages } from './messages/announce.js';
@@ -67,7 +68,9 @@ export function createChat(options) {
     const markers = new Markers(base);
     const unlisted = new Unlisted({ ...base, markers });
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
-    const { summaries, isCurrent } = new List(parts);
+    const list = new List(parts);
+    const flags = new PendingFlags(parts, list);
+    const { summaries } = flags;
     const search = new Search(parts);
     /** @type {api.Chat['searchInPages']} */
     const searchInPages = async (words, { conversation, onDevice } = {}) =>
@@ -102,7 +105,7 @@ export function createChat(options) {
         address: session.account,
         status: session.status,
         conversations: summaries,
-        isListCurrent: isCurrent,
+        isListCurrent: list.isCurrent,
         unread: derive(
             summaries,
             (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0,
@@ -115,7 +118,8 @@ export function createChat(options) {
         ),
         conversation(given) {
             const address = normalise(given);
-            const conversation = conversations.get(address) ?? new Conversation(parts, address);
+            const conversation =
+                conversations.get(address) ?? new Conversation(parts, flags, address);
             conversations.set(address, conversation);
             return conversation;
         },
@@ -144,6 +148,7 @@ export function createChat(options) {
             const result = await session.request(type, fromPlain(payload), to && normalise(to));
             return result && toPlain(result);
         },
+        pause: () => session.pause(),
         reconnect: () => session.reconnect(),
         close: () => session.stop({ state: 'closed' }),
         logout: () => logOut(session, push),

@@ -1,11 +1,13 @@
 // What a user can do in one chat or group.
 
+import { Draft } from './draft.js';
 import { ChatError, invalid, logUnexpected } from './errors.js';
 import { changeFlags } from './list/flags.js';
-import { derive } from './live.js';
+import { elementsOf } from './messages/data.js';
 import { infoOf } from './messages/files.js';
+import { fold } from './messages/fold.js';
 import { keepMentions, mentionsUser } from './messages/mentions.js';
-import { readUpTo } from './messages/readable.js';
+import { furthest, readUpTo } from './messages/readable.js';
 import { isEvent } from './messages/record.js';
 import { Timeline } from './messages/timeline.js';
 import { Typing } from './messages/typing.js';
@@ -17,6 +19,14 @@ import { serial } from './tasks.js';
 /** @import { Payload } from './outbox/outbox.js' */
 
 const QUOTATION_CHARACTERS = 100;
+const FLAGS = /** @type {const} */ ([
+    'pinned',
+    'muted',
+    'mutedUntil',
+    'mentionsOnly',
+    'archived',
+    'markedUnread',
+]);
 
 /** @param {Pick<api.Message, 'text' | 'file'>} original */
 const quote = ({ text, file }) =>
@@ -24,7 +34,7 @@ const quote = ({ text, file }) =>
 
 /** The payload that repeats a message with another text. @param {api.Message} message @param {string} text */
 function withText(message, text) {
-    const { file, replyTo, elements, isForwarded } = message;
+    const { file, replyTo, isForwarded } = message;
     const reply = replyTo && {
         id: replyTo.id,
         to: replyTo.author,
@@ -39,7 +49,7 @@ function withText(message, text) {
         url: file?.url,
         reply,
         mentions,
-        elements,
+        elements: elementsOf(message),
         isForwarded,
         isEncrypted,
     };
@@ -48,23 +58,28 @@ function withText(message, text) {
 /** @implements {api.Conversation} */
 export class Conversation {
     #parts;
+    #flags;
+    #draft;
     #typing;
     /** The open ones that have all messages. @type {Set<Timeline>} */
     #timelines = new Set();
-    #isEndingMark = false;
     /** Calls enter the outbox in their order, although a file takes longer to store. */
     #inTurn = serial();
 
-    /** @param {import('./chat.js').Parts} parts @param {string} address */
-    constructor(parts, address) {
+    /**
+     * @param {import('./chat.js').Parts} parts
+     * @param {import('./list/pending.js').PendingFlags} flags
+     * @param {string} address
+     */
+    constructor(parts, flags, address) {
         this.address = address;
         this.#parts = parts;
+        this.#flags = flags;
+        this.#draft = new Draft(parts.session, address);
+        this.draft = this.#draft.text;
         this.#typing = new Typing(parts, address);
         this.typing = this.#typing.names;
-        this.draft = derive(
-            parts.session.storage.drafts,
-            (all) => all.find((draft) => draft.conversation === address)?.text ?? '',
-        );
+        this.typists = this.#typing.people;
     }
 
     /** @param {api.TimelineOptions} options */
@@ -79,12 +94,15 @@ export class Conversation {
 
     /** @param {api.Content} content @param {api.SendOptions} options */
     async send(content, options = {}) {
-        const { text, replyTo, mentions, elements } = content;
+        const { text, replyTo, mentions, data } = content;
+        const elements = elementsOf(content);
         if (text !== undefined && typeof text !== 'string')
             throw invalid('The text must be a string.');
         const { blob, ...attachment } = checkAttachment(content);
         if (!text && !attachment.file && !elements?.length)
-            throw invalid('A message needs a text, a file or elements.');
+            throw invalid('A message needs a text, a file, data or elements.');
+        if (data && this.#parts.session.cipher?.isEncrypted(this.address))
+            throw new ChatError('cannot-encrypt', 'An encrypted conversation cannot carry data.');
         const reply = replyTo && {
             id: this.#reference(replyTo),
             to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
@@ -202,12 +220,18 @@ export class Conversation {
         return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
     }
 
-    /** @param {api.Message} message @param {{includesUnreadable?: boolean}} options */
-    markRead(message, { includesUnreadable } = {}) {
+    /** @param {api.Message} given @param {{includesUnreadable?: boolean}} options */
+    markRead(given, { includesUnreadable } = {}) {
         const { markers, unlisted, entries } = this.#parts;
         const shown = [...this.#timelines].map((timeline) => timeline.get().messages);
+        const latest = entries.get(this.address)?.latest;
+        const listed = fold([...(latest ? [latest] : []), ...entries.arrived(this.address)]);
+        const message = [listed, unlisted.messages(this.address), ...shown].reduce(
+            (found, known) => furthest(found, known, (one) => markers.isAt(one)),
+            given,
+        );
         const timeline = shown.find((messages) => messages.some(({ key }) => key === message.key));
-        const counted = entries.get(this.address)?.unread ?? unlisted.summary(this.address).unread;
+        const counted = entries.get(this.address)?.unread || unlisted.summary(this.address).unread;
         const messages = readUpTo(
             message,
             timeline,
@@ -216,11 +240,8 @@ export class Conversation {
         if (includesUnreadable && !isEvent(message) && messages.at(-1)?.key !== message.key)
             markers.markRead([message], { isPrivate: true });
         else if (messages.length > 0) markers.markRead(messages);
-        if (this.#isEndingMark || !unlisted.flags(this.address)?.markedUnread) return;
-        this.#isEndingMark = true;
-        this.setFlags({ markedUnread: false })
-            .catch(logUnexpected)
-            .finally(() => (this.#isEndingMark = false));
+        if (this.#flags.isMarkingUnread(this.address) ?? unlisted.flags(this.address)?.markedUnread)
+            this.setFlags({ markedUnread: false }).catch(logUnexpected);
     }
 
     firstUnread() {
@@ -237,7 +258,11 @@ export class Conversation {
     async setFlags(flags) {
         if (flags.mutedUntil !== undefined && !new Date(flags.mutedUntil).toJSON())
             throw invalid('mutedUntil must be a time in milliseconds since 1970.');
-        await changeFlags(this.#parts, this.address, { ...flags, deleted: undefined });
+        const given = FLAGS.flatMap((name) =>
+            flags[name] === undefined ? [] : [[name, flags[name]]],
+        );
+        if (given.length === 0) throw invalid('No flag is given.');
+        await this.#flags.set(this.address, Object.fromEntries(given));
     }
 
     async delete() {
@@ -248,12 +273,8 @@ export class Conversation {
     }
 
     /** @param {string} text */
-    async setDraft(text) {
-        this.#parts.session.assertRunning();
-        await this.#parts.session.storage.drafts.update((drafts) => {
-            const others = drafts.filter((draft) => draft.conversation !== this.address);
-            return text ? [...others, { conversation: this.address, text }] : others;
-        });
+    setDraft(text) {
+        return this.#draft.set(text);
     }
 
     /** @param {boolean} isTyping */

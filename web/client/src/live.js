@@ -57,6 +57,26 @@ export function derive(source, convert) {
 }
 
 /**
+ * Resolves when a condition holds after a change of these values, or after the time.
+ * @param {() => boolean} holds
+ * @param {{subscribe(listener: () => void): () => void}[]} values
+ * @param {number} timeoutMs
+ * @returns {Promise<void>}
+ */
+export function until(holds, values, timeoutMs) {
+    return new Promise((resolve) => {
+        const finish = () => {
+            clearTimeout(timer);
+            for (const unsubscribe of subscriptions) unsubscribe();
+            resolve();
+        };
+        const timer = setTimeout(finish, timeoutMs);
+        const subscriptions = values.map(({ subscribe }) => subscribe(() => holds() && finish()));
+        if (holds()) finish();
+    });
+}
+
+/**
  * Compares plain data.
  * @param {any} one
  * @param {any} other

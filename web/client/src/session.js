@@ -10,7 +10,7 @@ import {
     offline,
     reasonOf,
 } from './errors.js';
-import { Signal, Value } from './live.js';
+import { Signal, until, Value } from './live.js';
 import { RequestCache } from './protocol/cache.js';
 import { Connection } from './protocol/connection.js';
 import { answerTo, capabilities, findServices, OWN_FEATURES } from './protocol/discovery.js';
@@ -26,6 +26,9 @@ import { backoff } from './tasks.js';
 const CONNECTION_WAIT_MS = 15_000;
 /** A connection that ends sooner counts as a failed attempt. */
 const STABLE_MS = 5000;
+/** How long a pause waits for unsent messages and marks. A phone suspends an app in the background a little later. */
+const FLUSH_MS = 3000;
+const PAUSED = { code: 'paused', message: 'The app has paused the connection.' };
 
 export class Session {
     status = new Value(/** @type {Status} */ ({ state: 'connecting' }));
@@ -61,7 +64,11 @@ export class Session {
     #connections = new Set();
     /** The session's connection, even before it is online. @type {Connection | undefined} */
     #attempt;
-    #endPause = () => {};
+    /** The app's last call of `pause`, until it calls `reconnect`. @type {Promise<void> | undefined} */
+    #pause;
+    /** Whether the last connection was ended for a pause. */
+    #hasPaused = false;
+    #endWait = () => {};
 
     /** @param {Options} options */
     constructor(options) {
@@ -92,19 +99,8 @@ export class Session {
 
     /** Waits a limited time for a connection. */
     async connected() {
-        if (!this.connection && !this.isStopped) {
-            await new Promise((resolve) => {
-                const finish = () => {
-                    clearTimeout(timer);
-                    unsubscribe();
-                    resolve(undefined);
-                };
-                const timer = setTimeout(finish, CONNECTION_WAIT_MS);
-                const unsubscribe = this.status.subscribe(
-                    ({ state }) => state === 'offline' || finish(),
-                );
-            });
-        }
+        const isDecided = () => Boolean(this.connection) || this.isStopped;
+        if (!isDecided()) await until(isDecided, [this.status], CONNECTION_WAIT_MS);
         this.assertRunning();
         if (!this.connection) throw offline();
         return this.connection;
@@ -127,8 +123,41 @@ export class Session {
     }
 
     reconnect() {
+        this.#pause = undefined;
         this.#attempt?.check();
-        this.#endPause();
+        this.#endWait();
+    }
+
+    /** Ends the session, so that the server sends notifications instead. */
+    pause() {
+        /** @type {Promise<void>} */
+        const pause = this.#flush().then(async () => {
+            if (this.#pause !== pause || this.isStopped) return;
+            this.#hasPaused = true;
+            await Promise.all([this.#closeAll(), ...this.savers.map((save) => save())]);
+            if (this.#pause === pause && !this.isStopped)
+                this.status.set({ state: 'offline', error: PAUSED });
+        });
+        return (this.#pause = pause);
+    }
+
+    async #flush() {
+        const { outbox, marks, flags } = this.storage;
+        await this.prepared.then(() => this.storage.load()).catch(logUnexpected);
+        const isDone = () =>
+            !['connecting', 'online'].includes(this.status.get().state) ||
+            (outbox.get().every(({ failure }) => failure) &&
+                marks.get().length + flags.get().length === 0);
+        await until(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
+    }
+
+    #closeAll() {
+        const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
+        return Promise.all(
+            [...this.#connections].map((connection) =>
+                mayResend ? connection.drop() : connection.close(),
+            ),
+        );
     }
 
     /** Ends another tab's session, so that nothing that it has sent can arrive any more. @param {number} tab */
@@ -154,16 +183,11 @@ export class Session {
     async disconnect() {
         this.isStopped = true;
         this.connection = undefined;
-        this.#endPause();
+        this.#endWait();
         const saving = Promise.all(this.savers.map((save) => save()));
 
         if (this.isLoggingOut && this.#attempt) this.#attempt.waits = false;
-        const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
-        await Promise.all(
-            [...this.#connections].map((connection) =>
-                mayResend ? connection.drop() : connection.close(),
-            ),
-        );
+        await this.#closeAll();
         await saving;
         await this.opened.then(() => this.#settleStore()).catch(logUnexpected);
         this.storage.close();
@@ -201,10 +225,15 @@ export class Session {
             if (isPermanent(error) && !connection.fullAddress)
                 return this.stop({ state: 'logged-out', error: reasonOf(error) });
             await new Promise((resolve) => {
-                const timer = setTimeout(resolve, connection.isInDoubt ? 0 : backoff(failures));
-                this.#endPause = () => resolve(clearTimeout(timer));
-                this.status.set({ state: 'offline', error: reasonOf(error) });
+                const waitMs = connection.isInDoubt || this.#hasPaused ? 0 : backoff(failures);
+                const timer = setTimeout(() => this.#pause || resolve(undefined), waitMs);
+                this.#endWait = () => resolve(clearTimeout(timer));
+                this.status.set({
+                    state: 'offline',
+                    error: this.#pause ? PAUSED : reasonOf(error),
+                });
             });
+            this.#hasPaused = false;
         }
     }
 

@@ -154,6 +154,11 @@ export class AccountStorage {
             `${account}/marks`,
             /** @type {import('./messages/markers.js').Mark[]} */ ([]),
         );
+        this.flags = new Stored(
+            store,
+            `${account}/flags`,
+            /** @type {import('./list/pending.js').FlagChange[]} */ ([]),
+        );
         this.#values = [
             this.device,
             this.outbox,
@@ -161,6 +166,7 @@ export class AccountStorage {
             this.invitations,
             this.refusals,
             this.marks,
+            this.flags,
         ];
         /** Each tab follows the server's list by itself, so these are read only once. */
         this.list = Array.from(
@@ -184,9 +190,10 @@ export class AccountStorage {
         });
         this.#share = share;
         this.tab = share?.tab ?? 1;
-        // Version 0.4 of the library leaves these behind when it logs out.
+        // Older versions of the library leave these behind when they log out.
         if (!(await this.device.load())) {
-            if ((await this.marks.load()).length > 0) await this.marks.clear();
+            for (const value of [this.marks, this.flags])
+                if ((await value.load()).length > 0) await value.clear();
             await this.clearList();
         }
         await this.device.update(

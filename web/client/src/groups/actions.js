@@ -228,11 +228,13 @@ export class GroupActions {
                 ),
             );
         }
-        await this.#names.load(members.flatMap((member) => member.address ?? []));
+        const addresses = members.flatMap((member) => member.address ?? []);
+        await this.#names.load(addresses, { withPictures: true });
         return members.map((member) => ({
             ...member,
             ...rightsOver(member, rights, connection.account),
             name: member.address && this.#names.of(member.address),
+            pictureUrl: member.address && this.#names.pictureOf(member.address),
         }));
     }
 

@@ -84,6 +84,14 @@ export class Group {
         return Boolean(this.#facts.isAddedByUser);
     }
 
+    get isAddedByOperator() {
+        return Boolean(this.#facts.details?.isAddedByOperator);
+    }
+
+    get isInviterTrusted() {
+        return Boolean(this.#facts.isInviterTrusted);
+    }
+
     /** Whether the user has answered by writing, and no bookmark records that yet. */
     get needsBookmark() {
         return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
@@ -94,7 +102,7 @@ export class Group {
     }
 
     get hasArchive() {
-        return this.info?.features.includes(ns.MAM) ?? true;
+        return this.info?.features.includes(ns.MAM) ?? this.#facts.details?.hasArchive ?? true;
     }
 
     get isPublic() {
@@ -107,7 +115,9 @@ export class Group {
     }
 
     get showsAddresses() {
-        return this.info?.features.includes('muc_nonanonymous');
+        return (
+            this.info?.features.includes('muc_nonanonymous') ?? this.#facts.details?.showsAddresses
+        );
     }
 
     /** Whether the user's sessions should be in it. After a removal, each connection and each message tries again. */
@@ -133,6 +143,21 @@ export class Group {
         if (this.isListed && !isListed) this.#groups.listed.emit(this.address);
     }
 
+    /** Takes over what the conversation list says. @param {Facts['details']} details @param {Facts} [others] */
+    follow(details, others) {
+        const subscription = this.#groups.areNamed && this.subscribedAs(details?.subscribedAs);
+        const isAddedAgain = details && !this.#facts.details && this.membership === 'removed';
+        this.learn({ details, ...subscription, ...others });
+        if (isAddedAgain) this.update();
+    }
+
+    /** @param {string | undefined} nickname That of the user's subscription, if she has one. @returns {Facts} */
+    subscribedAs(nickname) {
+        if (nickname === undefined) return { isSubscribed: false };
+        if (!this.#joined) this.nickname = nickname;
+        return { isSubscribed: true, isRemoved: false };
+    }
+
     update() {
         if (!this.wantsJoin) this.#leave();
         else if (!this.#joined || this.#joined.error) this.#stay.schedule();
@@ -152,7 +177,7 @@ export class Group {
     /** For a session whose message the group has refused, because it does not know that session. */
     rejoin() {
         this.#forgetSession();
-        // The list lacks a group without messages. Only a member can join a private one, so trying does no harm.
+        // The list may lack the group so far. Only a member can join a private one, so trying does no harm.
         const mayBeMember = this.membership === 'none' && this.isLocal && !this.isPublic;
         if (mayBeMember || this.membership === 'invited')
             this.learn({ listing: 'member', hasWritten: true });
@@ -272,7 +297,9 @@ export class Group {
         this.#forgetSession();
         if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical))
             return this.#stay.schedule(1000);
-        this.learn({ isRemoved: true });
+        // Unlike a kick, this ends when the list has the group again.
+        const isExpelled = affiliation === 'none' || affiliation === 'outcast';
+        this.learn({ isRemoved: true, ...(isExpelled && { details: undefined }) });
         this.#groups.outdated.emit(this.address);
     }
 
@@ -282,7 +309,7 @@ export class Group {
         if (!nickname) return { author: ROOM };
 
         // An occupant could put an address into a live message. The archive appends its own, as Eider does for a subscriber.
-        const isTrusted = isArchived || (this.isSubscribed && this.isLocal);
+        const isTrusted = isArchived || (stanza.parent && this.isLocal);
         const stated = isTrusted
             ? stanza.getChildren('x', ns.MUC_USER).at(-1)?.getChild('item')?.attrs.jid
             : undefined;

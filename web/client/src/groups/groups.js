@@ -1,4 +1,4 @@
-// The user's groups, from bookmarks (XEP-0402) and subscriptions (MUC/Sub), and the invitations to others.
+// The user's groups, from the conversation list and her bookmarks (XEP-0402), and the invitations to others.
 
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal, logUnexpected } from '../errors.js';
@@ -13,6 +13,7 @@ import { Group } from './group.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
 /** @import { Connection } from '../protocol/connection.js' */
+/** @import { Invitation } from '../storage.js' */
 
 const INVITATIONS_MAX = 100;
 
@@ -31,9 +32,17 @@ export class Groups {
     listed = new Signal();
     /** A known group to which an invitation has arrived. @type {Signal<Group>} */
     invited = new Signal();
+    /** The address of a group whose invitation waits for `releaseInvitations`. @type {Signal<string>} */
+    held = new Signal();
+    /** Whether the conversation list has every group of this server in which the user takes part. */
+    areNamed = true;
     /** @type {Map<string, Group>} */
     #groups = new Map();
     #session;
+    /** A backend's invitations, by group. They are dropped if it has subscribed the user too. @type {Map<string, Invitation>} */
+    #held = new Map();
+    /** The connection that has loaded the subscriptions. @type {Connection | undefined} */
+    #subscribedOn;
 
     /** @param {import('../session.js').Session} session @param {import('../people/profiles.js').Profiles} profiles */
     constructor(session, profiles) {
@@ -80,7 +89,7 @@ export class Groups {
         return isLocal ? this.get(address) : this.#groups.get(address);
     }
 
-    /** @param {import('../storage.js').Invitation} invitation */
+    /** @param {Invitation} invitation */
     addInvitation(invitation) {
         return this.#session.storage.invitations.update((all) =>
             [...all.filter(({ group }) => group !== invitation.group), invitation].slice(
@@ -112,37 +121,48 @@ export class Groups {
         this.outdated.emit(address);
     }
 
+    /**
+     * The list of Eider 0.5 lacks the subscriptions (MUC/Sub), and the groups without a message.
+     * @param {Connection} connection
+     * @param {boolean} areNamed What the list's last answer has said.
+     */
+    async noteList(connection, areNamed) {
+        if (areNamed) this.#subscribedOn = undefined;
+        else if (this.#subscribedOn !== connection) await this.#loadSubscriptions(connection);
+        if (areNamed === this.areNamed) return;
+        this.areNamed = areNamed;
+        this.#applyInvitations();
+    }
+
     /** @param {Connection} connection */
-    async #load(connection) {
+    async #loadSubscriptions(connection) {
         const { cache, services } = this.#session;
-        const service = services?.rooms;
-        const [bookmarks, subscriptions] = await Promise.all([
-            itemsOf(cache.get(connection, pubsub(xml('items', { node: ns.BOOKMARKS })))),
-            service
-                ? cache
-                      .get(connection, xml('subscriptions', { xmlns: ns.MUCSUB }), service)
-                      .catch(ignoreRefusal)
-                : undefined,
-        ]);
-        /** @type {Map<Group, import('./membership.js').Facts>} */
-        const facts = new Map();
-        for (const item of bookmarks)
-            facts.set(this.get(item.attrs.id ?? ''), {
-                bookmark: item.getChild('conference', ns.BOOKMARKS),
-            });
-        for (const { attrs } of subscriptions?.getChildren('subscription') ?? []) {
-            const group = Object.assign(this.get(attrs.jid ?? ''), { nickname: attrs.nick });
-            facts.set(group, { ...facts.get(group), isSubscribed: true });
-        }
+        const request = xml('subscriptions', { xmlns: ns.MUCSUB });
+        const result = services?.rooms
+            ? await cache.get(connection, request, services.rooms).catch(ignoreRefusal)
+            : undefined;
+        const nicknames = new Map(
+            result
+                ?.getChildren('subscription')
+                .map(({ attrs }) => [this.get(attrs.jid ?? ''), attrs.nick ?? '']),
+        );
+        for (const group of this.all()) group.learn(group.subscribedAs(nicknames.get(group)));
+        this.#subscribedOn = connection;
+    }
+
+    /** A group without a bookmark is joined only after the list has been compared. @param {Connection} connection */
+    async #load(connection) {
+        const items = await itemsOf(
+            this.#session.cache.get(connection, pubsub(xml('items', { node: ns.BOOKMARKS }))),
+        );
+        const bookmarks = new Map(
+            items.map((item) => [
+                this.get(item.attrs.id ?? ''),
+                item.getChild('conference', ns.BOOKMARKS),
+            ]),
+        );
         for (const group of this.all()) {
-            group.learn({
-                bookmark: undefined,
-                isSubscribed: false,
-                listing: undefined,
-                ...facts.get(group),
-            });
-            if (group.membership === 'removed' && group.isSubscribed)
-                group.learn({ isRemoved: false });
+            group.learn({ bookmark: bookmarks.get(group), listing: undefined });
             if (group.bookmark && group.wantsJoin)
                 this.removeInvitation(group.address).catch(logUnexpected);
         }
@@ -153,7 +173,8 @@ export class Groups {
         const added = new Set(
             invitations.filter(({ isMember }) => isMember).map(({ group }) => this.get(group)),
         );
-        for (const group of this.all()) group.learn({ isAdded: added.has(group) });
+        for (const group of this.all())
+            group.learn({ isAdded: !this.areNamed && added.has(group) });
     }
 
     /** @param {Element} stanza */
@@ -167,6 +188,8 @@ export class Groups {
     #receiveNotice(stanza) {
         const group = this.find(stanza.attrs.from ?? '');
         if (!group) return;
+        const notice = eventOf(stanza, ns.MUCSUB_CONFIG)?.getChild('item')?.getChild('message');
+        if (notice?.getChild('members-changed', ns.EIDER_MEMBERSHIP)) return group.noteMembers();
         if (stanza.getChild('x', ns.MUC_USER)?.getChild('item')) group.noteMembers();
 
         const change = eventOf(stanza, ns.MUCSUB_SUBSCRIBERS)
@@ -213,14 +236,34 @@ export class Groups {
         const invitation = stanza && stanza.attrs.type !== 'groupchat' && readInvitation(stanza);
         if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
 
+        const { group, from, isDirect } = invitation;
+        if (from !== group || isDirect || !this.find(group)?.isLocal)
+            return this.#keepInvitation(invitation);
+        this.#held.set(group, invitation);
+        this.held.emit(group);
+    }
+
+    /** @param {(address: string) => boolean} isKnown Whether the list's entry for a group is current. */
+    releaseInvitations(isKnown) {
+        for (const [address, invitation] of this.#held) {
+            if (isKnown(address) && this.#held.delete(address)) this.#keepInvitation(invitation);
+        }
+    }
+
+    /** @param {Invitation} invitation */
+    #keepInvitation(invitation) {
         // Anybody can send a direct invitation, so it must not hide who has made the user a member.
         const stored = this.#session.storage.invitations.get();
         const hasMediated = stored.some((one) => one.group === invitation.group && !one.isDirect);
         if (invitation.isDirect && hasMediated) return;
 
-        const known = this.#groups.get(invitation.group);
+        const known = invitation.isDirect
+            ? this.#groups.get(invitation.group)
+            : this.find(invitation.group);
         if (known?.isSubscribed || (known?.bookmark && known.wantsJoin)) return known.update();
-        if (known?.bookmark) this.outdated.emit(known.address);
+        // A cluster that is being upgraded may not report the new membership.
+        const isUnlisted = known?.isLocal && this.areNamed && known.membership === 'none';
+        if (known?.bookmark || isUnlisted) this.outdated.emit(invitation.group);
         if (known) this.invited.emit(known);
         this.addInvitation(invitation).then(() => known?.update(), logUnexpected);
     }
@@ -229,7 +272,7 @@ export class Groups {
 /**
  * XEP-0045 §7.8.2, XEP-0249
  * @param {Element} stanza
- * @returns {import('../storage.js').Invitation | undefined}
+ * @returns {Invitation | undefined}
  */
 export function readInvitation(stanza) {
     const sender = bare(stanza.attrs.from ?? '');

@@ -41,7 +41,9 @@ export function followInviters({ session, groups, contacts }) {
 
     /** @param {Connection} connection @param {Group} group */
     async function findInviter(connection, group) {
-        const archived = await readArchivedInvitation(connection, group.address);
+        const archived = group.isAddedByOperator
+            ? undefined
+            : await readArchivedInvitation(connection, group.address);
         const stored = session.storage.invitations.get().find((one) => one.group === group.address);
         invitations.set(group, archived ?? stored);
         group.learn({ isInviterTrusted: isTrusted(group) });

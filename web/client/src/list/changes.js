@@ -1,5 +1,6 @@
 // Refreshes cached conversations after events, and updates group membership from them.
 
+import { logUnexpected } from '../errors.js';
 import { OWN } from '../messages/record.js';
 import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
@@ -18,18 +19,21 @@ export function followChanges(parts) {
         if (entries.get(address) || entries.isStale(address) || !entries.isCurrent)
             entries.refresh(address);
     }
-    /** @param {string} address */
-    function tellGroup(address) {
-        const entry = entries.get(address);
-        // A deleted conversation leaves the list, but its next message must still arrive.
-        if (entry?.isGroup && !entries.isOutdated(address))
-            groups.get(address).learn({
-                listing: entry.left ? 'left' : 'member',
-                isAddedByUser: entry.isAddedByUser,
-            });
+    /** @param {import('../groups/group.js').Group | undefined} group */
+    function tellGroup(group) {
+        if (!group || entries.isOutdated(group.address)) return;
+        const entry = entries.get(group.address);
+        if (entry?.isGroup) {
+            const { left, isAddedByUser } = entry;
+            group.follow(entry.group, { listing: left ? 'left' : 'member', isAddedByUser });
+            if (group.isSubscribed) groups.removeInvitation(group.address).catch(logUnexpected);
+        } else if (groups.areNamed) {
+            group.follow(undefined, { listing: undefined });
+        }
     }
 
     feed.arrived.on((arrival) => receive(parts, arrival));
+    feed.rewritten.on((group) => (group ? entries.refresh(group) : entries.refreshAll()));
     markers.moved.on(refreshListed);
     profiles.changed.on(refreshListed);
     contacts.blocked.subscribe(() => entries.refreshAll());
@@ -39,6 +43,8 @@ export function followChanges(parts) {
     });
 
     groups.outdated.on((address) => entries.refresh(address));
+    groups.held.on((address) => entries.isCurrent && entries.refresh(address));
+    entries.settled.on(() => groups.releaseInvitations((address) => !entries.isStale(address)));
     groups.changed.on((address) => {
         const name = groups.find(address)?.info?.name;
         const entry = entries.get(address);
@@ -50,8 +56,8 @@ export function followChanges(parts) {
         // What was written before the join has not arrived.
         if (latest || groups.get(address).isLocal) entries.refreshAll();
     });
-    entries.changed.on((addresses) => addresses.forEach(tellGroup));
-    entries.compared.on(() => entries.addresses().forEach(tellGroup));
+    entries.changed.on((addresses) => addresses.forEach((one) => tellGroup(groups.find(one))));
+    entries.compared.on(() => groups.all().forEach(tellGroup));
     followMutes(parts);
 }
 

@@ -141,7 +141,8 @@ export class Entries {
     #restore(entries) {
         if (entries.size === 0 && this.saved.others.length === 0) return;
         this.all = entries;
-        for (const [address, { isGroup }] of entries) if (isGroup) this.#groups.get(address);
+        for (const [address, { isGroup, group }] of entries)
+            if (isGroup) this.#groups.get(address).follow(group);
         this.changed.emit([]);
     }
 
@@ -174,6 +175,7 @@ export class Entries {
             const known = this.#versions();
             const differences = known && (await compare(connection, known).catch(ignoreRefusal));
             if (differences) {
+                await this.#groups.noteList(connection, differences.namesGroups);
                 for (const address of differences.changed) this.#stale.set(address, undefined);
                 this.#hasVersions = true;
                 this.#apply(new Map(), differences.removed, differences.isComplete);
@@ -192,6 +194,7 @@ export class Entries {
     async #readAll(connection, firstPage = this.#firstPage) {
         this.#firstPage = undefined;
         const list = await readInbox(connection, this.#groups, firstPage).catch(ignoreRefusal);
+        if (!list) await this.#groups.noteList(connection, false);
         const {
             entries = new Map(),
             isComplete = true,
@@ -220,7 +223,7 @@ export class Entries {
             if (addresses.length > 0) await this.#read(connection, addresses, covered);
             else this.#forgetArrived(covered);
         } catch (error) {
-            for (const address of addresses) this.#stale.set(address, undefined);
+            for (const [address] of causes) this.#stale.set(address, undefined);
             throw error;
         } finally {
             this.#reading.clear();
@@ -237,7 +240,7 @@ export class Entries {
             return this.changed.emit([]);
         }
 
-        const entries = await readEntries(page.results, this.#groups);
+        const entries = await readEntries(connection, page, this.#groups);
         const missing = addresses.filter((address) => !entries.has(address));
         // A page ends early if its messages are large.
         const isCut =
@@ -283,8 +286,12 @@ export class Entries {
     #apply(entries, missing, isComplete) {
         this.all ??= new Map();
         const removed = isComplete ? missing : [];
-        for (const [address, entry] of entries)
-            this.#set(address, { profileName: this.get(address)?.profileName, ...entry });
+        for (const [address, entry] of entries) {
+            const { profileName, latest } = this.get(address) ?? {};
+            // A group's message may be in the database that is down. Without a version, the entry is read again.
+            const kept = !isComplete && latest && !entry.latest && { latest, version: undefined };
+            this.#set(address, { profileName, ...entry, ...kept });
+        }
         for (const address of removed) this.#set(address, undefined);
         if (!isComplete) this.refreshAll(VERIFY_MS);
         this.changed.emit([...entries.keys(), ...removed]);

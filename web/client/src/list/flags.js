@@ -1,7 +1,7 @@
 // Changes the flags of a conversation, or deletes it.
 //
-// The server can archive, mark and delete only what is in its list. For a remote, open or empty group, these marks are stored in
-// the bookmark (XEP-0402). `archived` and `unread` name the last message, so that the next one ends them.
+// The server can archive, mark and delete only what is in its list. For a remote or open group, or one without an archive, these
+// marks are stored in the bookmark (XEP-0402). `archived` and `unread` name the last message, so that the next one ends them.
 
 import { xml } from '../../vendor/xmpp.js';
 import { ChatError, ignoreRefusal } from '../errors.js';

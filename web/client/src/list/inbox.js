@@ -4,6 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { decryptRows } from '../cipher.js';
 import { ChatError, ignoreRefusal, logUnexpected } from '../errors.js';
 import { collect, readRow } from '../messages/archive.js';
+import { readData } from '../messages/data.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 import { readReaction } from './reactions.js';
@@ -13,11 +14,25 @@ import { readReaction } from './reactions.js';
 /** @import { Connection } from '../protocol/connection.js' */
 
 /**
+ * How the user takes part in a group. Eider 0.5 does not say that, and lists only the groups with a message.
+ * @typedef {object} ListedGroup
+ * @property {string} [subscribedAs] The nickname of her subscription (MUC/Sub).
+ * @property {boolean} isAddedByOperator
+ * @property {boolean} isPublic
+ * @property {boolean} showsAddresses
+ * @property {boolean} hasArchive
+ * @property {boolean} isDeleted Whether she has deleted its messages, and no other has come since.
+ * @property {import('../../api.js').Data} [data]
+ */
+
+/**
  * @typedef {object} EntryDetails
  * @property {string} [version]
  * @property {string} [name]
  * @property {string} [profileName] The name in a person's vCard, which takes another request.
+ * @property {string} [pictureUrl]
  * @property {boolean} isGroup
+ * @property {ListedGroup} [group]
  * @property {boolean} isInvitation Whether its latest message is an invitation from that address.
  * @property {boolean} left
  * @property {boolean} [isAddedByUser] Whether a user, and not an operator, is known to have made the account a member.
@@ -51,6 +66,7 @@ export function changeRequest(jid, flags) {
     const read = markedUnread === undefined ? undefined : !markedUnread;
     return xml('conversation', {
         xmlns: ns.CONVERSATIONS,
+        groups: 'all',
         jid,
         pinned,
         muted,
@@ -94,13 +110,15 @@ export async function inboxPage(connection, { after, addresses = [] } = {}) {
     const request = xml(
         'inbox',
         { xmlns: ns.INBOX },
-        xml('select', { xmlns: ns.CONVERSATIONS }, items),
+        xml('select', { xmlns: ns.CONVERSATIONS, groups: 'all' }, items),
         paging,
     );
     const { results, fin } = await collect(connection, 'get', connection.account, () => request);
+    const select = fin?.getChild('select', ns.CONVERSATIONS);
     return {
         results,
-        hasVersions: Boolean(fin?.getChild('select', ns.CONVERSATIONS)),
+        hasVersions: Boolean(select),
+        namesGroups: select?.attrs.groups === 'all',
         isComplete: fin?.attrs.complete !== 'false',
         /** The number of selected conversations on all pages. */
         count: Number(fin?.getChild('set')?.getChildText('count') ?? Infinity),
@@ -127,8 +145,27 @@ async function readLatest(result, groups) {
     }
 }
 
-/** @param {Element[]} results @param {import('../groups/groups.js').Groups} groups */
-export async function readEntries(results, groups) {
+/** @param {Element} group @param {Element | undefined} state @returns {ListedGroup} */
+function readGroup(group, state) {
+    const { nick, open, anonymous, unarchived } = group.attrs;
+    return {
+        subscribedAs: nick,
+        isAddedByOperator: group.attrs['added-by'] === 'operator',
+        isPublic: isTrue(open),
+        showsAddresses: !isTrue(anonymous),
+        hasArchive: !isTrue(unarchived),
+        isDeleted: isTrue(state?.attrs.deleted),
+        data: readData(group),
+    };
+}
+
+/**
+ * @param {Connection} connection
+ * @param {{results: Element[], namesGroups: boolean}} page
+ * @param {import('../groups/groups.js').Groups} groups
+ */
+export async function readEntries(connection, { results, namesGroups }, groups) {
+    await groups.noteList(connection, namesGroups);
     /** @type {Map<string, Entry>} */
     const entries = new Map();
     for (const result of results) {
@@ -136,7 +173,8 @@ export async function readEntries(results, groups) {
         const address = entry?.attrs.jid ?? '';
         const state = entry?.getChild('conversation', ns.CONVERSATIONS);
         const message = result.getChild('result')?.getChild('forwarded')?.getChild('message');
-        const isGroup = message?.attrs.type === 'groupchat';
+        const group = entry?.getChild('group', ns.CONVERSATIONS);
+        const isGroup = Boolean(group) || message?.attrs.type === 'groupchat';
         // The list also has the groups of the server's other hosts.
         if (isGroup) groups.get(address);
         const latest = await readLatest(result, groups);
@@ -145,7 +183,9 @@ export async function readEntries(results, groups) {
             ...readFlags(state),
             version: entry?.getChild('version', ns.CONVERSATIONS)?.text(),
             name: state?.attrs.name,
+            pictureUrl: state?.attrs.picture,
             isGroup,
+            group: group && readGroup(group, state),
             isInvitation:
                 message?.attrs.from === address &&
                 Boolean(message.getChild('x', ns.MUC_USER)?.getChild('invite')),
@@ -168,8 +208,8 @@ export async function readInbox(connection, groups, firstPage = inboxPage(connec
     const entries = new Map();
     let isComplete = true;
     for (let pages = 1, request = firstPage; ; pages++) {
-        const { results, hasVersions, total, ...page } = await request;
-        const found = await readEntries(results, groups);
+        const { hasVersions, total, ...page } = await request;
+        const found = await readEntries(connection, page, groups);
         for (const [address, entry] of found) entries.set(address, entry);
         isComplete &&= page.isComplete;
         const after = [...found.keys()].at(-1);

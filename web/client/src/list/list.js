@@ -16,6 +16,7 @@ import { readFlags, readMuted } from './inbox.js';
 
 /** Each connection reads the vCard names of this many conversations again. Others are read when their entry changes. */
 const RECENT_NAMES = 50;
+const NO_MESSAGES = { latest: undefined, unread: 0, mentioned: false, reaction: undefined };
 
 export class List {
     summaries = new Value(/** @type {ConversationSummary[] | undefined} */ (undefined));
@@ -167,7 +168,9 @@ export class List {
             const isProvisional =
                 unsent.has(address) || recent.has(address) || entries.arrived(address).length > 0;
             const isListed =
-                isProvisional || this.#entry(address) || (group?.bookmark && group.wantsJoin);
+                isProvisional ||
+                isShown(this.#entry(address), group) ||
+                (group?.bookmark && group.wantsJoin);
             const summary =
                 saved.find((one) => one.address === address) ??
                 (isListed ? this.#summarise(address, unsent.has(address)) : undefined);
@@ -200,8 +203,7 @@ export class List {
     /** @param {MessageRecord | undefined} record */
     #preview(record) {
         if (!record || this.#previews.has(record)) return record && this.#previews.get(record);
-        const [message] = fold([record]);
-        this.#previews.set(record, message && withoutAddress(message));
+        this.#previews.set(record, fold([record])[0]);
         return this.#previews.get(record);
     }
 
@@ -275,11 +277,19 @@ export class List {
         const group = groups.find(address);
         const entry = this.#entry(address);
         const listed = this.#listed(address);
-        const flags = listed ?? this.#unlistedFlags(address);
-        const recent = unlisted.summary(address);
+        const flags = { ...(listed ?? this.#unlistedFlags(address)) };
+        // The bookmark has the marks of a group without an archive, and those that Eider 0.5 could not store for an empty one.
+        const marks = listed && !listed.latest ? unlisted.flags(address) : undefined;
+        flags.archived ||= Boolean(marks?.archived);
+        flags.markedUnread ||= Boolean(marks?.markedUnread);
+
+        // Other devices can no longer read such a group, and know it only from its bookmark.
+        const isOutside = !entry && group?.membership === 'removed';
+        const recent = isOutside ? NO_MESSAGES : unlisted.summary(address);
         const { latest, unread, mentioned, reaction } =
             listed && timeOf(listed) >= timeOf(recent) ? listed : recent;
-        const preview = latest && withoutAddress(latest);
+        const showsAddresses = entry ? entry.group?.showsAddresses : group?.showsAddresses;
+        const preview = latest && !showsAddresses ? withoutAddress(latest) : latest;
         const unsent = hasUnsent
             ? fold(outbox.records(address), { hasOlder: true })
                   .filter((one) => !one.retracted)
@@ -289,19 +299,22 @@ export class List {
             entry?.left || (group?.bookmark && !group.wantsJoin && !group.isSubscribed),
         );
         const ownName = group
-            ? group.info?.name || group.bookmark?.attrs.name
+            ? (!isOutside && group.info?.name) || group.bookmark?.attrs.name
             : names.of(address) || entry?.profileName;
+        const isPublic = Boolean(entry?.group?.isPublic ?? group?.isPublic);
         return {
             ...flags,
             address,
             name: contacts.items.get(address)?.attrs.name || entry?.name || ownName || undefined,
+            pictureUrl: entry?.pictureUrl,
+            data: entry?.group?.data,
             isGroup: Boolean(group),
-            isPublic: Boolean(group?.isPublic),
+            isPublic,
             left: flags.left || hasLeft || group?.membership === 'removed',
             mayRejoin: Boolean(entry && hasLeft),
             unread: flags.markedUnread ? unread || 1 : unread,
             mentionsOnly: Boolean(
-                group && (flags.mentionsOnly ?? (group.isPublic && !group.isSubscribed)),
+                group && (flags.mentionsOnly ?? (isPublic && !group.isSubscribed)),
             ),
             mentioned,
             reaction,
@@ -313,17 +326,28 @@ export class List {
     }
 }
 
+/**
+ * Whether an entry is a row of the list. A group without a message is one only if the user takes part.
+ * @param {import('./inbox.js').Entry | undefined} entry
+ * @param {import('../groups/group.js').Group | undefined} group
+ */
+function isShown(entry, group) {
+    if (!entry?.group || entry.latest) return Boolean(entry);
+    if (entry.left || entry.group.isDeleted) return false;
+    return group?.isSubscribed || group?.isAddedByOperator || group?.isInviterTrusted;
+}
+
 /** @param {{latest?: {time: number}}} summary */
 const timeOf = ({ latest }) => latest?.time ?? 0;
 
 /** @param {ConversationSummary} one @param {ConversationSummary} other */
-const byRank = (one, other) =>
+export const byRank = (one, other) =>
     Number(other.pinned) - Number(one.pinned) ||
     timeOf(other) - timeOf(one) ||
     (one.address < other.address ? -1 : 1);
 
 /**
- * The server's list lacks the addresses behind nicknames. They are left out, so that all devices show the same.
+ * The list of an anonymous group or of Eider 0.5 lacks the address behind a nickname. All devices must show the same.
  * @param {Message} message
  */
 const withoutAddress = (message) =>

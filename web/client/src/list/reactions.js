@@ -14,8 +14,8 @@ import * as ns from '../protocol/ns.js';
  */
 export function readReaction(entry, isGroup) {
     const reaction = entry?.getChild('reaction', ns.CONVERSATIONS);
-    const { id = '', from = '' } = reaction?.attrs ?? {};
-    const author = isGroup ? { nickname: resourceOf(from) } : { sender: bare(from) };
+    const { id = '', from = '', jid } = reaction?.attrs ?? {};
+    const author = isGroup ? { nickname: resourceOf(from), sender: jid } : { sender: bare(from) };
     return (
         reaction && {
             id,

@@ -20,13 +20,13 @@ export class Unlisted {
     #loaded = new Set();
     #parts;
 
-    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'markers'>} parts */
+    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers'>} parts */
     constructor(parts) {
         this.#parts = parts;
         parts.session.online.on(() => this.#loaded.clear());
         parts.groups.cleared.on((address) => this.forget(address));
-        for (const { on } of [parts.groups.entered, parts.groups.cleared]) {
-            on((address) => this.#loaded.delete(address) && this.load(address));
+        for (const { on } of [parts.groups.entered, parts.groups.cleared, parts.feed.rewritten]) {
+            on((address = '') => this.#loaded.delete(address) && this.load(address));
         }
     }
 
@@ -71,9 +71,14 @@ export class Unlisted {
         }).schedule();
     }
 
+    /** @param {string} address */
+    messages(address) {
+        return this.#recent.get(address)?.messages ?? [];
+    }
+
     /** The same on all devices, until the next message. @param {string} address */
     lastId(address) {
-        const ids = this.#recent.get(address)?.messages.at(-1)?.ids;
+        const ids = this.messages(address).at(-1)?.ids;
         return ids?.stanza ?? ids?.id ?? 'empty';
     }
 
@@ -86,7 +91,7 @@ export class Unlisted {
 
     /** @param {string} address */
     summary(address) {
-        const messages = this.#recent.get(address)?.messages ?? [];
+        const messages = this.messages(address);
         const lastRead = messages
             .map((message) => message.isOwn || this.#parts.markers.isAt(message))
             .lastIndexOf(true);

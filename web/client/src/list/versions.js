@@ -30,12 +30,13 @@ export async function compare(connection, known) {
     /** @type {Map<string, string | undefined>} */
     const current = new Map();
     let isComplete = true;
+    let namesGroups = true;
     /** @type {string | undefined} */
     let start;
     do {
         const result = await connection.request(
             'get',
-            xml('compare', { xmlns: ns.CONVERSATIONS, start }, sums),
+            xml('compare', { xmlns: ns.CONVERSATIONS, groups: 'all', start }, sums),
         );
         for (const bucket of result?.getChildren('bucket') ?? []) {
             buckets.add(bucket.attrs.id);
@@ -43,6 +44,7 @@ export async function compare(connection, known) {
                 current.set(attrs.jid ?? '', attrs.version);
         }
         isComplete &&= result?.attrs.complete !== 'false';
+        namesGroups &&= result?.attrs.groups === 'all';
         start = result?.attrs.next;
     } while (start);
 
@@ -54,5 +56,6 @@ export async function compare(connection, known) {
             buckets.has(bucketOf(version)) && !current.has(address) ? address : [],
         ),
         isComplete,
+        namesGroups,
     };
 }

@@ -16,13 +16,16 @@ export function announceMessages(feed) {
     /** The newest messages, so that a later part can be reported under the key of its original. @type {MessageRecord[]} */
     let originals = [];
 
-    feed.arrived.on(({ record, stanza }) => {
+    feed.arrived.on(({ record, stanza, isDelayed }) => {
         if (record.kind !== 'message' || record.author === OWN || record.isStep) return;
+        /** @param {import('../../api.js').Message} message */
+        const announce = (message) =>
+            announced.emit(isDelayed ? { ...message, isDelayed } : message);
         const { text, file, sources } = record.content;
         if (!record.target && !sources) {
             originals = [...originals, record].slice(-ORIGINALS_MAX);
             // A file that is only announced is reported with its URL.
-            if (text || !file || file.url) announced.emit(fold([record])[0]);
+            if (text || !file || file.url) announce(fold([record])[0]);
             return;
         }
 
@@ -34,7 +37,7 @@ export function announceMessages(feed) {
         const before = fold(versions);
         const messages = fold([...versions, record]);
         const changed = messages.find((message, position) => !isEqual(message, before[position]));
-        if (changed) announced.emit(changed);
+        if (changed) announce(changed);
     });
     return announced.on;
 }

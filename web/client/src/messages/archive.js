@@ -55,6 +55,19 @@ export function readRow(stanza, reader) {
     };
 }
 
+/** The marker for which a `<reader/>` stands. @param {Element} element @param {string} group @param {Reader} reader */
+function markerOf({ attrs }, group, reader) {
+    const { id, nick = '', jid } = attrs;
+    const marker = xml(
+        'message',
+        { type: 'groupchat', from: `${group}/${nick}`, id: `read ${id}` },
+        xml('displayed', { xmlns: ns.MARKERS, id }),
+        xml('occupant-id', { xmlns: ns.OCCUPANT_ID, id: attrs['occupant-id'] }),
+        xml('x', { xmlns: ns.MUC_USER }, xml('item', { jid })),
+    );
+    return readRecord(marker, reader, {});
+}
+
 /** The time is for a search, whose results lack the marked row. @param {Row} row @param {Element['attrs']} [marks] */
 const isDeleted = ({ id, record }, marks) =>
     id === marks?.deleted || Number(record?.time) < Number(marks?.['deleted-at']);
@@ -65,19 +78,22 @@ export class Archive {
     #address;
     #group;
     #selectsFiles;
+    #listsReaders;
 
     /**
      * @param {Connection} connection
      * @param {import('../groups/groups.js').Groups} groups
      * @param {string} [address] A conversation. Without it, the archive has all one-to-one chats.
-     * @param {{onlyFiles?: boolean}} [options] The archive may then leave out the rows that do not concern a file.
+     * @param {{onlyFiles?: boolean, withReaders?: boolean}} [options] The archive may then leave out the rows that do not concern
+     *     a file, or return each reader's furthest marker as `readers` instead of all markers as rows.
      */
-    constructor(connection, groups, address, { onlyFiles = false } = {}) {
+    constructor(connection, groups, address, { onlyFiles = false, withReaders = false } = {}) {
         this.#connection = connection;
         this.#groups = groups;
         this.#address = address;
         this.#group = address ? groups.find(address) : undefined;
         this.#selectsFiles = onlyFiles && this.#group?.isLocal !== false;
+        this.#listsReaders = withReaders && Boolean(this.#group);
     }
 
     /** @param {Query} query */
@@ -110,11 +126,12 @@ export class Archive {
             before !== undefined && xml('before', {}, before),
             after && xml('after', {}, after),
         );
+        const option = this.#listsReaders && xml('readers', { xmlns: ns.EIDER_MAM });
         const { results, fin } = await collect(
             this.#connection,
             'set',
             group?.address ?? this.#connection.account,
-            (queryid) => xml('query', { xmlns: ns.MAM, queryid }, filter, paging),
+            (queryid) => xml('query', { xmlns: ns.MAM, queryid }, filter, paging, option),
         ).catch(expectReturn);
 
         // Reading a row teaches its group who is behind an occupant id, so a group's archive must not reach other groups.
@@ -140,8 +157,12 @@ export class Archive {
         const isLast = isTrue(fin?.attrs.complete);
         const first = isLast ? undefined : fin?.getChild('set')?.getChildText('first');
         const compared = fin?.getChild('whole-words', ns.EIDER_MAM)?.attrs.beyond;
+        const readers = fin?.getChild('readers', ns.EIDER_MAM)?.getChildren('reader') ?? [];
         return {
             rows: rows.slice(deleted),
+            readers: readers.flatMap(
+                (one) => (group && markerOf(one, group.address, reader)) ?? [],
+            ),
             isComplete: isLast || rows.length === 0 || deleted > 0,
             /** Where a search continues backwards, which it can after an empty page too. */
             olderBefore: deleted > 0 ? undefined : (compared ?? first ?? undefined),
@@ -153,18 +174,20 @@ export class Archive {
      * that row has been deleted or hidden.
      * @param {(row: Row) => boolean} isWanted
      * @param {string} end The id before which it starts instead.
-     * @returns {Promise<{rows: Row[], isFound: boolean, isComplete: boolean}>}
+     * @returns {Promise<{rows: Row[], readers: MessageRecord[], isFound: boolean, isComplete: boolean}>}
      */
     async backTo(isWanted, rowsMax = Infinity, end = '') {
         /** @type {Row[]} */
         let rows = [];
+        const readers = [];
         for (let max = 4; ; max = Math.min(max * 5, PAGE_ROWS_MAX)) {
             const before = rows[0]?.id ?? end;
             const page = await this.page({ before, max });
             const position = page.rows.map(isWanted).lastIndexOf(true);
             rows = [...page.rows.slice(Math.max(position, 0)), ...rows];
+            readers.push(...page.readers);
             if (position >= 0 || page.isComplete || rows.length >= rowsMax) {
-                return { rows, isFound: position >= 0, isComplete: page.isComplete };
+                return { rows, readers, isFound: position >= 0, isComplete: page.isComplete };
             }
             if (rows[0].id === before)
                 throw new ChatError('unsupported', 'The archive does not support paging.');

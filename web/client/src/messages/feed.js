@@ -30,6 +30,8 @@ export class Feed {
     arrived = new Signal();
     /** The address of a conversation that the user has deleted. @type {Signal<string>} */
     deleted = new Signal();
+    /** Rows were deleted or replaced in the archive of this group, or else of the account. @type {Signal<string | undefined>} */
+    rewritten = new Signal();
     /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
     stepsEnded = new Signal();
     /** Encrypted messages may now read differently. @type {Signal<void>} */
@@ -54,9 +56,13 @@ export class Feed {
         this.#session = session;
         this.#groups = groups;
         session.stanzas.on((outer) => {
+            const isNotice = outer.attrs.type === 'headline' && session.isFromAccount(outer);
+            if (isNotice && outer.getChild('history-changed', ns.CONVERSATIONS))
+                return this.rewritten.emit(undefined);
             const stanza = unwrap(outer, session.account);
             const record = stanza && readRecord(stanza, groups);
             if (!stanza || !record) return;
+            if (record.kind === 'rewrite') return this.rewritten.emit(record.conversation);
             if (isEdit(record) && !record.ids.stanza && stanza.getChild('no-store', ns.HINTS))
                 record.isStep = true;
             const isDelayed = [outer, stanza].some((one) => one.getChild('delay', ns.DELAY));

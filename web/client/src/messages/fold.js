@@ -5,7 +5,7 @@ import { withOutcome } from './calls.js';
 import { withSources } from './files.js';
 import { isEvent, OWN, ROOM } from './record.js';
 
-/** @import { Message } from '../../api.js' */
+/** @import { Message, Person } from '../../api.js' */
 /** @import { MessageRecord } from './record.js' */
 
 /**
@@ -13,12 +13,12 @@ import { isEvent, OWN, ROOM } from './record.js';
  * @typedef {object} Item
  * @property {MessageRecord} record
  * @property {import('./record.js').Content} [content]
- * @property {Map<string, {name: string, emojis: string[]}>} [reactions] By author.
+ * @property {Map<string, {person: Person, emojis: string[]}>} [reactions] By author.
  * @property {MessageRecord} [replyEdit] The last edit that says what the message replies to.
  * @property {string} [sourceId] The stanza-id of the stanza that has brought its file's URL.
  * @property {boolean} [isEdited]
  * @property {boolean} [hasReadMarker]
- * @property {Map<string, Reader>} [readers] In a group, those whose marker names it, by author.
+ * @property {Map<string, Person>} [readers] In a group, those whose marker names it, by author.
  * @property {Message['retracted']} [retracted]
  * @property {Message['state']} state
  * @property {Message['error']} [error]
@@ -27,7 +27,6 @@ import { isEvent, OWN, ROOM } from './record.js';
 /**
  * A message without its read state, which also depends on the markers of later messages.
  * @typedef {Pick<Item, 'hasReadMarker' | 'readers'> & {message: Message, author: string, asRead?: Message}} Folded
- * @typedef {NonNullable<Message['readBy']>[number]} Reader
  */
 
 /** The size of the largest group in which members learn who has read a message. */
@@ -64,12 +63,13 @@ export function withReadState(all) {
 
 /** @param {Folded[]} all The messages of a group. */
 function withReaders(all) {
-    /** @type {Map<string, Reader>} */
+    /** @type {Map<string, Person>} */
     const readers = new Map();
-    /** The lists for the current readers, by the author whom they leave out. @type {Map<string, Reader[]>} */
+    /** The lists for the current readers, by the author whom they leave out. @type {Map<string, Person[]>} */
     const lists = new Map();
     const messages = [...all].reverse().map((folded) => {
-        for (const [author, reader] of folded.readers ?? []) {
+        // The archive names the readers in another order than that in which their markers arrive.
+        for (const [author, reader] of [...(folded.readers ?? [])].sort()) {
             if (readers.has(author) || readers.size === READERS_MAX) continue;
             readers.set(author, reader);
             lists.clear();
@@ -326,7 +326,7 @@ function react(index, record) {
     if (!item || noteFailure(item, record)) return;
     item.reactions ??= new Map();
     item.reactions.set(record.author, {
-        name: record.nickname ?? record.sender ?? '',
+        person: { address: record.sender, nickname: record.nickname },
         emojis: record.emojis,
     });
 }
@@ -343,12 +343,18 @@ function addReader(index, record) {
 /** @param {Item} item */
 function summariseReactions({ reactions }) {
     if (!reactions) return [];
-    /** @type {Map<string, {emoji: string, senders: string[], isOwn: boolean}>} */
+    /** @type {Map<string, {emoji: string, senders: string[], people: Person[], isOwn: boolean}>} */
     const summaries = new Map();
-    for (const [author, { name, emojis }] of reactions) {
+    for (const [author, { person, emojis }] of reactions) {
         for (const emoji of emojis) {
-            const summary = summaries.get(emoji) ?? { emoji, senders: [], isOwn: false };
-            summary.senders.push(name);
+            const summary = summaries.get(emoji) ?? {
+                emoji,
+                senders: [],
+                people: [],
+                isOwn: false,
+            };
+            summary.senders.push(person.nickname ?? person.address ?? '');
+            summary.people.push(person);
             summary.isOwn ||= author === OWN;
             summaries.set(emoji, summary);
         }
@@ -419,6 +425,7 @@ function toMessage(item, index) {
         invitesTo,
         unsupported,
         ...(content?.call && { call: content.call }),
+        ...(content?.data && { data: content.data }),
         ...(encryption && { encryption }),
         ...(content?.acceptsInvitation && { acceptsInvitation: true }),
         retracted,

@@ -56,7 +56,13 @@ export class Markers {
         const { session, feed, contacts, entries } = parts;
         this.#parts = parts;
         this.#flush = new Job(session, (connection) => this.#sendAll(connection));
-        entries.settled.on(() => this.#unsent.size > 0 && this.#flush.schedule());
+        let isNewConnection = false;
+        entries.compared.on(() => (isNewConnection = true));
+        entries.settled.on(() => {
+            if (isNewConnection) this.#forgetLost();
+            isNewConnection = false;
+            if (this.#unsent.size > 0) this.#flush.schedule();
+        });
         session.opened.then(
             () =>
                 session.storage.marks
@@ -170,6 +176,19 @@ export class Markers {
             const unread = (entry?.unread ?? 0) + arrived.length;
             if (unread === 1 && latest?.kind === 'message' && latest.content.invitesTo === group)
                 this.markRead(fold([latest]));
+        }
+    }
+
+    /** A server that was restored from a backup can have lost a position. The other devices then count as it does. */
+    #forgetLost() {
+        const { entries } = this.#parts;
+        const unsent = new Set([...this.#unsent].map(({ conversation }) => conversation));
+        for (const address of new Set([...this.#positions.keys(), ...this.#marks.keys()])) {
+            if (!entries.get(address)?.unread || entries.isStale(address) || unsent.has(address))
+                continue;
+            this.#positions.delete(address);
+            this.#marks.delete(address);
+            this.marked.emit(address);
         }
     }
 

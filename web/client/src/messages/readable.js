@@ -1,8 +1,26 @@
-// Decides what `markRead` may confirm: never a message that the app could not show.
+// Decides what `markRead` may confirm: never a message that the app could not show, and no position behind an earlier one.
 
 import { isEvent } from './record.js';
 
 /** @import { Message } from '../../api.js' */
+
+/** The time of a live message is this device's estimate. */
+const CLOCK_ERROR_MS = 10_000;
+
+/**
+ * Returns the message, or a later one that has been read already.
+ * @param {Message} message
+ * @param {readonly Message[]} known A stretch of its conversation.
+ * @param {(message: Message) => boolean} isPosition
+ */
+export function furthest(message, known, isPosition) {
+    const read = known.map(isPosition).lastIndexOf(true);
+    if (read < 0) return message;
+    const position = known.findIndex(({ key }) => key === message.key);
+    const isBehind =
+        position < 0 ? message.time < known[read].time - CLOCK_ERROR_MS : position < read;
+    return isBehind ? known[read] : message;
+}
 
 /**
  * The last readable message of somebody else, and the user's own ones that follow it directly.

@@ -5,6 +5,7 @@ import * as ns from '../protocol/ns.js';
 import { toPlain } from '../protocol/xml.js';
 import { errorOf, reasonOf } from '../errors.js';
 import { readCallStep, readProposal } from './calls.js';
+import { readData } from './data.js';
 import { readFiles, readSources, withoutLinks } from './files.js';
 import { readMentions } from './mentions.js';
 
@@ -18,7 +19,7 @@ import { readMentions } from './mentions.js';
  * @property {string} [captionOf] The origin-id of a message with a file.
  * @property {import('./files.js').Sources} [sources] It is shown by itself only if their announcement is not loaded.
  *
- * @typedef {Pick<Message, 'text' | 'elements' | 'invitesTo' | 'acceptsInvitation' | 'unsupported' | 'encryption'
+ * @typedef {Pick<Message, 'text' | 'data' | 'elements' | 'invitesTo' | 'acceptsInvitation' | 'unsupported' | 'encryption'
  *     | 'call' | 'isForwarded' | 'isUnstyled'> & import('./files.js').Files & Links} Content
  *
  * @typedef {{kind: 'message', content: Content, target?: string}
@@ -29,7 +30,8 @@ import { readMentions } from './mentions.js';
  *     | {kind: 'error', target: string, error: Reason}
  *     | {kind: 'event', event?: Message['event'], renamedTo?: string}
  *     | import('./calls.js').CallStep
- *     | {kind: 'other'}} Payload A message with a target is an edit.
+ *     | {kind: 'rewrite'}
+ *     | {kind: 'other'}} Payload A message with a target is an edit. A `rewrite` says that earlier rows were deleted or replaced.
  *
  * @typedef {object} Author
  * @property {string} author The same for all stanzas of one person in a conversation.
@@ -137,6 +139,9 @@ export function readPayload(stanza) {
     const event = readEvent(stanza);
     if (event) return { kind: 'event', ...event };
 
+    if (isFromGroup(stanza) && stanza.getChild('history-changed', ns.CONVERSATIONS))
+        return { kind: 'rewrite' };
+
     const tombstone = stanza.getChild('retracted', ns.RETRACT);
     if (tombstone) {
         const isModerated = type === 'groupchat' && tombstone.getChild('moderated', ns.MODERATE);
@@ -189,13 +194,16 @@ export function readPayload(stanza) {
         : { kind: 'other' };
 }
 
+/** @param {Element} stanza */
+const isFromGroup = ({ attrs }) => attrs.type === 'groupchat' && !resourceOf(attrs.from ?? '');
+
 /**
  * Only the group itself can announce a change of its members or its name.
  * @param {Element} stanza
  * @returns {Pick<Message, 'event' | 'renamedTo'> | undefined}
  */
 function readEvent(stanza) {
-    if (stanza.attrs.type !== 'groupchat' || resourceOf(stanza.attrs.from ?? '')) return undefined;
+    if (!isFromGroup(stanza)) return undefined;
     const renamedTo = stanza.getChild('renamed', ns.EIDER_MEMBERSHIP)?.attrs.name;
     if (renamedTo) return { renamedTo };
 
@@ -239,8 +247,8 @@ function readContent(stanza) {
         .filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? ns.CLIENT))
         .map(toPlain);
     const files = readFiles(stanza);
-    if (!body && !files.file && !(elements.length && stanza.getChild('store', ns.HINTS)))
-        return undefined;
+    const isOfApp = elements.length > 0 || stanza.getChild('json', ns.JSON_DATA);
+    if (!body && !files.file && !(isOfApp && stanza.getChild('store', ns.HINTS))) return undefined;
 
     const { text, reply } = splitReply(stanza, body);
     const shown = withoutLinks(stanza, text, files);
@@ -248,6 +256,7 @@ function readContent(stanza) {
         ...files,
         text: shown,
         reply,
+        data: readData(stanza),
         elements,
         mentions: readMentions(stanza, body, shown, body.length - text.length),
         sources: readSources(stanza),

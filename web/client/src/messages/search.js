@@ -41,7 +41,8 @@ export class Search {
     /** @param {Parts} parts */
     constructor(parts) {
         this.#parts = parts;
-        for (const { on } of [parts.feed.keysChanged, parts.feed.deleted, parts.session.online])
+        const { keysChanged, deleted, rewritten } = parts.feed;
+        for (const { on } of [keysChanged, deleted, rewritten, parts.session.online])
             on(() => (this.#loaded = undefined));
     }
 

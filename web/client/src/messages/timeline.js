@@ -20,6 +20,8 @@ const CATCH_UP_ROWS_MAX = 500;
 /** Rows can be edits, markers and reactions, so paging continues until it has this many messages. */
 const STEP_MESSAGES = 20;
 const STEP_PAGES_MAX = 20;
+/** A group's first page, which has no markers. Its rows are larger than a chat's. */
+const FIRST_GROUP_ROWS = 25;
 
 /** @param {MessageRecord} record */
 const hasFile = (record) => record.kind === 'message' && Boolean(record.content.file);
@@ -56,6 +58,12 @@ export class Timeline {
     #rows = [];
     /** @type {MessageRecord[]} */
     #live = [];
+    /** The markers that the archive has returned instead of their rows. @type {Map<string, MessageRecord>} */
+    #readers = new Map();
+    /** Whether the archive has deleted or replaced some of the rows. */
+    #isOutdated = false;
+    /** The connection that would have been told about that. @type {Connection | undefined} */
+    #checkedOn;
     /** What follows a window that does not reach the end, as far as it affects the `covered` rows. */
     #later = noChanges();
     /** @type {Omit<api.TimelineState, 'messages'>} */
@@ -79,7 +87,7 @@ export class Timeline {
         { around, events = false, renames = false, onlyFiles = false },
         onClose,
     ) {
-        const { session, feed, groups, outbox } = parts;
+        const { session, feed, groups, entries, outbox } = parts;
         this.#parts = parts;
         this.#address = address;
         this.#around = around?.ids.stanza;
@@ -92,10 +100,7 @@ export class Timeline {
         this.#unsent = new Value(outbox.records(address));
         this.#subscriptions = [
             onClose,
-            session.online.on(() => {
-                this.#later.covered.clear();
-                this.#sync.schedule();
-            }),
+            session.online.on(() => this.#sync.schedule()),
             ...[groups.entered, groups.outdated].map(({ on }) =>
                 on((group) => group === address && this.#sync.schedule()),
             ),
@@ -104,6 +109,15 @@ export class Timeline {
             ),
             feed.deleted.on(
                 (deleted) => deleted === address && this.#inTurn(async () => this.#restart()),
+            ),
+            feed.rewritten.on((group) => {
+                if (group ? group !== address : groups.find(address)) return;
+                this.#isOutdated = true;
+                this.#sync.schedule();
+            }),
+            entries.changed.on(
+                (changed) =>
+                    changed.includes(address) && this.#lacksLatest() && this.#sync.schedule(),
             ),
             feed.keysChanged.on(() =>
                 this.#inTurn(async () => this.#hasEncrypted() && this.#restart()),
@@ -126,6 +140,8 @@ export class Timeline {
         if (record.kind === 'other' || (this.#onlyFiles && !concernsFiles(record))) return;
         if (isArchived) {
             if (!isDelayed) this.#live.push(record);
+            // The tombstones of its edits can be on later pages.
+            if (record.kind === 'retraction' && this.#window.hasNewer) this.#isOutdated = true;
             // Only the archive has the position of the user's own message, and the address behind a nickname for a subscriber.
             const lacksSender =
                 record.nickname &&
@@ -138,6 +154,16 @@ export class Timeline {
         this.#publish();
     }
 
+    /** The list also learns of changes that no message shows, such as a new right to read. */
+    #lacksLatest() {
+        const id = this.#parts.entries.get(this.#address)?.latest?.ids.stanza;
+        const isKnown =
+            this.#onlyFiles ||
+            this.#rows.some((row) => row.id === id) ||
+            this.#live.some(({ ids }) => ids.stanza === id);
+        return Boolean(this.#window.error) || !(isKnown || this.#window.isLoading);
+    }
+
     #hasEncrypted() {
         return this.get().messages.some(({ encryption }) => encryption);
     }
@@ -145,6 +171,7 @@ export class Timeline {
     #restart() {
         this.#rows = [];
         this.#live = [];
+        this.#readers.clear();
         this.#later = noChanges();
         this.#around = undefined;
         this.#window = { isLoading: true, hasOlder: false, hasNewer: false };
@@ -159,6 +186,7 @@ export class Timeline {
         if (group?.membership !== 'removed') await group?.ready(connection).catch(ignoreRefusal);
         return new Archive(connection, this.#parts.groups, this.#address, {
             onlyFiles: this.#onlyFiles,
+            withReaders: true,
         });
     }
 
@@ -167,8 +195,12 @@ export class Timeline {
         if (this.#subscriptions.length === 0) return;
         try {
             const archive = await this.#archive(connection);
+            if (this.#checkedOn !== connection && (await this.#mayHaveChanged(archive)))
+                this.#isOutdated = true;
+            this.#checkedOn = connection;
             if (this.#around) await this.#openAround(archive, this.#around);
             if (!this.#window.hasNewer) await this.#catchUp(archive);
+            if (this.#isOutdated) await this.#reload(archive);
             await this.#loadChanges(archive);
             this.#window.error = undefined;
         } catch (error) {
@@ -179,10 +211,61 @@ export class Timeline {
         this.#publish();
     }
 
+    /**
+     * An archive deletes its oldest rows first. It announces other changes with a new row, which only a window at the end gets.
+     * @param {Archive} archive
+     */
+    async #mayHaveChanged(archive) {
+        const [first, second] = this.#rows;
+        if (!second || this.#window.hasNewer) return Boolean(first) && this.#window.hasNewer;
+        const page = await archive.page({ before: second.id, max: 1 }).catch(ignoreRefusal);
+        return page?.rows[0]?.id !== first.id;
+    }
+
+    /** Reads the rows again, and shows the old ones meanwhile. @param {Archive} archive */
+    async #reload(archive) {
+        const { hasNewer } = this.#window;
+        const { length } = this.#rows;
+        const [first, end] = [this.#rows[0]?.id, hasNewer ? this.#rows.at(-1)?.id : ''];
+        const covered = this.#live.length;
+        this.#isOutdated = false;
+        try {
+            const found = await archive.backTo((row) => row.id === first, length, end);
+            const after = found.rows.at(-1)?.id;
+            const last = hasNewer && after ? await archive.page({ after, max: 1 }) : undefined;
+            if (hasNewer && !last) return await this.#jumpToEnd(archive);
+
+            this.#rows = [...found.rows, ...(last?.rows ?? [])];
+            if (!found.isFound) this.#window.hasOlder = !found.isComplete;
+            this.#readers.clear();
+            this.#addReaders([...found.readers, ...(last?.readers ?? [])]);
+            this.#live.splice(0, covered);
+            this.#later = noChanges();
+        } catch (error) {
+            if (hasNewer && reasonOf(error).code === 'item-not-found')
+                return this.#jumpToEnd(archive);
+            this.#isOutdated = true;
+            throw error;
+        }
+    }
+
+    /** For a window whose rows are gone. @param {Archive} archive */
+    #jumpToEnd(archive) {
+        this.#restart();
+        return this.#catchUp(archive);
+    }
+
+    /** @param {MessageRecord[]} markers */
+    #addReaders(markers) {
+        for (const marker of markers)
+            this.#readers.set(`${marker.author} ${marker.ids.id}`, marker);
+    }
+
     /** @param {Archive} archive @param {string} id */
     async #openAround(archive, id) {
-        const { rows, isComplete } = await archive.page({ before: id });
+        const { rows, readers, isComplete } = await archive.page({ before: id });
         this.#rows = rows;
+        this.#addReaders(readers);
         Object.assign(this.#window, { hasOlder: !isComplete, hasNewer: true });
         await this.#extend(archive, 'hasNewer');
         this.#around = undefined;
@@ -193,17 +276,34 @@ export class Timeline {
         const covered = this.#live.length;
         const last = this.#rows.at(-1)?.id;
         if (last) {
-            const { rows, isFound, isComplete } = await archive.backTo(
+            const { rows, readers, isFound, isComplete } = await archive.backTo(
                 (row) => row.id === last,
                 CATCH_UP_ROWS_MAX,
             );
             this.#noteMissed(isFound ? rows.slice(1) : rows);
             this.#rows = isFound ? [...this.#rows, ...rows.slice(1)] : rows;
-            if (!isFound) this.#window.hasOlder = !isComplete;
+            if (!isFound) {
+                this.#window.hasOlder = !isComplete;
+                this.#readers.clear();
+            }
+            this.#addReaders(readers);
+            if (isFound) this.#noteRewrites(rows.slice(1));
         } else {
             await this.#extend(archive, 'hasOlder');
         }
         this.#live.splice(0, covered);
+    }
+
+    /** A tombstone does not say that it was an edit of an earlier row, unless that edit has arrived live. @param {Row[]} added */
+    #noteRewrites(added) {
+        const originals = this.#live.flatMap((record) =>
+            record.kind === 'message' && !record.target ? record.ids.stanza : [],
+        );
+        this.#isOutdated ||= added.some(
+            ({ id, record }) =>
+                record?.kind === 'rewrite' ||
+                (record?.kind === 'tombstone' && !originals.includes(id)),
+        );
     }
 
     /** @param {'hasOlder' | 'hasNewer'} side */
@@ -231,10 +331,10 @@ export class Timeline {
             const query = isOlder
                 ? { before: this.#rows[0]?.id ?? '' }
                 : { after: this.#rows.at(-1)?.id };
-            const { rows, isComplete } = await archive.page({
-                ...query,
-                max: pages < 2 ? PAGE_ROWS : PAGE_ROWS_MAX,
-            });
+            const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
+            const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? PAGE_ROWS : PAGE_ROWS_MAX;
+            const { rows, readers, isComplete } = await archive.page({ ...query, max });
+            this.#addReaders(readers);
             if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
             this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
             this.#window[side] = !isComplete;
@@ -274,7 +374,11 @@ export class Timeline {
         );
         const { hasOlder, hasNewer, isLoading } = this.#window;
         const stored = archived.concat(hasNewer ? this.#later.records : [], this.#live);
-        const records = interleave(stored, unarchived).concat(feed.steps(this.#address), unsent);
+        const records = interleave(stored, unarchived).concat(
+            [...this.#readers.values()],
+            feed.steps(this.#address),
+            unsent,
+        );
         let messages = this.#folder.fold(records, { hasOlder: hasOlder || hasNewer || isLoading });
         if (hasNewer) {
             // A window that does not reach the end takes only the changes of its own messages.

@@ -1,19 +1,22 @@
 // Typing notifications in one conversation (XEP-0085).
 
 import { xml } from '../../vendor/xmpp.js';
-import { Value } from '../live.js';
+import { derive, Value } from '../live.js';
 import * as ns from '../protocol/ns.js';
 import { OWN } from './record.js';
+
+/** @import { Person } from '../../api.js' */
 
 const REPEAT_MS = 10_000;
 /** A sender who loses the connection cannot say that the typing has stopped. */
 const EXPIRY_MS = 30_000;
 
 export class Typing {
-    names = new Value(/** @type {string[]} */ ([]));
+    people = new Value(/** @type {Person[]} */ ([]));
+    names = derive(this.people, (all) => all.map((person) => this.#nameOf(person)));
     #parts;
     #address;
-    /** For each name, what cancels its expiry. @type {Map<string, () => void>} */
+    /** By name. @type {Map<string, {person: Person, cancelExpiry(): void}>} */
     #typists = new Map();
     #announcedAt = 0;
 
@@ -22,7 +25,7 @@ export class Typing {
         this.#parts = parts;
         this.#address = address;
         parts.session.status.subscribe(() =>
-            this.names.get().forEach((name) => this.#note(name, false)),
+            this.people.get().forEach((person) => this.#note(person, false)),
         );
         parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
             if (record.conversation !== address || isDelayed || record.kind === 'error') return;
@@ -32,7 +35,8 @@ export class Typing {
             if (record.author === OWN) {
                 if (record.kind === 'message') this.#announcedAt = 0;
             } else if (state || record.kind === 'message') {
-                this.#note(record.nickname ?? address, state?.name === 'composing');
+                const { sender, nickname } = record;
+                this.#note({ address: sender, nickname }, state?.name === 'composing');
             }
         });
     }
@@ -46,16 +50,22 @@ export class Typing {
         this.#parts.session.connection?.send(xml('message', { to: this.#address, type }, state));
     }
 
-    /** @param {string} name @param {boolean} isTyping */
-    #note(name, isTyping) {
+    /** @param {Person} person */
+    #nameOf({ nickname }) {
+        return nickname ?? this.#address;
+    }
+
+    /** @param {Person} person @param {boolean} isTyping */
+    #note(person, isTyping) {
         const { connection } = this.#parts.session;
-        this.#typists.get(name)?.();
-        if (isTyping && connection)
-            this.#typists.set(
-                name,
-                connection.after(EXPIRY_MS, () => this.#note(name, false)),
-            );
-        else this.#typists.delete(name);
-        this.names.set([...this.#typists.keys()]);
+        const name = this.#nameOf(person);
+        this.#typists.get(name)?.cancelExpiry();
+        if (isTyping && connection) {
+            const cancelExpiry = connection.after(EXPIRY_MS, () => this.#note(person, false));
+            this.#typists.set(name, { person, cancelExpiry });
+        } else {
+            this.#typists.delete(name);
+        }
+        this.people.set([...this.#typists.values()].map((typist) => typist.person));
     }
 }

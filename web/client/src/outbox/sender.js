@@ -73,8 +73,8 @@ export class Sender {
         this.#outbox = outbox;
         this.#address = address;
         this.#job = new Job(parts.session, (connection) => this.#step(connection));
-        parts.feed.deleted.on(() => (this.#anchor = undefined));
-        parts.session.online.on(() => (this.#anchor = undefined));
+        for (const { on } of [parts.feed.deleted, parts.feed.rewritten, parts.session.online])
+            on(() => (this.#anchor = undefined));
     }
 
     wake() {

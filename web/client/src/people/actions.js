@@ -11,6 +11,10 @@ import { invitationLimits, invitationLink, mayInvite, readInvitationUri } from '
 const SHOW = { online: undefined, away: 'away', busy: 'dnd' };
 const REPORTED_CHARACTERS = 4096;
 
+/** @param {readonly string[]} addresses @param {(address: string) => string | undefined} valueOf */
+const known = (addresses, valueOf) =>
+    new Map(addresses.filter(valueOf).map((address) => [address, valueOf(address) ?? '']));
+
 /** @param {Parts} parts @returns {import('../../api.js').People} */
 export function peopleActions(parts) {
     const { session, contacts, profiles, names } = parts;
@@ -59,11 +63,11 @@ export function peopleActions(parts) {
         find: (words) => finder.find(words),
         async names(addresses) {
             await names.load(addresses);
-            return new Map(
-                addresses
-                    .filter((address) => names.of(address))
-                    .map((address) => [address, names.of(address) ?? '']),
-            );
+            return known(addresses, (address) => names.of(address));
+        },
+        async pictureUrls(addresses) {
+            await names.load(addresses, { withPictures: true });
+            return known(addresses, (address) => names.pictureOf(address));
         },
         onProfile: profiles.changed.on,
         profile: async (address) => profiles.get(normalise(address)),
@@ -91,8 +95,8 @@ export function peopleActions(parts) {
  */
 async function add({ session, contacts }, jid, name, preauth) {
     const connection = await session.connected();
-    const known = contacts.items.get(jid);
-    const item = xml('item', { jid, name: name ?? known?.attrs.name }, known?.getChildren('group'));
+    const old = contacts.items.get(jid);
+    const item = xml('item', { jid, name: name ?? old?.attrs.name }, old?.getChildren('group'));
     await connection.request('set', xml('query', { xmlns: ns.ROSTER }, item));
     // Without a request from the other side, "subscribed" approves it in advance (RFC 6121 §3.4).
     connection.send(xml('presence', { to: jid, type: 'subscribed' }));

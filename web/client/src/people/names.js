@@ -1,4 +1,4 @@
-// The names of many people, without their vCards.
+// The names of many people, and the URLs of their pictures, without their vCards.
 
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal, logUnexpected } from '../errors.js';
@@ -13,7 +13,7 @@ export class Names {
     #session;
     #contacts;
     #profiles;
-    /** @type {Map<string, {name?: string, time: number}>} */
+    /** @type {Map<string, {name?: string, pictureUrl?: string, time: number}>} */
     #cache = new Map();
     /** A caller often wants the names that the previous one is loading. */
     #inTurn = serial();
@@ -34,18 +34,30 @@ export class Names {
         return this.#contacts.items.get(address)?.attrs.name || this.#cache.get(address)?.name;
     }
 
+    /** @param {string} address */
+    pictureOf(address) {
+        return this.#cache.get(address)?.pictureUrl;
+    }
+
     /** @param {readonly string[]} addresses */
-    load(addresses) {
+    load(addresses, { withPictures = false } = {}) {
         return this.#inTurn(async () => {
-            const missing = [...new Set(addresses)].filter((address) => this.#isMissing(address));
+            const missing = [...new Set(addresses)].filter(
+                (address) =>
+                    (withPictures || !this.#isNamedContact(address)) && this.#isMissing(address),
+            );
             while (missing.length > 0) await this.#request(missing.splice(0, PEOPLE_PER_REQUEST));
         });
     }
 
     /** @param {string} address */
+    #isNamedContact(address) {
+        return Boolean(this.#contacts.items.get(address)?.attrs.name);
+    }
+
+    /** @param {string} address */
     #isMissing(address) {
-        if (!address || address !== bare(address) || this.#contacts.items.get(address)?.attrs.name)
-            return false;
+        if (!address || address !== bare(address)) return false;
         const cached = this.#cache.get(address);
         return (
             !cached || (Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection))
@@ -58,17 +70,21 @@ export class Names {
         const result = await this.#session
             .request('get', xml('names', { xmlns: ns.EIDER_NAMES }, items))
             .catch(ignoreRefusal);
-        const names = new Map(
-            result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs.name]),
-        );
+        const found = new Map(result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs]));
         for (const address of addresses) {
+            const { name, picture } = found.get(address) ?? {};
             // Another server can take long to answer, and must not learn that the user looks at a stranger.
             const asksRemote =
                 this.#contacts.has(address) &&
+                !this.#isNamedContact(address) &&
                 domainOf(address) !== domainOf(this.#session.account);
             const known = asksRemote ? this.#cache.get(address)?.name : undefined;
-            this.#cache.set(address, { name: names.get(address) ?? known, time: Date.now() });
-            if (asksRemote && !names.has(address)) this.#loadNickname(address).catch(logUnexpected);
+            this.#cache.set(address, {
+                name: name ?? known,
+                pictureUrl: picture,
+                time: Date.now(),
+            });
+            if (asksRemote && !name) this.#loadNickname(address).catch(logUnexpected);
         }
     }
 

@@ -46,6 +46,7 @@ export const ICE = 'urn:xmpp:jingle:transports:ice-udp:1';
 export const INBOX = 'urn:xmpp:inbox:1';
 export const JINGLE = 'urn:xmpp:jingle:1';
 export const JINGLE_FILE = 'urn:xmpp:jingle:apps:file-transfer:5';
+export const JSON_DATA = 'urn:xmpp:json:0';
 export const MAM = 'urn:xmpp:mam:2';
 export const MARKERS = 'urn:xmpp:chat-markers:0';
 export const MEDIA_SHARING = 'urn:xmpp:sims:1';
