@@ -82,7 +82,7 @@ export function quotedName({ conversation, replyTo }) {
         : nameInGroup(conversation, nickname);
 }
 
-/** Previews, reactions and typing notices have only a nickname. @param {string} group @param {string} nickname */
+/** For a person of whom only the nickname is known. @param {string} group @param {string} nickname */
 export function nameInGroup(group, nickname) {
     const members = isLocal(group) && !summaryOf(group).isPublic ? membersOf(group).get() : [];
     return members.find((member) => member.nickname === nickname)?.name || nickname;
