@@ -1,16 +1,17 @@
-// What the conversation list costs on the wire, with 2,000 chats and 200 groups.
+// What the conversation list and a group's history cost on the wire, for accounts with many conversations.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
+import { backendOf, forEach } from "./support/backend.js";
 import { deviceOf, equals, people, plainSession } from "./support/devices.js";
-import { Eider, eventually, run } from "./support/servers.js";
+import { Eider, eventually } from "./support/servers.js";
 
-const [CHATS, GROUPS] = [2000, 200];
+const [CHATS, GROUPS, ORDERS] = [2000, 200, 1000];
 const PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
 /** Longer than any wait of the library before it reads something again. */
 const QUIET_MS = 12_000;
 // The customers have a host of their own, because accounts without a password are created much faster.
-const host = `rooms.per_account = ${GROUPS}
+const host = `rooms.per_account = ${2 * ORDERS}
   rooms.changes_per_minute = ${10 * GROUPS}
   [[hosts]]
   name = "shop.localhost"
@@ -20,31 +21,8 @@ const address = await server.addUser("agent");
 const customers = Array.from({ length: CHATS }, (_, number) => `customer${number}@shop.localhost`);
 const groups = Array.from({ length: GROUPS }, (_, number) => `order${number}@conference.localhost`);
 
-const token = await run(server.words[0], [
-  ...server.words.slice(1),
-  "token",
-  "add",
-  "backend",
-  "--scope",
-  "all",
-]);
-const headers = {
-  authorization: `Bearer ${token.stdout.trim()}`,
-  "content-type": "application/json",
-};
-const remaining = customers.values();
-async function addCustomers() {
-  for (const account of remaining) {
-    const body = JSON.stringify({ account });
-    const response = await fetch("http://127.0.0.1:5280/api/v1/user-add", {
-      method: "POST",
-      headers,
-      body,
-    });
-    assert.ok(response.ok, await response.text());
-  }
-}
-await Promise.all(Array.from({ length: 8 }, addCustomers));
+const backend = await backendOf(server);
+await forEach(customers, (account) => backend.change("user-add", { account }));
 
 const BODY = "<body>Your order is on its way, and will arrive on Monday.</body>";
 const SUBSCRIBE =
@@ -146,4 +124,67 @@ test("with 2,200 conversations", async (t) => {
       );
     },
   );
+});
+
+/** The bytes that a device receives during `work`, and until it has nothing more to ask for. */
+async function download({ proxy }, work, quietMs = 2000) {
+  const start = proxy.downloaded;
+  await work();
+  for (let before; before !== proxy.downloaded; await setTimeout(quietMs))
+    before = proxy.downloaded;
+  return proxy.downloaded - start;
+}
+
+test("with 1,000 groups, a start and a reconnection after a new one cost at most 20 KB each", async (t) => {
+  const [shop, account] = await Promise.all(["shop", "seller"].map((name) => server.addUser(name)));
+  const newOrder = async (number) => {
+    const group = await backend.order(shop, [account], { data: { number } });
+    await backend.say(shop, group, "A new order");
+  };
+  await forEach([...Array(ORDERS).keys()], newOrder);
+  const seller = await deviceOf(t, { server, address: account });
+  const lists = (count) =>
+    equals(() => [seller.chat.isListCurrent.get(), seller.chat.unread.get()], [true, count]);
+  await download(seller, () => lists(ORDERS));
+
+  seller.proxy.isDown = true;
+  seller.proxy.cut();
+  await equals(() => seller.chat.status.get().state, "offline");
+  await newOrder(ORDERS);
+  const reconnection = await download(seller, () => {
+    seller.proxy.isDown = false;
+    seller.chat.reconnect();
+    return lists(ORDERS + 1);
+  });
+
+  await seller.chat.close();
+  const start = await download(seller, () => {
+    seller.start();
+    return lists(ORDERS + 1);
+  });
+  t.diagnostic(`a reconnection costs ${reconnection} bytes, and a start ${start}`);
+  assert.ok(reconnection <= 20_000 && start <= 20_000);
+  assert.doesNotMatch(seller.sent.join(), /<subscriptions/);
+});
+
+test("opening a group of 30 who have read everything costs at most 40 KB", async (t) => {
+  const [shop, account] = await Promise.all(["owner", "late"].map((name) => server.addUser(name)));
+  const readers = customers.slice(-28);
+  const group = await backend.order(shop, [account]);
+  const affiliations = readers.map((reader) => [reader, "member"]);
+  await backend.change("room-set", { room: group, affiliations });
+  for (let number = 0; number < 30; number++) {
+    const { stanza_id: id } = await backend.say(shop, group, `Message ${number}`);
+    const xml = `<displayed xmlns='urn:xmpp:chat-markers:0' id='${id}'/><store xmlns='urn:xmpp:hints'/>`;
+    await forEach(readers, (from) => backend.change("message-send", { from, to: group, xml }));
+  }
+
+  const late = await deviceOf(t, { server, address: account });
+  await download(late, () => late.online());
+  const bytes = await download(late, () => late.sees(group, "Message 29"));
+  t.diagnostic(`${bytes} bytes`);
+  assert.ok(bytes <= 40_000);
+  assert.ok(late.messages(group).length >= 20);
+  for (const { readBy } of late.messages(group))
+    assert.deepEqual(readBy.map((reader) => reader.address).sort(), [...readers].sort());
 });

@@ -538,7 +538,7 @@ describe("the API", { concurrency: 3 }, () => {
     );
     await server.command("room", "set", group, "--member", bert.address, "--member", carla);
     await equals(() => bert.chat.groups.invitations.get().length, 1);
-    // This device has not seen the invitation, and the list lacks an empty group.
+    // This device has not seen the invitation.
     const laptop = await (await deviceOf(t, anna)).online();
     await equals(
       async () => (await bert.chat.groups.members(group)).some(({ isPresent }) => isPresent),

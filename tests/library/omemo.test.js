@@ -136,6 +136,7 @@ describe("encryption", { concurrency: 3 }, () => {
       assert.equal(failed.error.code, "cannot-encrypt");
       await conversation.discard(failed);
     }
+    await assert.rejects(conversation.send({ data: { price: 5 } }), { code: "cannot-encrypt" });
     await conversation.send({ file: new File(["content"], "a.png") }, { waitUntilStored: true });
     const photo = await eventually(
       () => anna.messages(bert).find(({ file }) => file?.url) ?? false,

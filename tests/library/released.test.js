@@ -236,6 +236,33 @@ describe("released versions", { concurrency: 3 }, () => {
     await equals(() => anna.summary(bert).pinned, true);
   });
 
+  test("the last release's library follows a backend's group, and ignores what is new", async (t) => {
+    const [bert] = await people(t, server, "bert");
+    const address = await server.addUser("subscriber");
+    const anna = await (await deviceOf(t, { server, address }, { library: last.library })).online();
+    const group = "order@conference.localhost";
+    const settings = ["membersonly=1", "whois=anyone", "--subscribe", "--data", '{"price":5}'];
+    await server.command(
+      "room",
+      "create",
+      group,
+      ...settings,
+      "--owner",
+      bert.address,
+      "--member",
+      address,
+    );
+    await bert.say(group, "Old", { data: { offer: 4 } });
+    await anna.sees(group, "Old");
+    await server.command("room", "mute", group, address);
+    await server.command("room", "clear-history", group);
+    await bert.say(group, "New");
+    await equals(
+      () => [anna.texts(group), anna.chat.conversations.get().map(({ latest }) => latest.text)],
+      [["New"], ["New"]],
+    );
+  });
+
   test("an upgraded app stays logged in, and does not repeat the message that was on its way", async (t) => {
     const [bert] = await people(t, server, "bert");
     const anna = await deviceOf(

@@ -11,6 +11,8 @@ export class Proxy {
   gate = Promise.resolve();
   /** What has passed, in both directions. */
   bytes = 0;
+  /** The part of that which the client has received. */
+  downloaded = 0;
   #links = new Set();
 
   /** `port` returns the server's port for each connection. */
@@ -47,6 +49,7 @@ export class Proxy {
     const link = { client, server, up: this.gate, down: this.gate };
     this.#links.add(link);
     client.on("close", () => this.#links.delete(link));
+    server.on("data", ({ length }) => (this.downloaded += length));
     for (const [from, to, direction] of [
       [client, server, "up"],
       [server, client, "down"],

@@ -84,6 +84,7 @@ export class Eider {
     host = "",
     env,
     hasBackend = false,
+    binary = process.env.EIDER_BINARY,
   } = {}) {
     this.port = 21000 + number;
     this.clientPort = 21100 + number;
@@ -99,7 +100,7 @@ export class Eider {
       rooms.subscriptions = true
       ${host}`;
     writeFileSync(`${this.directory}/eider.toml`, config, { mode: 0o600 });
-    this.words = [process.env.EIDER_BINARY, "--config", `${this.directory}/eider.toml`];
+    this.words = [binary, "--config", `${this.directory}/eider.toml`];
   }
 
   launch() {
