@@ -58,6 +58,9 @@ pub struct Saved {
     interested: bool,
     /// The same for its block list.
     blocking_interest: bool,
+    /// Whether it has requested the conversation list with all groups, and so gets reports about them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    follows_groups: bool,
     /// The recipients of its directed presence.
     directed: Vec<String>,
     /// Whether the client put an empty `<photo/>` into its presence, which the server must not replace (XEP-0398 §4).
@@ -246,6 +249,7 @@ impl Saved {
             carbons: handle.carbons(),
             interested: handle.interested(),
             blocking_interest: handle.blocking_interest(),
+            follows_groups: handle.follows_groups(),
             directed: handle.directed().iter().map(ToString::to_string).collect(),
             hides_avatar: handle.hides_avatar(),
             bookmarks_seen: handle.bookmarks_seen(),
@@ -375,6 +379,9 @@ fn handle(
     if state.blocking_interest {
         handle.set_blocking_interest();
     }
+    if state.follows_groups {
+        handle.set_follows_groups();
+    }
     if let Some(saved) = &state.privacy {
         handle.change_privacy(|privacy| privacy.clone_from(saved));
     }
@@ -466,7 +473,8 @@ mod tests {
         let pinned = concat!(
             r#"{"version":1,"jid":"a@h/1","mechanism":"PLAIN","since_micros":2,"resume_seconds":3,"#,
             r#""handled":4,"acknowledged":5,"presence":{"stanza":"<presence/>","priority":6},"#,
-            r#""carbons":true,"interested":false,"blocking_interest":true,"directed":["b@h"],"#,
+            r#""carbons":true,"interested":false,"blocking_interest":true,"#,
+            r#""follows_groups":true,"directed":["b@h"],"#,
             r#""sent":[7,8],"left":[[9,true]],"queue":[{"stanza":"<message/>","debt":10,"copy":true}],"#,
             r#""seats":[{"address":"r@m/n","since":11,"heard":12}],"mirrored":[13,[[14,15]]],"#,
             r#""is_unsure":true,"has_missed":true}"#,
