@@ -71,10 +71,12 @@ writeFileSync(
   astToString(await openapiTS(new URL("/api/v1/openapi.json", settings.apiUrl))),
 );
 await build({
-  entryPoints: ["web/index.html", "web/style.css", "web/app.ts", "worker/worker.ts"],
+  entryPoints: ["web/index.html", "web/app.tsx", "worker/worker.ts"],
   entryNames: "[name]",
   loader: { ".html": "copy" },
   bundle: true,
+  // npm links eider-client from the checkout, and it must find this directory's React.
+  preserveSymlinks: true,
   outdir: "dist",
 });
 await serve(settings, Number(PORT));

@@ -27,6 +27,8 @@ import {
   shows,
   step,
 } from "./browser.js";
+import { choose, lists, open, press, say, texts } from "./components.js";
+import { useManualScreen } from "./screen.js";
 
 const TIMEOUT_MS = 90_000;
 const idOf = (login) => createHash("sha256").update(login).digest("hex").slice(0, 20);
@@ -131,35 +133,6 @@ async function logIn(user) {
   return page;
 }
 
-/** Waits until the conversation list starts with these rows: the name, the unread count and the latest message. */
-const lists = (page, ...rows) =>
-  page.waitForFunction(
-    (rows) => {
-      const shown = [...document.querySelectorAll("nav button")].map((row) =>
-        [...row.children].map((one) => one.textContent),
-      );
-      return rows.every((row, index) => row === shown[index]?.join("|"));
-    },
-    {},
-    rows,
-  );
-
-async function open(page, name) {
-  await shows(page, "nav strong", name);
-  await page.$eval(
-    "nav",
-    (nav, name) => [...nav.children].find((row) => row.firstChild.textContent === name).click(),
-    name,
-  );
-}
-
-async function say(page, text) {
-  await page.$eval("[name=text]", (input, text) => (input.value = text), text);
-  await click(page, "#composer button:last-child");
-}
-
-const texts = (page) =>
-  page.evaluate(() => [...document.querySelectorAll("#messages p")].map((one) => one.textContent));
 const anna = await logIn("anna");
 let bert, carla;
 
@@ -170,20 +143,23 @@ await step("messages wait for a user's first login, and count as unread", async 
   await lists(anna, "Bert||The door code is <b>1234</b>");
   bert = await logIn("bert");
   await lists(bert, "Anna|2|The door code is <b>1234</b>");
-  await shows(anna, ".online", "Bert");
+  await shows(anna, ".chat-online", "Bert");
   await screenshot(bert, "messenger-unread");
+  assert.equal(await anna.$("[data-state=read]"), null);
   await open(bert, "Anna");
-  await shows(bert, "#messages p", "<b>1234</b>");
+  await shows(bert, ".chat-message p", "<b>1234</b>");
   await lists(bert, "Anna||The door code is <b>1234</b>");
+  await anna.waitForSelector(".chat-message:last-child [data-state=read]");
 });
 
 await step("a deleted message disappears on both sides", async () => {
-  await click(anna, "#messages li:last-child button");
+  await choose(anna, "The door code is <b>1234</b>", "Delete");
   for (const [page, other] of [
     [anna, "Bert"],
     [bert, "Anna"],
   ]) {
     await lists(page, `${other}||Is Saturday fine?`);
+    await shows(page, ".chat-message em", "deleted");
     assert.deepEqual(await texts(page), ["Is Saturday fine?"]);
   }
 });
@@ -195,11 +171,26 @@ await step("a new group reaches its members without a join", async () => {
   await click(anna, "#group button");
   await lists(bert, "Hiking|1|Welcome to Hiking!");
   await open(bert, "Hiking");
-  await say(bert, "Where are we going?");
-  await shows(anna, "#messages p", "Where are we going?");
+  await shows(anna, ".chat-message p", "Welcome to Hiking!");
+  await bert.type("textarea", "Where are");
+  await shows(anna, ".chat-activity", "Bert is typing");
+  await say(bert, " we going?");
+  await shows(anna, ".chat-message p", "Where are we going?");
 });
 
-await step("an attachment is shown", async () => {
+await step("a reaction is shown, and can be taken back", async () => {
+  await choose(anna, "Where are we going?", "😮");
+  await bert.waitForSelector(".chat-reaction[title=Anna]");
+  await press(bert, "Where are we going?", "😮 1");
+  await press(anna, "Where are we going?", "😮 2");
+  await bert.waitForFunction(
+    () => document.querySelector(".chat-reaction[aria-pressed=true]")?.textContent === "😮 1",
+  );
+});
+
+await step("a photo is shown as a reply, and its sender learns who has seen it", async () => {
+  await choose(anna, "Where are we going?", "Reply");
+  await shows(anna, ".chat-reply", "Where are we going?");
   const picture = await anna.evaluate(() => {
     const canvas = document.createElement("canvas");
     const context = canvas.getContext("2d");
@@ -213,9 +204,14 @@ await step("an attachment is shown", async () => {
     return canvas.toDataURL().split(",")[1];
   });
   writeFileSync(`${env.HOME}/hills.png`, picture, "base64");
-  await (await anna.$("#file")).uploadFile(`${env.HOME}/hills.png`);
-  await bert.waitForFunction(() => document.querySelector("#messages img")?.naturalWidth === 300);
+  await (await anna.$(".chat-composer [type=file]")).uploadFile(`${env.HOME}/hills.png`);
+  await bert.waitForFunction(
+    () => document.querySelector(".chat-message img")?.naturalWidth === 300,
+  );
   await lists(bert, "Hiking||Attachment");
+  await shows(bert, ".chat-message:has(img) blockquote", "Where are we going?");
+  await shows(bert, ".chat-message:has(img) strong", "Anna");
+  await anna.waitForSelector(".chat-message:has(img) [title='Read by Bert']");
   await screenshot(bert, "messenger-group");
 });
 
@@ -245,7 +241,7 @@ await step("reading a group and changing its flags reach the user's other device
   await act("Pin");
   await lists(laptop, "Company||Welcome to Company!");
   await act("Mute");
-  await shows(laptop, ".muted strong", "Company");
+  await shows(laptop, ".chat-muted strong", "Company");
   await act("Mark unread");
   await lists(laptop, "Company|1|Welcome to Company!");
   await open(bert, "Company");
@@ -258,7 +254,7 @@ await step("reading a group and changing its flags reach the user's other device
   await laptop.waitForFunction(() => !document.querySelector("nav button"));
   await click(laptop, "#logout");
   await open(bert, "Hiking");
-  await shows(bert, "#messages p", "Where are we going?");
+  await shows(bert, ".chat-message p", "Where are we going?");
 });
 
 await step("a member who was offline finds the group, and enables notifications", async () => {
@@ -311,7 +307,7 @@ if (members && env.EIDER_TESTS_LONG) {
     );
     assert.match(printed, new RegExp(`${idOf("bert")}@localhost 0 Is Saturday`));
     assert.match(printed, /history Where are we going/);
-    await shows(bert, "#messages a", "Android.java");
+    await shows(bert, ".chat-message a", "Android.java");
   });
 }
 
@@ -322,9 +318,9 @@ if (members) {
     await say(anna, "Still there?");
     await say(bert, "Still here");
     for (const page of [anna, bert]) {
-      await shows(page, "#messages p", "Still there?");
-      await shows(page, "#messages p", "Still here");
-      await shows(page, "#messages p", before[0]);
+      await shows(page, ".chat-message p", "Still there?");
+      await shows(page, ".chat-message p", "Still here");
+      await shows(page, ".chat-message p", before[0]);
       assert.deepEqual(
         (await texts(page)).sort(),
         [...before, "Still there?", "Still here"].sort(),
@@ -365,19 +361,27 @@ await step("a message for a closed page becomes a notification", async () => {
 });
 
 await step("a user who logs out is offline", async () => {
-  await shows(anna, ".online", "Bert");
+  await shows(anna, ".chat-online", "Bert");
   await click(bert, "#logout");
   await anna.waitForFunction(() =>
-    [...document.querySelectorAll(".online")].every((one) => one.textContent !== "Bert"),
+    [...document.querySelectorAll(".chat-online")].every((one) => one.textContent !== "Bert"),
   );
   await anna.setViewport({ width: 390, height: 760 });
   await screenshot(anna, "messenger-phone");
 });
 
-if (!members)
-  await step("the type checker and the linter accept the example", () =>
+if (!members) {
+  await useManualScreen({
+    page: anna,
+    app: APP,
+    api: `http://127.0.0.1:${API_PORT}`,
+    directory,
+    until,
+  });
+  await step("the type checker and the linter accept the example and that screen", () =>
     run("npm", "run", "check"),
   );
+}
 app.kill();
 await appExit;
 await finish();

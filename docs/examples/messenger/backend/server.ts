@@ -15,7 +15,7 @@ const COLLEAGUES = Array.from({ length: 47 }, (_, index) => `Colleague ${index +
 const USERS = new Map([...FRIENDS, ...COLLEAGUES].map((name) => [idOf(name), name]));
 const FILES = new Map([
   ["/index.html", "text/html"],
-  ["/style.css", "text/css"],
+  ["/app.css", "text/css"],
   ["/app.js", "text/javascript"],
   ["/worker.js", "text/javascript"],
 ]);

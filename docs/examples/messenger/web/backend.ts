@@ -1,5 +1,12 @@
 // The web app's requests to its own backend.
 
+export interface Session {
+  user: string;
+  address: string;
+  /** The display names of all users, by address. */
+  names: Map<string, string>;
+}
+
 async function call<T>(method: string, path: string, token = ""): Promise<T> {
   const response = await fetch(path, { method, headers: { Authorization: `Bearer ${token}` } });
   if (!response.ok) throw new Error(await response.json());
@@ -10,9 +17,9 @@ export function logIn(user: string): Promise<{ address: string; token: string }>
   return call("POST", `/login?${new URLSearchParams({ user })}`);
 }
 
-/** The display names of all users, by address. */
-export async function names(user: string): Promise<Map<string, string>> {
-  return new Map(await call<[string, string][]>("GET", "/names", (await logIn(user)).token));
+export async function startSession(user: string): Promise<Session> {
+  const { address, token } = await logIn(user);
+  return { user, address, names: new Map(await call<[string, string][]>("GET", "/names", token)) };
 }
 
 export async function createGroup(user: string, form: FormData): Promise<string> {
@@ -21,7 +28,7 @@ export async function createGroup(user: string, form: FormData): Promise<string>
 }
 
 /** The path at which the backend forwards one of Eider's file URLs. Other sites are never loaded. */
-export function filePath(url = ""): string | undefined {
+export function filePath(url: string): string | undefined {
   if (!URL.canParse(url)) return undefined;
   const { pathname, search } = new URL(url);
   return pathname.startsWith("/files/") ? pathname + search : undefined;

@@ -1,0 +1,3 @@
+// The components to copy into your app, with chat.css. They need only React and eider-client.
+export { ChatView } from "./ChatView";
+export { ConversationList } from "./ConversationList";

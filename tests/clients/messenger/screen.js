@@ -1,0 +1,192 @@
+// Replaces the example's page with the screen of docs/integrate/react.md, and uses the components there.
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import WebSocket from "ws"; // Puppeteer installs it.
+import { checkWindows, click, env, screenshot, shows, step, storedData } from "./browser.js";
+import { lists, open, press, say, texts } from "./components.js";
+
+const ENTRY = `import { StrictMode } from "react";
+import { hydrateRoot } from "react-dom/client";
+import { Inbox } from "./web/Inbox.tsx";
+import { logIn } from "./web/backend.ts";
+const getToken = async () => (await logIn("anna")).token;
+logIn("anna").then(({ address }) =>
+  hydrateRoot(document.getElementById("root"), <StrictMode><Inbox address={address} getToken={getToken} /></StrictMode>));`;
+const RENDERER = `import { renderToString } from "react-dom/server";
+import { Inbox } from "./web/Inbox.tsx";
+export const html = renderToString(<Inbox address="anna@localhost" getToken={async () => ""} />);`;
+
+/** Renders the screen as a server would, and bundles the script that hydrates it. */
+async function buildScreen(directory, app) {
+  const manual = readFileSync(`${env.REPOSITORY}/docs/integrate/react.md`, "utf8");
+  const [, source] = manual.match(/```tsx\n(.*?)```/s);
+  assert.ok(source.trimEnd().split("\n").length <= 30);
+  const local = source.replace("chat.example.org", new URL(app).host).replace("wss:", "ws:");
+  writeFileSync(`${directory}/web/Inbox.tsx`, local);
+
+  const require = createRequire(`${directory}/`);
+  const bundle = (contents, outfile, platform) =>
+    require("esbuild").build({
+      stdin: { contents, loader: "tsx", resolveDir: directory },
+      absWorkingDir: directory,
+      jsx: "automatic",
+      bundle: true,
+      preserveSymlinks: true,
+      outfile,
+      platform,
+    });
+  await bundle(ENTRY, "dist/app.js", "browser");
+  await bundle(RENDERER, "dist/render.cjs", "node");
+  const { html } = require("./dist/render.cjs");
+  assert.equal(html, "<p>Loading…</p>");
+  const page = readFileSync(`${directory}/web/index.html`, "utf8");
+  const body = `<body style="margin: 0"><div id="root">${html}</div>`;
+  writeFileSync(`${directory}/dist/index.html`, page.replace("</html>", body));
+}
+
+/** The other side of the chat, which is the library in Node.js. */
+async function logInColleague(directory, app) {
+  const logIn = async (user) =>
+    (await fetch(`${app}/login?user=${user}`, { method: "POST" })).json();
+  const { createChat } = await import(`${directory}/node_modules/eider-client/index.js`);
+  const chat = createChat({
+    url: `${app.replace("http", "ws")}/ws`,
+    address: (await logIn("colleague 1")).address,
+    password: async () => (await logIn("colleague 1")).token,
+    WebSocket,
+  });
+  return { chat, conversation: chat.conversation((await logIn("anna")).address) };
+}
+
+/** The distance of a message from the top of the window. */
+const topOf = (page, text) =>
+  page.$$eval(
+    ".chat-message p",
+    (all, text) => all.find((one) => one.textContent === text).getBoundingClientRect().top,
+    text,
+  );
+
+const isAtEnd = (page) =>
+  page.waitForFunction(() => {
+    const { scrollTop, scrollHeight, clientHeight } = document.querySelector(".chat-scroller");
+    return scrollHeight - scrollTop - clientHeight < 2;
+  });
+
+export async function useManualScreen({ page, app, api, directory, until }) {
+  const photoUrl = await page.$eval(".chat-message img", ({ src }) => src);
+  const { chat, conversation } = await logInColleague(directory, app);
+  const write = (text, content) =>
+    conversation.send({ text, ...content }, { waitUntilStored: true });
+
+  await step("the manual's screen has at most 30 lines, and opens a chat at its end", async () => {
+    await buildScreen(directory, app);
+    for (let number = 1; number <= 70; number++) await write(`Line ${number}`);
+    await page.setViewport({ width: 900, height: 560 });
+    await page.goto(app);
+    await lists(page, "Colleague 1|70|Line 70");
+    await open(page, "Colleague 1");
+    await lists(page, "Colleague 1||Line 70");
+    await shows(page, ".chat-message p", "Line 70");
+    await isAtEnd(page);
+    await write("Line 71");
+    await shows(page, ".chat-message p", "Line 71");
+    await isAtEnd(page);
+  });
+
+  await step(
+    "older and new messages leave a reader's place alone, and new ones unread",
+    async () => {
+      const [first] = await texts(page);
+      assert.notEqual(first, "Line 1");
+      const top = await page.$eval(".chat-scroller", (scroller) => {
+        scroller.scrollTop = 0;
+        return scroller.querySelector("p").getBoundingClientRect().top;
+      });
+      await page.waitForFunction(
+        (first) => document.querySelector(".chat-message p").textContent !== first,
+        {},
+        first,
+      );
+      await write("Line 72");
+      await shows(page, ".chat-message p", "Line 72");
+      await lists(page, "Colleague 1|1|Line 72");
+      assert.ok(Math.abs((await topOf(page, first)) - top) < 2);
+
+      await click(page, ".chat-to-end");
+      await isAtEnd(page);
+      await lists(page, "Colleague 1||Line 72");
+    },
+  );
+
+  await step(
+    "a draft keeps every key and the caret, shows as typing, and outlasts a reload",
+    async () => {
+      const draft = () => page.$eval("textarea", (field) => field.value);
+      await page.type("textarea", "Is the bike available?");
+      await page.$eval("textarea", (field) => field.setSelectionRange(12, 12));
+      await page.keyboard.type("still ");
+      assert.equal(await draft(), "Is the bike still available?");
+      await until("the typing notice", () => conversation.typing.get().length > 0);
+      conversation.setTyping(true);
+      await shows(page, ".chat-activity", "Colleague 1 is typing");
+
+      await until("the stored draft", async () =>
+        (await storedData(page)).includes("bike still available?"),
+      );
+      await page.reload();
+      await open(page, "Colleague 1");
+      await until("the draft", async () => (await draft()) === "Is the bike still available?");
+      await click(page, ".chat-composer > button:last-child");
+      await shows(page, ".chat-message p", "Is the bike still available?");
+      await page.waitForSelector(".chat-message:last-child [data-state=sent]");
+      assert.equal(await draft(), "");
+    },
+  );
+
+  await step("a refused message can be retried or discarded", async () => {
+    await chat.people.block(conversation.address);
+    await say(page, "Never mind");
+    await press(page, "Never mind", "Discard");
+    await until("the discard", async () => !(await texts(page)).includes("Never mind"));
+    await say(page, "Hello?");
+    await page.waitForSelector(".chat-failure");
+    await screenshot(page, "messenger-screen");
+    await chat.people.unblock(conversation.address);
+    await press(page, "Hello?", "Retry");
+    await until("the message", () =>
+      chat.conversations.get().some(({ latest }) => latest?.text === "Hello?"),
+    );
+    await page.waitForSelector(".chat-failure", { hidden: true });
+  });
+
+  await step("the backend's price and picture, and an offer's price, are shown", async () => {
+    const token = readFileSync(`${directory}/data/api-token`, "utf8").trim();
+    async function call(operation, request) {
+      const response = await fetch(`${api}/api/v1/${operation}`, {
+        method: "POST",
+        headers: { Authorization: `Bearer ${token}`, "Content-Type": "application/json" },
+        body: JSON.stringify(request),
+      });
+      assert.ok(response.ok, await response.text());
+    }
+    await call("room-set", { room: "company@conference.localhost", data: { price: 120 } });
+    await shows(page, ".chat-list b", "€120");
+    await call("profile-set", { account: chat.address, picture_url: photoUrl });
+    await write("My offer", { data: { price: 90 } });
+    await shows(page, ".chat-message b", "€90");
+    await page.waitForFunction(
+      () => document.querySelector(".chat-avatar img")?.naturalWidth === 300,
+    );
+    await screenshot(page, "messenger-data");
+  });
+
+  await step("a photo on another site is not loaded", async () => {
+    const url = "https://photos.invalid/bike.png";
+    await write("", { attachment: { url, name: "bike.png", type: "image/png" } });
+    await shows(page, ".chat-message", url);
+    assert.equal(await page.$(".chat-message img"), null);
+  });
+  await checkWindows();
+  await chat.close();
+}
