@@ -4,6 +4,7 @@
 //! written yet, and each of the others changes the cluster. After each, the people stop writing until everything has arrived.
 
 mod attendance;
+mod capacity;
 pub mod district;
 mod people;
 mod resident;
@@ -50,6 +51,9 @@ pub struct TownOptions {
     /// Seconds for which the first messages, or the idle members, are measured. With 0, the steps follow the logins.
     #[arg(long, default_value_t = 60)]
     town_seconds: u32,
+    /// Then search for the highest rate with a p99 under 100 ms, beginning with this one.
+    #[arg(long, value_name = "RATE", value_parser = value_parser!(u32).range(1..))]
+    town_capacity: Option<u32>,
     /// The changes to Eider's cluster that follow, in this order.
     #[arg(long, value_enum, value_delimiter = ',')]
     town_steps: Vec<Step>,
@@ -153,6 +157,9 @@ impl Town<'_> {
             self.first_messages(&mut people).await?;
         }
         let options = self.options;
+        if let Some(first_rate) = options.town_capacity {
+            self.capacity(&mut people, first_rate).await?;
+        }
         for &step in &options.town_steps {
             self.step(&mut people, step, warm_up).await?;
         }
