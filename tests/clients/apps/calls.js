@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { checkWindows, finish, step } from "./browser.js";
 import { MESSAGES } from "./chat.js";
 import { startDino } from "./dino.js";
-import { ANNA, BERT, createFamily } from "./family.js";
+import { ANNA, BERT, ROOM, createFamily } from "./family.js";
 import { party, talk } from "./party.js";
 import { startRelay } from "./relay.js";
 
@@ -19,6 +19,8 @@ await createFamily();
 startRelay();
 const [anna, dino] = await Promise.all([party(ANNA), startDino(BERT, { hasSound: true })]);
 const bert = { address: BERT };
+// Dino does not ring for a call that it finds in the archive. It is online once it has joined the group.
+await dino.open(ROOM);
 
 async function bothHear() {
   await talk(anna);
@@ -30,6 +32,7 @@ for (const kind of ["Voice call", "Video call"]) {
     await anna.call(bert, kind, "Bert");
     await dino.acceptCall();
     await bothHear();
+    if (kind === "Video call") await anna.sendsVideo();
     await anna.press("Hang up");
     await anna.isIdle();
     await dino.hasNoCall();
@@ -49,7 +52,7 @@ await step("she takes Dino's call, and turns on her camera", async () => {
 await step("she declines, and her history has each call once", async () => {
   await dino.call(ANNA);
   await anna.press("Decline");
-  await dino.hasNoCall();
+  await dino.showsDeclinedCall();
   await anna.reads("Declined");
   assert.equal((await anna.texts(`${MESSAGES} .call-row`)).length, 4);
 });

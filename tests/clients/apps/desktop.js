@@ -141,6 +141,14 @@ export async function startDesktop(name, directories) {
         (sample) => Math.abs(sample) > 500,
       );
     },
+    /** Whether an app uses the microphone. */
+    async isRecording() {
+      const list = ["pactl", "list", "short", "source-outputs"];
+      const { stdout } = await promisify(execFile)("chroot", [...inTree, ...list], {
+        env: variables,
+      });
+      return stdout !== "";
+    },
     /** The width of the window that has the keyboard. */
     width: async () =>
       Number(

@@ -7,9 +7,10 @@ const APP = ["im.dino.Dino", "/im/dino/Dino"];
 const DATABASE = ".local/share/dino/dino.db";
 const KEYS_DATABASE = ".local/share/dino/omemo.db";
 const [OMEMO, READ, COMPLETE] = [2, 2, 0];
-// The states of a call, and where the button for calls is, from the window's top right corner.
-const [RINGING, IN_PROGRESS] = [0, 2];
-const CALL_BUTTON = [-150, 24];
+// The database has only the final state of a call.
+const DECLINED = 5;
+// From the window's top right corner.
+const CALL_BUTTON = [-222, 28];
 // What the chats show: the latest version of each text, and the files.
 const TEXTS =
   "content_item item JOIN message ON item.content_type = 1 AND item.foreign_id = message.id AND NOT item.hide";
@@ -37,6 +38,17 @@ export async function startDino(account, { encrypts, hasSound }) {
       `SELECT item.id, item.conversation_id FROM ${TEXTS}
       WHERE body LIKE ${quoted(`%${text}`)} AND ${encryption} AND ${condition} ORDER BY item.id DESC`,
     );
+
+  let lastCall = 0;
+  async function nextCall() {
+    const call = await row(
+      "has a new call",
+      `SELECT call.id, conversation.id AS conversation FROM call JOIN conversation ON jid_id = counterpart_id
+      WHERE call.id > ${lastCall}`,
+    );
+    lastCall = call.id;
+    return call;
+  }
 
   const self = {
     desktop,
@@ -92,10 +104,7 @@ export async function startDino(account, { encrypts, hasSound }) {
       await self.say(text);
     },
     async acceptCall() {
-      const { id, conversation } = await row(
-        "rings",
-        `SELECT call.id, conversation.id AS conversation FROM call JOIN conversation ON jid_id = counterpart_id WHERE state = ${RINGING}`,
-      );
+      const { id, conversation } = await nextCall();
       await desktop.activate(...APP, "accept-call", `(${conversation}, ${id})`);
     },
     /** Starts an audio call, which is the first item of the button's menu. */
@@ -104,15 +113,16 @@ export async function startDino(account, { encrypts, hasSound }) {
       await desktop.focuses(/Dino/);
       await desktop.click((await desktop.width()) + CALL_BUTTON[0], CALL_BUTTON[1]);
       await desktop.keys("Return");
-      await row("calls", `SELECT 1 FROM call WHERE direction AND state <= ${IN_PROGRESS}`);
+      await nextCall();
     },
     /** Closes the call's window. */
     hangUp: () => desktop.keys("alt+F4"),
     hears: () => until("Dino plays sound", desktop.playsSound),
-    hasNoCall: () =>
-      until(
-        "Dino's call has ended",
-        async () => (await sql(`SELECT 1 FROM call WHERE state <= ${IN_PROGRESS}`)).length === 0,
+    hasNoCall: () => until("Dino's call has ended", async () => !(await desktop.isRecording())),
+    showsDeclinedCall: () =>
+      row(
+        "shows a declined call",
+        `SELECT 1 FROM call WHERE id = ${lastCall} AND state = ${DECLINED}`,
       ),
     async editLast(text) {
       await desktop.keys("Up", "ctrl+a");
