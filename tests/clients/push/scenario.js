@@ -259,6 +259,12 @@ async function answeredCalls() {
     await desk.send(callMessage(`${env.EIDER_ROMEO}/desk`, ...answer));
     assert.equal((await about(id, type)).data.tag, ringing.data.tag);
   }
+  // Dino also tells its own account.
+  await desk.send(callMessage(account, "reject", "c3"));
+  await desk.iqCaller.get(xml("ping", "urn:xmpp:ping"));
+  await romeo.send(say(account, "after the calls"));
+  await gets(web, "after the calls");
+  assert(!sentTo(web).some(({ data }) => data.chat === account));
   const types = sentTo(own).map(({ data }) => data?.type);
   assert(!types.some((type) => /^(answered|declined|missed)_call$/.test(type)), `${types}`);
   await desk.stop();

@@ -92,8 +92,8 @@ pub(super) struct Scan {
     has_retraction: bool,
     /// The position of the newest correction of each message that has not been reached yet, by its id and its author.
     edits: HashMap<(String, String), i64>,
-    /// The ids of the calls that the user has not missed, and whose proposals have not been reached yet.
-    handled_calls: HashSet<String>,
+    /// The answers to the calls whose proposals have not been reached yet, by id, each with its time in microseconds.
+    handled_calls: HashMap<String, (CallAnswer, i64)>,
     /// The occupants whose messages are left out.
     blocked: Vec<String>,
     rows_read: u32,
@@ -139,7 +139,7 @@ impl Scan {
             retracted: HashSet::new(),
             has_retraction: false,
             edits: HashMap::new(),
-            handled_calls: HashSet::new(),
+            handled_calls: HashMap::new(),
             blocked: Vec::new(),
             rows_read: 0,
             notices: NoticeSearch::default(),
@@ -259,7 +259,7 @@ impl Scan {
         if is_retracted || self.blocked.iter().any(|one| from == Some(one.as_str())) {
             return;
         }
-        let is_handled_call = !is_room && self.follow_call(&stanza, is_own);
+        let is_handled_call = !is_room && self.follow_call(&stanza, is_own, row.at.0);
         if !is_own && self.found.latest.is_none() {
             self.notices.add_reaction(row, &stanza);
         }
@@ -284,14 +284,20 @@ impl Scan {
     }
 
     /// Remembers the answer to a call. Returns whether the row proposes a call that the user has not missed.
-    fn follow_call(&mut self, stanza: &Stanza, is_own: bool) -> bool {
+    fn follow_call(&mut self, stanza: &Stanza, is_own: bool, at: i64) -> bool {
         if is_own {
             let answered = answered_call(stanza).filter(|(_, answer)| *answer != CallAnswer::Busy);
-            self.handled_calls.extend(answered.map(|(id, _)| id));
+            self.handled_calls
+                .extend(answered.map(|(id, answer)| (id, (answer, at))));
             return false;
         }
-        self.handled_calls.extend(superseded_call(stanza));
-        proposed_call(stanza).is_some_and(|id| self.handled_calls.remove(&id))
+        if let Some(id) = superseded_call(stanza) {
+            self.handled_calls.insert(id, (CallAnswer::Accepted, at));
+        }
+        let handled = proposed_call(stanza).and_then(|id| self.handled_calls.remove(&id));
+        handled.is_some_and(|(answer, answered_at)| {
+            answer.after_ringing(answered_at - at) != CallAnswer::Busy
+        })
     }
 
     /// The position of a message's newest correction. Only its author can correct a message.

@@ -12,7 +12,7 @@ use crate::added_by::AddedBy;
 /// A local room for members only, which the account has not left.
 pub(crate) struct SharedRoom {
     pub jid: String,
-    /// False if another user has added the account, and it has neither bookmarked the room nor is subscribed to it.
+    /// False if another user has added the account, and it has not bookmarked the room. That user can also have subscribed it.
     pub is_accepted: bool,
 }
 
@@ -49,7 +49,7 @@ impl Conversations {
             {
                 continue;
             }
-            let is_answered = room.is_subscribed || bookmark.is_some_and(|one| one.autojoin);
+            let is_answered = bookmark.is_some();
             found.push(SharedRoom {
                 is_accepted: is_answered || room.group.added_by != Some(AddedBy::User),
                 jid: room.jid,

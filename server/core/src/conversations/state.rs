@@ -267,7 +267,7 @@ impl States {
 pub struct Bookmarked {
     /// The nickname and the XEP-0492 setting.
     pub setting: RoomSetting,
-    pub(super) autojoin: bool,
+    autojoin: bool,
     is_pinned: bool,
 }
 

@@ -40,7 +40,9 @@ impl Push {
         let Some(account) = self.cached_with_push(client.bare_str()) else {
             return;
         };
-        if id.len() > CALL_ID_MAX || !self.knows_answers() {
+        // Dino sends a second rejection to its own account.
+        let is_copy = caller.as_str() == client.bare_str();
+        if is_copy || id.len() > CALL_ID_MAX || !self.knows_answers() {
             return;
         }
 

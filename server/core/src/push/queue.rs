@@ -151,7 +151,17 @@ impl Events {
     }
 
     /// Replaces the event of the chat's call. A call that rings is more urgent than the end of another one.
-    fn add_call(&mut self, event: PendingEvent, chats_max: usize) {
+    fn add_call(&mut self, mut event: PendingEvent, chats_max: usize) {
+        if let Some(old) = self
+            .rung
+            .iter()
+            .find(|old| old.is_in(&event.summary.sender))
+        {
+            let rang_for = event.summary.at - old.summary.at;
+            if let Some(answered) = &mut Arc::make_mut(&mut event.summary).message.answered {
+                answered.answer = answered.answer.after_ringing(rang_for);
+            }
+        }
         self.calls.retain(|old| !old.is_in(&event.summary.sender));
         self.rung.retain(|old| !old.is_in(&event.summary.sender));
         if self.calls.len() >= chats_max {
@@ -446,8 +456,10 @@ impl Queue {
 
 #[cfg(test)]
 mod tests {
+    use eider_xmpp::payload::calls::CallAnswer;
+
     use super::*;
-    use crate::push::summary::Silent;
+    use crate::push::summary::{Answered, Silent};
 
     const KEY: DeviceKey = DeviceKey::new(AccountId(1), 7);
     const MARKER: MarkerKey = MarkerKey(7);
@@ -537,6 +549,22 @@ mod tests {
         queue.add(KEY, end.clone(), true);
         queue.settle(KEY, &end);
         assert!(queue.finish(KEY));
+    }
+
+    #[test]
+    fn a_late_rejection_without_a_reason_is_a_missed_call() {
+        for (seconds, expected) in [(5, CallAnswer::Unexplained), (30, CallAnswer::Busy)] {
+            let mut events = Events::default();
+            events.rung.push(event(Visible::Call, 0));
+            let mut end = event(Visible::Call, seconds * 1_000_000);
+            Arc::make_mut(&mut end.summary).message.answered = Some(Answered {
+                answer: CallAnswer::Unexplained,
+                resource: None,
+            });
+            events.add(end, CHATS_MAX);
+            let answered = events.calls[0].summary.message.answered.as_ref();
+            assert_eq!(answered.map(|one| one.answer), Some(expected));
+        }
     }
 
     #[test]

@@ -16,6 +16,22 @@ pub enum CallAnswer {
     Declined,
     /// The device has refused the call without asking the user, who has therefore missed it.
     Busy,
+    /// A rejection without a reason. It counts as declined, unless [`CallAnswer::after_ringing`] says otherwise.
+    Unexplained,
+}
+
+/// Conversations rejects a call by itself after 30 seconds.
+const UNANSWERED_MICROS: i64 = 29_000_000;
+
+impl CallAnswer {
+    /// The meaning of an answer that has come this many microseconds after the proposal.
+    pub fn after_ringing(self, micros: i64) -> CallAnswer {
+        if self == CallAnswer::Unexplained && micros >= UNANSWERED_MICROS {
+            CallAnswer::Busy
+        } else {
+            self
+        }
+    }
 }
 
 /// The id of the call that a message proposes (§3.1).
@@ -37,8 +53,10 @@ pub fn answered_call(stanza: &Stanza) -> Option<(String, CallAnswer)> {
         CallAnswer::Accepted
     } else if stanza.has("automatic", ns::EIDER_CONVERSATIONS) {
         CallAnswer::Busy
-    } else {
+    } else if element.children().any(|child| child.name() == "reason") {
         CallAnswer::Declined
+    } else {
+        CallAnswer::Unexplained
     };
     Some((element.attr("id")?.to_owned(), answer))
 }

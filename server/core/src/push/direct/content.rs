@@ -65,7 +65,7 @@ impl Kind {
             (None, Visible::Call) => {
                 match summary.message.answered.as_ref().map(|one| one.answer) {
                     Some(CallAnswer::Accepted) => Kind::AnsweredCall,
-                    Some(CallAnswer::Declined) => Kind::DeclinedCall,
+                    Some(CallAnswer::Declined | CallAnswer::Unexplained) => Kind::DeclinedCall,
                     Some(CallAnswer::Busy) | None => Kind::MissedCall,
                 }
             }
