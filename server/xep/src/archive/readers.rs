@@ -20,6 +20,17 @@ use super::{ArchiveRequest, Archives};
 
 /// The most readers in one page. Those who have read furthest are listed.
 const READERS_MAX: usize = 64;
+/// A longer text is not a stanza-id, and would let one reader make a response of any size.
+const ID_BYTES_MAX: usize = 256;
+
+/// A reader, as far as the requester may know her. If markers were merged by their real senders, a missing entry would reveal who
+/// was behind a nickname while the room was anonymous.
+#[derive(PartialEq, Eq, Hash)]
+struct Reader {
+    /// The occupant id, or else the nickname.
+    alias: Option<String>,
+    jid: Option<String>,
+}
 
 struct Marker {
     /// The position of the message that it names, or 0 if that is an id of another server.
@@ -27,19 +38,24 @@ struct Marker {
     position: Position,
     /// The stanza-id that it names.
     id: String,
-    stanza: Stanza,
+    nick: Option<String>,
+    occupant_id: Option<String>,
 }
 
 impl Marker {
     fn of(row: &ArchivedRow, ids: &StanzaIds, room: AccountId) -> Option<Marker> {
         let stanza = Stanza::parse_stored(row.bytes.clone()).ok()?;
         let displayed = stanza.child("displayed", ns::MARKERS)?;
-        let id = displayed.attr("id")?.to_owned();
+        let id = displayed.attr("id").filter(|id| id.len() <= ID_BYTES_MAX)?;
+        let nick = stanza.from().and_then(|from| from.resource());
+        let occupant = stanza.child("occupant-id", ns::OCCUPANT_ID);
+        let occupant_id = occupant.as_ref().and_then(|one| one.attr("id"));
         Some(Marker {
-            target: ids.decode(room, &id).unwrap_or_default(),
+            target: ids.decode(room, id).unwrap_or_default(),
             position: row.pos,
-            id,
-            stanza,
+            id: id.to_owned(),
+            nick: nick.map(str::to_owned),
+            occupant_id: occupant_id.map(str::to_owned),
         })
     }
 
@@ -47,14 +63,12 @@ impl Marker {
         (self.target, self.position)
     }
 
-    fn to_element(&self, sender: Option<&str>) -> Element {
-        let occupant = self.stanza.child("occupant-id", ns::OCCUPANT_ID);
-        let occupant_id = occupant.as_ref().and_then(|one| one.attr("id"));
+    fn to_element(&self, reader: &Reader) -> Element {
         Element::new("reader", EIDER_MAM)
             .with_attr("id", self.id.as_str())
-            .with_attr_opt("nick", self.stanza.from().and_then(|from| from.resource()))
-            .with_attr_opt("occupant-id", occupant_id)
-            .with_attr_opt("jid", sender)
+            .with_attr_opt("nick", self.nick.as_deref())
+            .with_attr_opt("occupant-id", self.occupant_id.as_deref())
+            .with_attr_opt("jid", reader.jid.as_deref())
     }
 }
 
@@ -75,14 +89,24 @@ pub(super) async fn query(
     page: PageRequest,
 ) -> Result<(ArchivePage, Element), Error> {
     let (ids, room) = (&*archives.ids, request.owner);
-    let mut furthest: HashMap<String, Marker> = HashMap::new();
+    let mut furthest: HashMap<Reader, Marker> = HashMap::new();
     let is_wanted = |row: &ArchivedRow| {
         if !without_markers::is_marker(row) {
             return true;
         }
-        let known = furthest.get(&row.peer).map(Marker::rank);
-        if let Some(marker) = Marker::of(row, ids, room).filter(|one| Some(one.rank()) > known) {
-            furthest.insert(row.peer.clone(), marker);
+        let Some(marker) = Marker::of(row, ids, room) else {
+            return false;
+        };
+        let reader = Reader {
+            alias: marker
+                .occupant_id
+                .as_ref()
+                .or(marker.nick.as_ref())
+                .cloned(),
+            jid: request.shows_sender(row.pos).then(|| row.peer.clone()),
+        };
+        if Some(marker.rank()) > furthest.get(&reader).map(Marker::rank) {
+            furthest.insert(reader, marker);
         }
         false
     };
@@ -91,9 +115,8 @@ pub(super) async fn query(
     let mut markers = Vec::from_iter(furthest);
     markers.sort_unstable_by_key(|(_, marker)| Reverse(marker.rank()));
     let mut readers = Element::new("readers", EIDER_MAM);
-    for (sender, marker) in markers.iter().take(READERS_MAX) {
-        let is_shown = request.shows_sender(marker.position);
-        readers.push(marker.to_element(is_shown.then_some(sender.as_str())));
+    for (reader, marker) in markers.iter().take(READERS_MAX) {
+        readers.push(marker.to_element(reader));
     }
     Ok((found, readers))
 }
