@@ -294,3 +294,11 @@ test("typists and reactions have addresses, and a waiting message says so", asyn
     ["New", undefined],
   ]);
 });
+
+test("a client that has ended its stream answers nothing more", async (t) => {
+  const { clock, server, chat } = await start(t);
+  server.requestAcknowledgements();
+  await clock.wait(chat.close());
+  await clock.pass(1000);
+  assert.equal(server.sessions, 0);
+});

@@ -83,6 +83,10 @@ export class FakeServer {
     for (const socket of this.#sockets) socket.onclose();
   }
 
+  requestAcknowledgements() {
+    for (const socket of this.#sockets) socket.write("<r xmlns='urn:xmpp:sm:3'/>");
+  }
+
   /** The number of connections that get messages. */
   get sessions() {
     return [...this.#sockets].filter((socket) => socket.isAvailable).length;
@@ -251,6 +255,8 @@ export class FakeServer {
 
   #receive(socket, element) {
     const { name, attrs } = element;
+    if (socket.hasEnded) throw new Error(`a frame follows the end of the stream: ${element}`);
+    socket.hasEnded = name === "close";
     if (["iq", "message", "presence"].includes(name)) {
       socket.handled++;
       this.received.push(String(element));

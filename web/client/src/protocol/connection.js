@@ -42,6 +42,8 @@ export class Connection {
     /** The counters of XEP-0198. */
     #counts = { sent: 0, received: 0 };
     #isProbing = false;
+    /** Whether it has ended its stream. The server would treat any later frame as an error. */
+    #hasSentClose = false;
     #transmittingUntil = 0;
     #cancelWatchdog = () => {};
     /** Unlike `performance.now()`, this clock keeps running while a phone sleeps. */
@@ -66,7 +68,8 @@ export class Connection {
         const bytes = utf8(text).length;
         if (bytes > this.stanzaBytesMax)
             throw new ChatError('too-large', `The server accepts ${this.stanzaBytesMax} bytes.`);
-        this.#socket.send(text);
+        // A stanza that is held back still counts, so that no acknowledgement can cover it.
+        if (!this.#hasSentClose) this.#socket.send(text);
         if (!STANZAS.includes(element.name)) return;
 
         this.#counts.sent++;
@@ -164,6 +167,7 @@ export class Connection {
         if (this.fullAddress) this.#acknowledge();
         if (this.fullAddress && !this.waits) {
             this.send(xml('close', { xmlns: ns.FRAMING }));
+            this.#hasSentClose = true;
             await this.next((element) => element.is('close'), 1000).catch(() => {});
         }
         this.drop();
