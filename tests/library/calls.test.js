@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { Callers } from "../../web/client/calls/callers.js";
 import { Capture } from "../../web/client/calls/capture.js";
 import {
   readCandidates,
@@ -12,12 +14,15 @@ import {
   writeSdp,
 } from "../../web/client/calls/contents.js";
 import { calls } from "../../web/client/calls/index.js";
+import { Requests } from "../../web/client/calls/requests.js";
 import { next } from "../../web/client/calls/states.js";
 import { createChat } from "../../web/client/index.js";
 import { FEATURES_WITH_CALLS } from "../../web/client/src/calls.js";
+import { Signal } from "../../web/client/src/live.js";
 import { fold } from "../../web/client/src/messages/fold.js";
 import { Folder } from "../../web/client/src/messages/folder.js";
 import { readRecord } from "../../web/client/src/messages/record.js";
+import { capabilities } from "../../web/client/src/protocol/discovery.js";
 import { parse } from "../../web/client/vendor/xmpp.js";
 import { FakeClock } from "./support/fake-clock.js";
 import { ACCOUNT, FakeServer } from "./support/fake-server.js";
@@ -39,6 +44,8 @@ describe("states", () => {
     "propose higher": { type: "propose", id: "z", from, isVideo: false },
     "propose by carla": { type: "propose", id: "c", from: "carla@example.org/x", isVideo: false },
     "reject busy": { type: "reject", from, isBusy: true },
+    "reject late": { type: "reject", from, isUnanswered: true },
+    "reject by another device": { type: "reject", from: `${BERT}/desk` },
     "reject tie": { type: "reject", from, isTieBreak: true },
     "retract tie": { type: "retract", from, isTieBreak: true },
     "finish by another device": { type: "finish", from: `${BERT}/desk` },
@@ -47,7 +54,7 @@ describe("states", () => {
       ["ringing", "proceed", "reject", "retract", "finish"].map((type) => [type, { type, from }]),
     ),
     ...Object.fromEntries(
-      `accept hang-up leave devices-ready devices-failed confirmed answered-elsewhere busy-elsewhere undeliverable connected
+      `accept hang-up leave devices-ready devices-failed confirmed answered-elsewhere busy-elsewhere undeliverable initiated connected
         interrupted terminated timeout failed`
         .split(/\s+/)
         .map((type) => [type, { type }]),
@@ -63,8 +70,9 @@ describe("states", () => {
     answering: ["propose", "accept"],
     "connecting as the callee": ANSWERED,
     "connecting and confirmed": [...ANSWERED, "confirmed"],
-    active: [...ANSWERED, "connected"],
-    reconnecting: [...ANSWERED, "connected", "interrupted"],
+    "connecting with a session": [...ANSWERED, "initiated"],
+    active: [...ANSWERED, "initiated", "connected"],
+    reconnecting: [...ANSWERED, "initiated", "connected", "interrupted"],
     ended: ["start", "hang-up"],
   };
 
@@ -97,20 +105,20 @@ describe("states", () => {
   };
   const moved = (id) =>
     `connecting ${id}: terminate expired, finish m expired ${id}, open-session, proceed ${id}`;
-  const inSession = (state, end) => ({
+  const inSession = (state, end, notice = "terminate") => ({
     ...busy(state),
     "propose lower": moved("a"),
     "propose higher": moved("z"),
     ...both(["finish", "terminated"], `peer-hung-up m: finish m ${end}`),
-    ...both(["hang-up", "leave"], `hung-up m: terminate ${end}, finish m ${end}`),
+    ...both(["hang-up", "leave"], `hung-up m: ${notice} ${end}, finish m ${end}`),
   });
-  const notConnected = "m: terminate failed-transport, finish m failed-transport";
-  const connecting = {
-    ...inSession("connecting", "cancel"),
+  const notConnected = (notice) => `m: ${notice} failed-transport, finish m failed-transport`;
+  const connecting = (notice) => ({
+    ...inSession("connecting", "cancel", notice),
     connected: "active m:",
-    ...both(["timeout", "failed"], `failed ${notConnected}`),
-    "timeout without relay": `no-relay ${notConnected}`,
-  };
+    ...both(["timeout", "failed"], `failed ${notConnected(notice)}`),
+    "timeout without relay": `no-relay ${notConnected(notice)}`,
+  });
   const retracted = both(["retract", "retract tie"], "peer-hung-up m:");
   const lost = both(
     ["timeout", "timeout without relay", "failed"],
@@ -133,9 +141,10 @@ describe("states", () => {
       "propose lower": "connecting a: retract m expired tie-break, open-session, proceed a",
       "propose higher": "calling m: reject z expired tie-break",
       proceed: "connecting m: open-session",
-      reject: "declined m:",
+      ...both(["reject", "reject by another device"], "declined m:"),
+      "reject late": "unanswered m:",
       "reject busy": "busy m:",
-      undeliverable: "unreachable m:",
+      undeliverable: "unreachable m: retract m cancel",
       ...both(["timeout", "timeout without relay"], "unanswered m: retract m cancel"),
       ...both(["hang-up", "leave"], "hung-up m: retract m cancel"),
     },
@@ -153,13 +162,17 @@ describe("states", () => {
       "devices-ready": "connecting m: open-session, proceed m",
       "devices-failed": "ringing m:",
     },
-    "connecting as the caller": connecting,
+    "connecting as the caller": {
+      ...connecting("retract m"),
+      ...both(["reject", "reject busy", "reject late"], "peer-hung-up m:"),
+    },
     "connecting as the callee": {
-      ...connecting,
+      ...connecting("reject m"),
       ...retracted,
       ...both(["answered-elsewhere", "busy-elsewhere"], "elsewhere m:"),
     },
-    "connecting and confirmed": { ...connecting, ...retracted },
+    "connecting and confirmed": { ...connecting("reject m"), ...retracted },
+    "connecting with a session": { ...connecting("terminate"), ...retracted },
     active: { ...inSession("active", "success"), ...lost, interrupted: "reconnecting m:" },
     reconnecting: { ...inSession("reconnecting", "success"), ...lost, connected: "active m:" },
   };
@@ -199,7 +212,7 @@ describe("states", () => {
       next(after(path), EVENTS[name]).effects.flatMap(({ to }) => to ?? []);
     assert.deepEqual(recipients(PATHS.preparing, "devices-ready"), [BERT]);
     assert.deepEqual(recipients(PATHS.calling, "hang-up"), [BERT]);
-    assert.deepEqual(recipients(PATHS["connecting as the caller"], "hang-up"), [from]);
+    assert.deepEqual(recipients(PATHS["connecting as the caller"], "hang-up"), [from, from]);
     assert.deepEqual(recipients(PATHS.ringing, "hang-up"), [from]);
     assert.deepEqual(recipients(PATHS.active, "propose by carla"), ["carla@example.org/x"]);
     assert(after([...PATHS.calling, "ringing"]).isPeerRinging);
@@ -229,6 +242,12 @@ describe("the history", () => {
       "a busy device",
       [call, anna(`${step("reject", "c")}<automatic xmlns='urn:eider:conversations:0'/>`)],
       "busy",
+    ],
+    ["an early rejection without a reason", [call, anna(step("reject", "c"))], "declined"],
+    [
+      "a phone that stops ringing",
+      [call, ...Array(2).fill(anna(step("ringing", "c"))), anna(step("reject", "c"))],
+      "missed",
     ],
     ["an app that reports no end", answered, "answered"],
     [
@@ -380,6 +399,42 @@ test("a device that is allowed after the end of the call is stopped at once", as
   capture.close();
   allow({ getTracks: () => [track] });
   assert.deepEqual([await opening, track.isStopped], [false, true]);
+});
+
+test("presence repeats a request only if the device may have reconnected", async () => {
+  const [stanzas, device] = [new Signal(), `${BERT}/phone`];
+  let sent = 0;
+  const connection = { request: () => new Promise(() => sent++) };
+  const requests = new Requests({ connection, stanzas, online: new Signal() }, "c", device);
+  requests.send(() => requests.compose("session-initiate"));
+  const counts = [];
+  for (const rest of ["/>", "type='unavailable'/>", "/>", "/>", `>${capabilities()}</presence>`]) {
+    await setImmediate();
+    stanzas.emit(parse(`<presence from='${device}' ${rest}`));
+    await setImmediate();
+    counts.push(sent);
+  }
+  requests.close();
+  assert.deepEqual(counts, [1, 1, 2, 2, 3]);
+});
+
+test("a subscription counts only if the conversation list says that no user has made it", () => {
+  const mayRing = (facts) => {
+    const group = {
+      takesPart: true,
+      isSubscribed: true,
+      info: {},
+      occupants: new Map([["b", { address: BERT }]]),
+      ...facts,
+    };
+    const groups = { all: () => [group], membersChanged: new Signal() };
+    return new Callers({ groups, contacts: new Set(), session: { options: {} } }).isKnown(BERT);
+  };
+  assert(mayRing({ isListed: true }));
+  assert(mayRing({ isLocal: true, isAddedByUser: true, bookmark: {} }));
+  assert(!mayRing({ isListed: true, isAddedByUser: true }));
+  assert(!mayRing({}));
+  assert(!mayRing({ isLocal: false, bookmark: {} }));
 });
 
 test("the announced hash is that of the features", () => {

@@ -1,8 +1,7 @@
 // Each state of a relayed call meets each disturbance. Afterwards the call goes on or has ended, and nothing rings or records.
 import assert from "node:assert/strict";
-import { step } from "./browser.js";
 import { operate } from "./operator.js";
-import { CALL, all, hangUp, talk, until } from "./party.js";
+import { CALL, all, hangUp, step, talk, until } from "./party.js";
 
 /** Each step leads to the next state. The probes hold the call there. */
 const STATES = {

@@ -1,7 +1,7 @@
 // A person who calls in /chat, and what can be seen of her browser: its connections, its tracks and its ringtone.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TIMEOUT_MS, click, env, freshWindow, watch } from "./browser.js";
+import { TIMEOUT_MS, click, env, finish, freshWindow, step as report, watch } from "./browser.js";
 import { visit } from "./chat.js";
 
 export const CALL = ".call[open], .call-bar";
@@ -13,6 +13,13 @@ export async function until(what, holds, timeoutMs = 2 * TIMEOUT_MS) {
     if (result) return result;
   }
   throw new Error(`not in time: ${what}`);
+}
+
+/** A failed step leaves a call behind, so each later one would only wait for its timeout. */
+export async function step(name, work) {
+  let hasPassed = false;
+  await report(name, () => work().then(() => (hasPassed = true)));
+  if (!hasPassed) await finish();
 }
 
 /** Runs in the page. It only observes, until a test changes one of the fields of `probe`. */

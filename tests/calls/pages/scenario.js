@@ -1,10 +1,10 @@
 // Calls between pages in Chromium, on a server with the default configuration of its relay.
 import assert from "node:assert/strict";
-import { checkWindows, env, finish, step } from "./browser.js";
+import { checkWindows, env, finish } from "./browser.js";
 import { CHATS, MESSAGES } from "./chat.js";
 import { disturbEachState } from "./disturbances.js";
 import { createFamily, eider, operate } from "./operator.js";
-import { CALL, address, all, connect, hangUp, party, talk, until } from "./party.js";
+import { CALL, address, all, connect, hangUp, party, step, talk, until } from "./party.js";
 
 const IS_LONG = env.FORM === "long";
 
@@ -137,15 +137,18 @@ await step(
     await bert.shows("Incoming");
     const [proposal] = (await anna.sent(/<propose/)).slice(-1);
     const tab = await bert.newTab();
-    const answer = (answers) =>
+    const answer = (answers, jid = anna.address) =>
       tab.page.evaluate(
         (data) => navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data })),
-        { jid: anna.address, answers },
+        { jid, answers },
       );
+    const [, id] = proposal.match(/<propose[^>]* id="([^"]+)"/);
     await answer("an earlier call");
     await tab.shows("Incoming");
+    await answer(id, address("carla"));
+    await tab.shows("Incoming", "Accept");
     assert.equal(await tab.count("tracks"), 0);
-    await answer(proposal.match(/<propose[^>]* id="([^"]+)"/)[1]);
+    await answer(id);
     await talk(anna, tab);
     await hangUp(anna, tab, bert);
     await tab.page.close();
@@ -153,10 +156,13 @@ await step(
 );
 await step("a call moves to the device from which she calls again", async () => {
   await connect(anna, bert);
+  await bert.press("Share the screen");
+  await anna.seesVideo();
   const tab = await anna.newTab();
   await tab.call(bert);
   await anna.isIdle();
   await talk(tab, bert);
+  assert.deepEqual(await bert.liveTracks(), ["audio"]);
   await hangUp(tab, bert);
   await tab.page.close();
   await until("both have ended", async () =>

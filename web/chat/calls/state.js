@@ -11,10 +11,10 @@ import { html } from '../vendor/preact.js';
 
 const loaded = liveValue(/** @type {{calls: Calls, View: unknown} | undefined} */ (undefined));
 
-/** The id of the call whose notification the user has answered. A URL must not do that, because anybody can send one. */
-export const answeredByNotification = liveValue('');
+/** The call whose notification the user has answered, and when. A URL must not do that, because anybody can send one. */
+export const answeredByNotification = liveValue({ id: '', peer: '', time: 0 });
 navigator.serviceWorker?.addEventListener('message', ({ data }) =>
-    answeredByNotification.set(data.answers ?? ''),
+    answeredByNotification.set({ id: data.answers, peer: data.jid, time: Date.now() }),
 );
 
 export const hasCalls = () =>

@@ -14,6 +14,8 @@ import { useTone } from './tones.js';
 
 /** These need no explanation. */
 const PLAIN_ENDINGS = ['hung-up', 'peer-hung-up', 'elsewhere', 'missed'];
+/** The time that a closed page may take from the click on a notification to the ringing. */
+const ANSWER_VALID_MS = 30_000;
 
 /** @param {{calls: Calls}} props */
 export function CallView({ calls }) {
@@ -40,8 +42,13 @@ function ShownCall({ calls, call }) {
 
     const answered = useLive(answeredByNotification);
     useLayoutEffect(() => {
-        if (answered !== id || state !== 'ringing') return;
-        answeredByNotification.set('');
+        // The caller chooses the id, and could use it again later.
+        const isMeant =
+            answered.id === id &&
+            answered.peer === call.peer &&
+            Date.now() < answered.time + ANSWER_VALID_MS;
+        if (!isMeant || state !== 'ringing') return;
+        answeredByNotification.set({ ...answered, time: 0 });
         calls.accept();
     }, [answered, id, state]);
 

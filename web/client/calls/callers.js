@@ -46,16 +46,17 @@ export class Callers {
         return Promise.any(searches).catch(() => false);
     }
 
-    /** With `autoJoin: 'anybody'`, a stranger's group is joined without the user's answer. */
+    /** The groups that the user has accepted, or was assigned to. */
     #groups() {
         const { groups, session } = this.#parts;
-        const joinsAny = session.options.autoJoin === 'anybody';
-        return groups
-            .all()
-            .filter(
-                (group) =>
-                    group.takesPart && (group.bookmark || !(joinsAny && group.isAddedByUser)),
-            );
+        return groups.all().filter((group) => {
+            if (!group.takesPart) return false;
+            // A remote group can claim a subscription after the user has left it.
+            if (group.bookmark) return group.isLocal || group.wantsJoin;
+            // A stranger can subscribe the user to his group. With `autoJoin: 'anybody'`, he can also make her join it.
+            if (group.isSubscribed) return group.isListed && !group.isAddedByUser;
+            return session.options.autoJoin !== 'anybody' || !group.isAddedByUser;
+        });
     }
 
     /** @param {Connection} connection @param {Group} group */

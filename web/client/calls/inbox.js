@@ -1,6 +1,7 @@
 // Turns the messages of XEP-0353, live or from the archive, into the events of the current call.
 
 import { RING_MS } from '../src/calls.js';
+import { hasRungOut } from '../src/messages/calls.js';
 import { bare } from '../src/protocol/address.js';
 import * as ns from '../src/protocol/ns.js';
 import { Callers } from './callers.js';
@@ -35,6 +36,8 @@ export class Inbox {
     #settled = new Set();
     /** The proposals of people who are not known to be members of a group. @type {Map<string, Arrived>} */
     #undecided = new Map();
+    /** The server's time of the current call's proposal. */
+    #proposedAt = Infinity;
 
     /** @param {Parts} parts @param {Tools} tools @param {Listener} listener */
     constructor(parts, tools, listener) {
@@ -42,9 +45,8 @@ export class Inbox {
         this.#callers = new Callers(parts, tools);
         this.#listener = listener;
         // A page that has just been opened learns of its groups one by one.
-        parts.groups.changed.on(() =>
-            this.#undecided.forEach((proposal) => this.#search(proposal)),
-        );
+        for (const { on } of [parts.groups.changed, parts.groups.listed])
+            on(() => this.#undecided.forEach((proposal) => this.#search(proposal)));
         parts.feed.arrived.on(({ record }) => {
             const call = listener.call();
             if (record.kind === 'error' && call && record.target === proposalId(call.id))
@@ -61,6 +63,11 @@ export class Inbox {
             const { from = '' } = stanza.attrs;
             const call = record.kind === 'message' && record.content.call;
             if (!call) this.#receiveStep(message);
+            else if (
+                from === this.#session.connection?.fullAddress &&
+                call.id === this.#listener.call()?.id
+            )
+                this.#proposedAt = record.time;
             else if (
                 bare(from) === record.conversation &&
                 from !== record.conversation &&
@@ -85,13 +92,24 @@ export class Inbox {
 
         const { step, isTieBreak, isAutomatic } = record;
         const type = /** @type {'proceed' | 'reject' | 'retract' | 'finish'} */ (step);
-        if (!isOwn) return this.#listener.apply({ type, from, isTieBreak, isBusy: isAutomatic });
+        const isUnanswered = hasRungOut(record, this.#proposedAt);
+        if (!isOwn)
+            return this.#listener.apply({
+                type,
+                from,
+                isTieBreak,
+                isUnanswered,
+                isBusy: isAutomatic,
+            });
         if (!call.isIncoming || (type !== 'proceed' && type !== 'reject')) return;
 
         // The server also sends this device its own messages, in the order in which the caller gets them.
         if (from === this.#session.connection?.fullAddress && call.state === 'connecting')
             this.#listener.apply({ type: 'confirmed' });
-        else this.#listener.apply({ type: isAutomatic ? 'busy-elsewhere' : 'answered-elsewhere' });
+        else
+            this.#listener.apply({
+                type: isAutomatic || isUnanswered ? 'busy-elsewhere' : 'answered-elsewhere',
+            });
     }
 
     /** @param {Arrived} proposal */
@@ -121,6 +139,7 @@ export class Inbox {
     #ring(proposal) {
         this.#settle(keyOf(bare(proposal.from), proposal.id));
         if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
+        if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - RING_MS;
     }
 
     /** @param {string} key */

@@ -5,6 +5,7 @@ import { ChatError } from '../src/errors.js';
 import { Signal, Value } from '../src/live.js';
 import { randomId } from '../src/platform.js';
 import { bare, normalise } from '../src/protocol/address.js';
+import { capabilities } from '../src/protocol/discovery.js';
 import * as ns from '../src/protocol/ns.js';
 import { xml } from '../vendor/xmpp.js';
 import { Capture } from './capture.js';
@@ -193,7 +194,7 @@ class Calls {
             this.#openSession(call);
         } else if (effect.do === 'terminate') {
             for (const session of this.#sessions)
-                messages.connection?.send(session.termination(effect.reason));
+                messages.sendUntilConfirmed(session.termination(effect.reason));
         } else if (effect.do === 'report-missed') {
             // The listener must see the new state.
             queueMicrotask(() => this.#missed.emit(effect.call));
@@ -249,10 +250,12 @@ class Calls {
 
     /** XEP-0353 §3.1: somebody who is not a contact must learn when this device leaves. @param {string} peer @param {string} [type] */
     #sharePresence(peer, type) {
-        const { contacts, messages } = this.#parts;
+        const { contacts, messages, session } = this.#parts;
         if (contacts.seesPresence(peer)) return;
         this.#sharesPresence = true;
-        messages.connection?.send(xml('presence', { to: peer, type }));
+        messages.connection?.send(
+            xml('presence', { to: peer, type }, !type && capabilities(session.features)),
+        );
     }
 
     async #openDevices() {
@@ -270,8 +273,12 @@ class Calls {
 
     /** No connection exists before the answer, so no address is gathered or revealed. @param {State} call */
     #openSession({ id, device, isIncoming, isVideo }) {
+        const hasMoved = this.#sessions.some((session) => session.device !== device);
         for (const session of this.#sessions.splice(0)) session.close();
         if (!this.#capture || !device) return;
+        // Somebody else may sit at the other person's second device.
+        if (hasMoved && isVideo) this.#capture.shareScreen(false);
+        else if (hasMoved) this.#capture.stopVideo();
         const { RTCPeerConnection: PeerConnection, relayOnly } = this.#platform;
         const connection = /** @type {RTCPeerConnection} */ (
             new PeerConnection({ iceTransportPolicy: relayOnly ? 'relay' : 'all' })

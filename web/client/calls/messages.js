@@ -60,7 +60,11 @@ export class Messages {
 
     /** @param {Outgoing} outgoing */
     send(outgoing) {
-        const stanza = compose(outgoing);
+        this.sendUntilConfirmed(compose(outgoing));
+    }
+
+    /** @param {Element} stanza */
+    sendUntilConfirmed(stanza) {
         const entry = { stanza, expiresAt: Date.now() + LIFETIME_MS };
         this.#unconfirmed = [...this.#unconfirmed, entry].slice(-UNCONFIRMED_MAX);
         this.#transmit(stanza);

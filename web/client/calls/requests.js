@@ -1,5 +1,6 @@
 // Sends the requests of one Jingle session in order, and repeats each until the other device answers.
 
+import { capabilities } from '../src/protocol/discovery.js';
 import * as ns from '../src/protocol/ns.js';
 import { serial } from '../src/tasks.js';
 import { xml } from '../vendor/xmpp.js';
@@ -51,11 +52,18 @@ export class Requests {
         this.#session = session;
         this.#id = id;
         this.#device = device;
+        let hasLeft = false;
         this.#stops = [
             session.online.on(() => this.#wake()),
-            // A request that was on its way to the device's last connection is lost.
-            session.stanzas.on(({ name, attrs }) => {
-                if (name === 'presence' && attrs.from === device && !attrs.type) this.#wake();
+            // A request that was on its way to the device's last connection is lost. Other apps also send presence without having
+            // reconnected, and end the call at a repeated request.
+            session.stanzas.on((stanza) => {
+                const { from, type } = stanza.attrs;
+                if (!stanza.is('presence') || from !== device) return;
+                const isLibrary =
+                    stanza.getChild('c', ns.CAPS)?.attrs.node === capabilities().attrs.node;
+                if (!type && (hasLeft || isLibrary)) this.#wake();
+                hasLeft = type === 'unavailable';
             }),
         ];
     }

@@ -26,7 +26,7 @@ import { Transport } from './transport.js';
  * @property {string} device The other side's full address.
  * @property {Role} role
  * @property {boolean} isVideo
- * @property {(event: {type: 'confirmed' | 'connected' | 'interrupted' | 'terminated' | 'failed'}) => void} report
+ * @property {(event: {type: 'initiated' | 'connected' | 'interrupted' | 'terminated' | 'failed'}) => void} report
  * @property {() => void} onChange The result of `describe` may have changed.
  *
  * @typedef {object} Shared
@@ -202,7 +202,7 @@ export class JingleSession {
     /** @param {Element} jingle @param {Element[]} elements */
     async #establish(jingle, elements) {
         const { session, role, report } = this.#setup;
-        report({ type: 'confirmed' });
+        report({ type: 'initiated' });
         this.#negotiation.isBundled = hasBundle(jingle);
         this.#put(elements);
         if (role === 'initiator') {
@@ -438,10 +438,19 @@ export class JingleSession {
     /** @param {string} action @param {Content[]} contents @param {Record<string, string | undefined>} [attributes] */
     #sendContents(action, contents, attributes) {
         const jingle = this.#compose(action, contents, attributes);
+        const { session, report } = this.#setup;
         this.#requests.send(
-            () => jingle,
-            (refusal) =>
-                refusal && action !== 'content-accept' && this.#setup.report({ type: 'failed' }),
+            () => {
+                if (action === 'session-initiate' && session.connection)
+                    report({ type: 'initiated' });
+                return jingle;
+            },
+            (refusal) => {
+                // Dino refuses a repeated acceptance.
+                const isRepeated = action === 'session-accept' && refusal === 'unexpected-request';
+                if (refusal && !isRepeated && action !== 'content-accept')
+                    report({ type: 'failed' });
+            },
         );
     }
 }

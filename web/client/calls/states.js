@@ -10,6 +10,7 @@ import { bare } from '../src/protocol/address.js';
  * @typedef {object} Details
  * @property {string} [device] The full address of the other person's device, once that is known.
  * @property {boolean} [isConfirmed] Whether the server has passed on this device's answer before any other.
+ * @property {boolean} [isInitiated] Whether the request that starts the Jingle session has been sent or received.
  *
  * @typedef {{id: string, from: string, isVideo: boolean}} Proposal
  *
@@ -17,9 +18,9 @@ import { bare } from '../src/protocol/address.js';
  *     | {type: 'accept' | 'hang-up' | 'leave' | 'devices-ready' | 'devices-failed'}
  *     | ({type: 'propose'} & Proposal)
  *     | {type: 'ringing' | 'proceed' | 'finish', from: string}
- *     | {type: 'reject' | 'retract', from: string, isBusy?: boolean, isTieBreak?: boolean}
+ *     | {type: 'reject' | 'retract', from: string, isBusy?: boolean, isTieBreak?: boolean, isUnanswered?: boolean}
  *     | {type: 'confirmed' | 'answered-elsewhere' | 'busy-elsewhere' | 'undeliverable'}
- *     | {type: 'connected' | 'interrupted' | 'terminated'}
+ *     | {type: 'initiated' | 'connected' | 'interrupted' | 'terminated'}
  *     | {type: 'timeout' | 'failed', lacksRelay?: boolean}} Event
  *     `leave` is the end of this client. `terminated` is the other side's end of the Jingle session.
  *
@@ -73,9 +74,17 @@ const proceed = (call, ...before) =>
         message('proceed', call),
     );
 
-/** @param {State} call @param {Ending} ending @param {string} reason */
-const finish = (call, ending, reason) =>
-    end(call, ending, { do: 'terminate', reason }, message('finish', call, { reason }));
+/**
+ * Conversations and Dino ignore `finish`, and understand a termination only once they have a session.
+ * @param {State} call @param {Ending} ending @param {string} reason
+ */
+function finish(call, ending, reason) {
+    /** @type {Effect} */
+    const notice = call.isInitiated
+        ? { do: 'terminate', reason }
+        : message(call.isIncoming ? 'reject' : 'retract', call, { reason });
+    return end(call, ending, notice, message('finish', call, { reason }));
+}
 
 /** @param {State | undefined} call @param {Event} event @returns {Result} */
 export function next(call, event) {
@@ -172,9 +181,12 @@ function whileCalling(call, event) {
             );
         case 'reject':
             // After a tie-break, the other's proposal decides.
-            return event.isTieBreak ? undefined : end(call, event.isBusy ? 'busy' : 'declined');
+            if (event.isTieBreak) return undefined;
+            if (event.isUnanswered) return end(call, 'unanswered');
+            return end(call, event.isBusy ? 'busy' : 'declined');
+        // The error may concern only one of the devices.
         case 'undeliverable':
-            return end(call, 'unreachable');
+            return end(call, 'unreachable', retraction);
         case 'timeout':
             return end(call, 'unanswered', retraction);
         case 'hang-up':
@@ -223,12 +235,21 @@ function inSession(call, event) {
             return hasConnected ? become(call, { state: 'reconnecting' }) : undefined;
         case 'confirmed':
             return become(call, { isConfirmed: true });
+        case 'initiated':
+            return become(call, { isConfirmed: true, isInitiated: true });
         // Two devices have answered at once, and the caller follows the first.
         case 'answered-elsewhere':
         case 'busy-elsewhere':
             return mayHaveLost ? end(call, 'elsewhere') : undefined;
         case 'retract':
             return call.isIncoming && !hasConnected ? end(call, 'peer-hung-up') : undefined;
+        case 'reject':
+            return !call.isIncoming &&
+                !hasConnected &&
+                !event.isTieBreak &&
+                event.from === call.device
+                ? end(call, 'peer-hung-up')
+                : undefined;
         case 'finish':
         case 'terminated':
             if ('from' in event && event.from !== call.device) return undefined;

@@ -15,6 +15,7 @@ import * as ns from '../protocol/ns.js';
  * @property {boolean} isTieBreak
  */
 
+const UNANSWERED_MS = 29_000;
 const STEPS = ['proceed', 'reject', 'retract', 'finish'];
 /** With any other reason, the call has never been connected. */
 const REASONS_AFTER_TALK = [undefined, 'success', 'expired', 'gone', 'connectivity-error'];
@@ -49,14 +50,18 @@ export const reasonIn = (parent) =>
         .find((child) => !child.is('text'))
         ?.getName();
 
+/** Conversations rejects a call by itself after 30 seconds. @param {MessageRecord & CallStep} record @param {number} proposedAt */
+export const hasRungOut = ({ step, reason, time }, proposedAt) =>
+    step === 'reject' && !reason && time - proposedAt >= UNANSWERED_MS;
+
 /**
  * Returns nothing for a call that has given way to one that crossed it. Only the caller can retract, and only the callee answer.
  * @param {CallSummary} call
- * @param {string} caller The author of the proposal.
+ * @param {MessageRecord} proposal
  * @param {(MessageRecord & CallStep)[]} records
  * @returns {CallSummary | undefined}
  */
-export function withOutcome(call, caller, records) {
+export function withOutcome(call, { author: caller, time }, records) {
     const steps = records.filter(
         ({ step, author }) => step === 'finish' || (step === 'retract') === (author === caller),
     );
@@ -64,6 +69,7 @@ export function withOutcome(call, caller, records) {
 
     const answer = steps.find(({ step }) => step === 'proceed' || step === 'reject');
     if (!answer) return steps.length > 0 ? { ...call, outcome: 'missed' } : call;
+    if (hasRungOut(answer, time)) return { ...call, outcome: 'missed' };
     if (answer.step === 'reject')
         return { ...call, outcome: answer.isAutomatic ? 'busy' : 'declined' };
 

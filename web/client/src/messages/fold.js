@@ -139,7 +139,7 @@ function withCallOutcomes(items, records) {
         const { id } = content.call;
         const call = withOutcome(
             content.call,
-            record.author,
+            record,
             steps.filter(({ target }) => target === id),
         );
         item.content = { ...content, call };
