@@ -23,7 +23,7 @@ LOG_LINES = 20
 def groups(form: str) -> list[list[Test]]:
     """The tests of a group run at the same time, because they mostly wait. Each has its own machines."""
     if form == "short":
-        print("left out: Firefox, most restarts, and calls in a cluster; `tests/run calls` has them", flush=True)
+        print("left out: Firefox, most disturbances, and calls in a cluster; `tests/run calls` has them", flush=True)
         return [SHORT, [pages.test_short]]
     if form == "pages":
         return [[pages.test_long]]

@@ -133,9 +133,16 @@ const DISTURBANCES = {
 /** Nobody else knows of a call that is being prepared, and scenario.js denies its permission. */
 const applies = (state, disturbance) =>
   state !== "preparing" || !/elsewhere|callee's|denied/.test(disturbance);
-/** A browser takes several seconds to notice that the relay has gone. */
-const isQuick = (state, disturbance) =>
-  state !== "reconnecting" && (disturbance !== "a restart" || state === "active");
+/** The short form tries each disturbance in one state. A browser takes several seconds to get to `reconnecting`. */
+const SHORT_FORM = {
+  "a second tab": "ringing",
+  "an answer elsewhere": "answering",
+  "a cut WebSocket": "connecting",
+  "a restart": "active",
+  "the caller's closed tab": "active",
+  "the callee's closed tab": "connecting",
+  "a denied permission": "answering",
+};
 
 async function meet(state, disturbance, anna, bert) {
   const caller = disturbance.includes("caller's") ? await anna.newTab() : anna;
@@ -165,7 +172,7 @@ async function meet(state, disturbance, anna, bert) {
 export async function disturbEachState(anna, bert, isLong) {
   for (const disturbance of Object.keys(DISTURBANCES)) {
     for (const state of ORDER) {
-      if (!applies(state, disturbance) || !(isLong || isQuick(state, disturbance))) continue;
+      if (!applies(state, disturbance) || !(isLong || SHORT_FORM[disturbance] === state)) continue;
       await step(`${state}, and ${disturbance}`, () => meet(state, disturbance, anna, bert));
       if (state === "reconnecting") await operate("block_relay", false);
     }
