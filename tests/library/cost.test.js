@@ -169,10 +169,11 @@ test("with 1,000 groups, a start and a reconnection after a new one cost at most
 
 test("opening a group of 30 who have read everything costs at most 40 KB", async (t) => {
   const [shop, account] = await Promise.all(["owner", "late"].map((name) => server.addUser(name)));
-  const readers = customers.slice(-28);
-  const group = await backend.order(shop, [account]);
-  const affiliations = readers.map((reader) => [reader, "member"]);
-  await backend.change("room-set", { room: group, affiliations });
+  const readers = [];
+  await forEach([...Array(28).keys()], async (number) =>
+    readers.push(await server.addUser(`reader${number}`)),
+  );
+  const group = await backend.order(shop, [account, ...readers]);
   for (let number = 0; number < 30; number++) {
     const { stanza_id: id } = await backend.say(shop, group, `Message ${number}`);
     const xml = `<displayed xmlns='urn:xmpp:chat-markers:0' id='${id}'/><store xmlns='urn:xmpp:hints'/>`;
