@@ -102,7 +102,7 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   test("wrong arguments are refused before they enter the outbox", async (t) => {
     const [anna] = await people(t, server, "anna");
     const message = await anna.say(anna, "one");
-    const invisible = { elements: [{ name: "json", attrs: { xmlns: "urn:xmpp:json:0" } }] };
+    const invisible = { elements: [{ name: "spoiler", attrs: { xmlns: "urn:xmpp:spoiler:0" } }] };
     const empty = { file: new File([], "a.txt") };
     for (const content of [
       invisible,
