@@ -12,7 +12,8 @@ const page = readFileSync(`${REPOSITORY}/docs/integrate/bot.md`, "utf8").replace
 );
 const block = (language) => page.match(new RegExp(`\`\`\`${language}\\n(.*?)\`\`\``, "s"))[1];
 
-const options = "federation.enabled = false\nuploads.files_per_day = 1";
+// The second answer is one byte too long for a file.
+const options = "federation.enabled = false\nuploads.file_max_bytes = 16";
 const server = await new Eider({ options, host: block("toml"), hasBackend: true }).start();
 await server.addUser("bot");
 const { stdout } = await run(server.words[0], [
