@@ -18,10 +18,12 @@ const PAGES: &[&str] = &[
     "raft-store/*.md",
 ];
 
-/// The files that are searched for names. The scripts are included for their environment variables.
+/// The files that are searched for names. The scripts of the tests are included for their environment variables.
 const SOURCES: &[&str] = &[
     "*.rs",
     "server/*.sql",
+    "web/chat/*.js",
+    "web/client/*.js",
     "tests/*.js",
     "tests/*.py",
     "tests/*run",
@@ -29,6 +31,10 @@ const SOURCES: &[&str] = &[
     "packaging/push",
     "packaging/release",
     ":!tests/tests/docs/code_names.rs",
+    ":!web/chat/dist",
+    ":!web/chat/vendor",
+    ":!web/client/cjs",
+    ":!web/client/vendor",
 ];
 
 /// Code spans that only look like a path or a name in this repository.
