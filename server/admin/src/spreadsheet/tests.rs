@@ -411,6 +411,10 @@ fn a_doubtful_column_is_refused_and_both_choices_work() {
         assert_eq!(with_options(text, using), used, "{hint}");
         assert_eq!(with_options(text, leaving), unused, "{hint}");
     }
+}
+
+#[test]
+fn a_whole_name_beside_assigned_parts_is_refused() {
     let text = "Etunimi,Sukunimi,Name\nTim,Ek,Eva Ek";
     let parts = [("1", Column::FirstName), ("2", Column::LastName)];
     let options = Options {
