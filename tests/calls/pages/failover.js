@@ -14,11 +14,14 @@ for (const member of [0, 1, 2]) {
   await step(
     `it has sound within 10 seconds of the takeover from member ${member + 1}`,
     async () => {
+      const start = performance.now();
       await operate("kill", member);
       const takeover = performance.now();
       await all(both, "hears");
       const ms = Math.round(performance.now() - takeover);
-      console.log(`        sound after ${ms} ms`);
+      console.log(
+        `        takeover after ${Math.round(takeover - start)} ms, sound ${ms} ms later`,
+      );
       if (ms > SOUND_WITHIN_MS) throw new Error(`it took ${ms} ms`);
       await talk(...both);
     },

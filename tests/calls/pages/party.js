@@ -94,6 +94,7 @@ async function readStatistics() {
   const local = all.find((one) => one.id === pair?.localCandidateId);
   return {
     energy: sum("totalAudioEnergy"),
+    packets: sum("packetsReceived"),
     frames: sum("framesDecoded"),
     isVideoReceived: all.some(
       ({ type, kind }) => type === "remote-inbound-rtp" && kind === "video",
@@ -150,7 +151,8 @@ export async function party(name, page) {
       }).catch(() => assert.fail(`${name ?? "a tab"} shows "${shown}", and not "${texts}"`));
     },
     route: async () => (await statistics()).route,
-    hears: () => grows("energy", 0),
+    /** The energy alone could be that of the noise with which a browser hides a gap. */
+    hears: () => Promise.all([grows("packets", 0), grows("energy", 0)]),
     /** Waits until the other side reports video packets, for an app whose frames cannot be counted. */
     sendsVideo: () =>
       until(`${name} sends video`, async () => (await statistics()).isVideoReceived),
