@@ -8,7 +8,7 @@ import { useLive, useLoaded } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { matchesName, nameOf, useName } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
-import { client, summaryOf } from '../state/session.js';
+import { client, session, summaryOf } from '../state/session.js';
 import { explain } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
 import { listTime } from '../texts/time.js';
@@ -22,6 +22,10 @@ import { ChatList } from './chat-list.js';
 import { leadOf, matchIn } from './excerpt.js';
 
 /** @import { ConversationSummary, Message, SearchResults as Found } from '../../client/api.js' */
+
+/** Opening a result closes a chat's search, so its words are kept for the next result. @type {Map<string, string>} */
+const keptQueries = new Map();
+session.subscribe(() => keptQueries.clear());
 
 /** @param {string} query @param {string} [conversation] */
 function useMessages(query, conversation) {
@@ -71,8 +75,9 @@ export const showChatSearch = (address) =>
 
 /** @param {{address: string}} props */
 function ChatSearch({ address }) {
-    const [query, setQuery] = useState('');
+    const [query, setQuery] = useState(keptQueries.get(address) ?? '');
     const result = useMessages(query.trim(), address);
+    useLayoutEffect(() => void keptQueries.set(address, query), [query]);
     return html`
         <${SearchField} label=${texts.search} value=${query} onChange=${setQuery} autofocus />
         <div class="picker">
@@ -81,20 +86,20 @@ function ChatSearch({ address }) {
                     ? html`<small class="search-note">${texts.remoteGroup} ${texts.searchedHere}</small>`
                     : html`<${SearchNote} address=${address} />`
             }
-            ${query.trim() && html`<${MessageResults} query=${query.trim()} ...${result} />`}
+            ${query.trim() && html`<${MessageResults} query=${query.trim()} ...${result} isOneChat />`}
         </div>
     `;
 }
 
-/** @param {ReturnType<typeof useMessages> & {query: string, hasOthers?: boolean}} props */
-function MessageResults({ query, first, isLoading, error, hasOthers }) {
+/** @param {ReturnType<typeof useMessages> & {query: string, hasOthers?: boolean, isOneChat?: boolean}} props */
+function MessageResults({ query, first, isLoading, error, hasOthers, isOneChat }) {
     if (isLoading) return html`<${Spinner} />`;
     if (error) return html`<${Placeholder} icon="CircleAlert" text=${explain(error)} />`;
-    return first && html`<${Pages} key=${first} ...${{ query, first, hasOthers }} />`;
+    return first && html`<${Pages} key=${first} ...${{ query, first, hasOthers, isOneChat }} />`;
 }
 
-/** @param {{query: string, first: Found, hasOthers?: boolean}} props */
-function Pages({ query, first, hasOthers }) {
+/** @param {{query: string, first: Found, hasOthers?: boolean, isOneChat?: boolean}} props */
+function Pages({ query, first, hasOthers, isOneChat }) {
     const [{ messages, loadOlder }, setFound] = useState(first);
     const [isBusy, setBusy] = useState(false);
 
@@ -112,7 +117,7 @@ function Pages({ query, first, hasOthers }) {
                 ? html`
             <h3>${texts.messages}</h3>
             <ul aria-label=${texts.messages}>
-                ${messages.map((message) => html`<${Result} message=${message} query=${query} />`)}
+                ${messages.map((message) => html`<${Result} ...${{ message, query, isOneChat }} />`)}
             </ul>
         `
                 : !hasOthers && html`<${Placeholder} icon="Search" text=${nothing} />`
@@ -146,22 +151,24 @@ function excerpt(message, query) {
     return own;
 }
 
-/** @param {{message: Message, query: string}} props */
-function Result({ message, query }) {
+/** Within one chat, a result is headed by its author. @param {{message: Message, query: string, isOneChat?: boolean}} props */
+function Result({ message, query, isOneChat }) {
     const { address, isGroup, name: known } = summaryOf(message.conversation);
     const name = useName(address, known);
+    const author = authorOf(message);
+    const heading = isOneChat ? author : { address, name, isGroup };
     const shown = useMemo(() => excerpt(message, query), [message, query]);
     return html`
         <li>
             <button class="row" onClick=${() => openChat(address, { ...message })}>
-                <${Avatar} address=${address} name=${name} isGroup=${isGroup} size="medium" />
+                <${Avatar} ...${heading} size="medium" />
                 <span class="row-text">
                     <span class="line">
-                        <bdi class="name">${name}</bdi>
+                        <bdi class="name">${heading.name}</bdi>
                         <time>${listTime(message.time)}</time>
                     </span>
                     <span class="detail">
-                        ${(isGroup || message.isOwn) && `${authorOf(message).name}: `} ${shown}
+                        ${!isOneChat && (isGroup || message.isOwn) && `${author.name}: `} ${shown}
                     </span>
                 </span>
             </button>

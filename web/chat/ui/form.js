@@ -97,6 +97,7 @@ export function SearchField({ label, value, onChange, autofocus }) {
                 value=${value}
                 onInput=${(/** @type {{target: HTMLInputElement}} */ { target }) => onChange(target.value)}
                 onKeyDown=${press}
+                onFocus=${(/** @type {{target: HTMLInputElement}} */ { target }) => autofocus && target.select()}
             />
             ${value && html`<${IconButton} icon="X" label=${texts.clear} onClick=${() => onChange('')} />`}
         </div>
