@@ -106,10 +106,12 @@ function MemberRow({ group, member }) {
 /** @param {{group: string}} props */
 export function WaysToAdd({ group }) {
     const mayAdd = useLive(rightsOf(group))?.mayInvite;
-    const offersLink = useLive(mayInvite) && mayAdd && isLocal(group);
+    const link = useLive(mayInvite)
+        ? html`<${ActionRow} icon="Link" label=${texts.inviteByLink} onClick=${() => showInvitation(group)} />`
+        : html`<small class="search-note">${texts.noLinks}</small>`;
     return html`
         ${mayAdd && html`<${ActionRow} icon="UserPlus" label=${texts.addMembers} onClick=${() => showAddMembers(group)} />`}
-        ${offersLink && html`<${ActionRow} icon="Link" label=${texts.inviteByLink} onClick=${() => showInvitation(group)} />`}
+        ${mayAdd && isLocal(group) && link}
     `;
 }
 

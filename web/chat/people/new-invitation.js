@@ -87,7 +87,7 @@ function Invitation({ group = '' }) {
         [],
     );
     const { value: limits } = useLoaded(() => client().people.invitationLimits(), []);
-    if (link) return html`<${InvitationLink} ...${link} />`;
+    if (link) return html`<${InvitationLink} ...${link} isForGroup=${Boolean(chosen)} />`;
 
     /** @param {Record<string, string>} values */
     async function create(values) {
@@ -125,17 +125,18 @@ function Invitation({ group = '' }) {
     `;
 }
 
-/** @param {{url: string, people: number}} props */
-function InvitationLink({ url, people }) {
+/** @param {{url: string, people: number, isForGroup: boolean}} props */
+function InvitationLink({ url, people, isForGroup }) {
     // During an upgrade, an older server has no picture.
     const [hasCode, setHasCode] = useState(true);
     const code = `../invite/${url.split('/').at(-1)}/qr`;
     const copyButton = useRef(/** @type {HTMLElement | null} */ (null));
     useLayoutEffect(() => copyButton.current?.focus(), []);
+    const forOne = isForGroup ? texts.sendGroupLinkToOne : texts.sendLink;
     const share = () => navigator.share({ url }).catch(console.warn);
     return html`
         <div class="form">
-            <p>${people > 1 ? fill(texts.sendGroupLink, { count: people }) : texts.sendLink}</p>
+            <p>${people > 1 ? fill(texts.sendGroupLink, { count: people }) : forOne}</p>
             ${hasCode && html`<img class="qr-code" src=${code} alt=${texts.qrCode} onError=${() => setHasCode(false)} />`}
             <p class="invitation">${url}</p>
             <a class="link" href=${accountUrl()} target="_blank">${texts.revokeLink}</a>

@@ -183,6 +183,8 @@ export const ENGLISH = {
     validFor: 'Valid for',
     sendGroupLink:
         'Up to {count} people can join with this link or code. They also become your contacts.',
+    sendGroupLinkToOne:
+        'One person can join the group with this link or code, and becomes your contact.',
     qrCode: 'QR code of the link',
     revokeLink: 'You can revoke it on your account page',
     invitationAccepted: 'Accepted your invitation',
@@ -213,6 +215,7 @@ export const ENGLISH = {
     addMembers: 'Add members',
     invited: 'The invitation was sent.',
     inviteByLink: 'Invite someone new by link',
+    noLinks: 'To invite somebody by link, ask the administrator of this server.',
     owner: 'Owner',
     admin: 'Admin',
     sendMessage: 'Send a message',
