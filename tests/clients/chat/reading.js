@@ -125,7 +125,7 @@ await step(
     await second.page.close();
     await ida.lacks(CHATS, "Readers", "Muted");
     await bert.say(ROOM, "Nobody?", "groupchat");
-    await ida.sees(CHATS, "Readers", "Nobody?");
+    await ida.sees(`${CHATS}.muted`, "Readers", "Nobody?");
 
     await ida.press("Menu", "Turn off sounds");
     await bert.say(IDA, "Quietly");
@@ -314,6 +314,34 @@ await step("a button leads to a mention, and a search result is not folded", asy
   await ida.press("Clear");
 });
 await step(
+  "a chat's search keeps its words, and the button leads from an old result to a mention",
+  async () => {
+    await ida.open(NAMES.carla);
+    for (let number = 0; number < 70; number++) await bert.say(ROOM, `list ${number}`, "groupchat");
+    await mention("Ida, the cups");
+    await ida.sees(CHATS, "Readers", "the cups", "You were mentioned");
+    await ida.open("Readers");
+    await ida.press("Search this chat");
+    await ida.fill("Search", "welcome");
+    await ida.sees(items("Messages"), "Welcome");
+    assert.deepEqual(await ida.texts(`${items("Messages")} .name`), [NAMES.bert]);
+    await ida.inspect("reading-search");
+    await ida.press(NAMES.bert);
+    await ida.reads("Welcome");
+    await ida.lacks(MESSAGES, "the cups");
+
+    await ida.press("Search this chat");
+    await ida.sees(items("Messages"), "Welcome");
+    await page.keyboard.type("plan");
+    assert.equal(await page.$eval("dialog input", (field) => field.value), "plan");
+    await ida.press("Close", "Go to the mention");
+    await until("the mention is on the screen", async () =>
+      (await inView()).includes("Ida, the cups"),
+    );
+    await ida.lacks(CHATS, "You were mentioned");
+  },
+);
+await step(
   "she chooses a class for a group, whose history has one line for it and one for a new name",
   async () => {
     await ida.press("Menu", "New group", "Everybody in Readers");
@@ -329,6 +357,7 @@ await step(
       NAMES.bert,
       NAMES.carla,
     ]);
+    await ida.sees("small", "To invite somebody by link, ask the administrator");
     await ida.press("Change name");
     await ida.fill("Name", "Hike");
     await ida.press("Save");

@@ -10,9 +10,10 @@ import { texts } from '../texts/texts.js';
 import { classes, IconButton, Placeholder, Spinner } from '../ui/basics.js';
 import { arrowKeys } from '../ui/input.js';
 import { attempt } from '../ui/toast.js';
-import { html, useMemo } from '../vendor/preact.js';
+import { html, useMemo, useRef } from '../vendor/preact.js';
 import { foldEvents } from './folding.js';
 import { usePaging } from './paging.js';
+import { openAtMention } from './places.js';
 import { useReading } from './reading.js';
 import { rows } from './rows.js';
 
@@ -68,6 +69,10 @@ export function MessageHistory({ summary, place, onShowNewest }) {
         place.destination = undefined;
     }
     const reading = useReading(place, summary, permitted);
+    if (place.seeksMention && !unread.isOpening) {
+        place.seeksMention = false;
+        aimAtMention();
+    }
     const state = useMemo(
         () => ({ ...reading.state, messages: foldEvents(reading.state.messages) }),
         [reading.state],
@@ -81,12 +86,24 @@ export function MessageHistory({ summary, place, onShowNewest }) {
         redraw();
     }
 
-    function goToMention() {
+    /** Returns whether the history has an unread mention. */
+    function aimAtMention() {
         const conversation = client().conversation(summary.address);
         const mention = unread.unseen.find((message) => conversation.mentionsUser(message));
-        if (!mention) return goDown();
-        scroller.goTo(mention.key, true);
-        redraw();
+        if (mention) scroller.goTo(mention.key, true);
+        return Boolean(mention);
+    }
+
+    function goToMention() {
+        if (state.hasNewer) openAtMention(summary.address);
+        else if (aimAtMention()) redraw();
+        else goDown();
+    }
+
+    const dayLabel = useRef(/** @type {HTMLElement | null} */ (null));
+    function onScroll() {
+        for (const hiding of dayLabel.current?.getAnimations() ?? []) hiding.currentTime = 0;
+        paging.onScroll();
     }
 
     const onShowOriginal = useMemo(
@@ -110,7 +127,7 @@ export function MessageHistory({ summary, place, onShowNewest }) {
                 aria-live="off"
                 aria-label=${texts.messages}
                 tabindex="0"
-                onScroll=${paging.onScroll}
+                onScroll=${onScroll}
                 onKeyDown=${moveFocus}
             >
                 <div class="log-content">
@@ -127,7 +144,7 @@ export function MessageHistory({ summary, place, onShowNewest }) {
                     ${state.hasNewer && html`<${Edge} ...${paging} />`}
                 </div>
             </div>
-            ${paging.day && html`<p class="day floating" aria-hidden="true">${paging.day}</p>`}
+            ${paging.day && html`<p ref=${dayLabel} class="day floating" aria-hidden="true">${paging.day}</p>`}
             ${
                 !scroller.isAtEnd &&
                 html`

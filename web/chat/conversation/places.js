@@ -1,6 +1,7 @@
 // The reader's place in each recent chat. It belongs to the conversation, so it survives a look into another one.
 
 import { useRedraw } from '../state/live.js';
+import { openChat } from '../state/route.js';
 import { client, session, summaryOf } from '../state/session.js';
 import { useLayoutEffect } from '../vendor/preact.js';
 import { Scroller } from './scroller.js';
@@ -17,6 +18,8 @@ export class Place {
     unread = new Unread();
     /** The keys of the long messages and the runs of events that the user has unfolded. @type {Set<string>} */
     unfolded = new Set();
+    /** Whether the view moves on to the first unread mention, once the unread messages are loaded. */
+    seeksMention = false;
     /** @type {number | undefined} */
     #leftAt;
 
@@ -75,6 +78,13 @@ function enterPlace(address, around) {
     if (places.size > KEPT_MAX) forgetPlace([...places.keys()][0]);
     place.enter();
     return place;
+}
+
+/** Leaves an old part of the history, which does not have the unread messages. @param {string} address */
+export function openAtMention(address) {
+    forgetPlace(address);
+    enterPlace(address).seeksMention = true;
+    openChat(address);
 }
 
 /** @param {string} address @param {Message} [around] */

@@ -42,13 +42,14 @@ export function ChatList({ chats, label = texts.chats, onOpen }) {
 /** @param {{summary: ConversationSummary, isOpen: boolean}} props */
 function ChatRow({ summary, isOpen }) {
     const { address, isGroup, latest, muted, pinned, unread, markedUnread } = summary;
+    const isQuiet = muted || summary.mentionsOnly;
     const name = useName(address, summary.name);
     const label = fill(texts.optionsFor, { name });
     const openMenu = (/** @type {MouseEvent} */ event) =>
         showMenu(event, label, chatActions(summary));
 
     const draw = () => html`
-        <li class=${classes('chat-row', { unread: unread || markedUnread, muted })}>
+        <li class=${classes('chat-row', { unread: unread || markedUnread, muted: isQuiet })}>
             <button class="row" aria-current=${isOpen} onClick=${() => openChat(address)} ...${contextGestures(openMenu)}>
                 <${Avatar} address=${address} name=${name} isGroup=${isGroup} />
                 <span class="row-text">

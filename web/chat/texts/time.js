@@ -10,6 +10,11 @@ const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: 'short' });
 const WEEKDAY = new Intl.DateTimeFormat(LOCALE, { weekday: 'long' });
 const SHORT_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'short' });
 const DAY_AND_TIME = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'medium', timeStyle: 'short' });
+const WEEKDAY_AND_TIME = new Intl.DateTimeFormat(LOCALE, {
+    weekday: 'long',
+    hour: 'numeric',
+    minute: '2-digit',
+});
 const LONG_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'long' });
 
 /** @param {number} time */
@@ -42,7 +47,11 @@ export const listTime = (time) =>
     daysAgo(time) === 0 ? clockTime(time) : dayName(time, SHORT_DATE);
 
 /** @param {number} time */
-export const dayAndTime = (time) => (daysAgo(time) === 0 ? CLOCK : DAY_AND_TIME).format(time);
+export function dayAndTime(time) {
+    const days = Math.abs(daysAgo(time));
+    if (days === 0) return clockTime(time);
+    return (days < 7 ? WEEKDAY_AND_TIME : DAY_AND_TIME).format(time);
+}
 
 /** @param {number} seconds */
 export const minutesAndSeconds = (seconds) =>
