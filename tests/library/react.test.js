@@ -12,7 +12,7 @@ const server = await new Eider().start();
 const project = scratch();
 cpSync(LIBRARY, `${project}/library`, { recursive: true });
 symlinkSync(`${REPOSITORY}/target/tools/library/node_modules`, `${project}/node_modules`);
-const { useChat, useLive, useNames, useTimeline } = await import(
+const { useChat, useLive, useNames, usePictureUrls, useTimeline } = await import(
   `${project}/library/react/index.js`
 );
 const { memoryStore } = await import(`${project}/library/index.js`);
@@ -203,6 +203,14 @@ test("useNames follows profiles and contacts, and useLive the unread count", asy
   await equals(() => names()[3], "Anna");
   await bert.say(anna, "Hello");
   await equals(() => hook.latest().unread, 1);
+});
+
+test("usePictureUrls has only the people with a picture", async (t) => {
+  const [anna, bert] = await people(t, server, "anna", "bert");
+  const url = "https://cdn.example.org/bert.jpg";
+  await server.command("user", "profile", bert.address, "--picture-url", url);
+  const hook = mount(t, () => usePictureUrls(anna.chat, [anna.address, undefined, bert.address]));
+  await equals(() => [...hook.latest()], [[bert.address, url]]);
 });
 
 test("a server renders a screen without connecting, and the browser hydrates it", async (t) => {

@@ -40,6 +40,12 @@ export function useNames(
     addresses: readonly (string | undefined)[],
 ): ReadonlyMap<string, string>;
 
+/** The URLs that the backend has set for these people's pictures, by address. A person without one is missing. */
+export function usePictureUrls(
+    chat: Chat | undefined,
+    addresses: readonly (string | undefined)[],
+): ReadonlyMap<string, string>;
+
 export interface ChatOptions extends Omit<Options, 'encryption'> {
     /** Called for each client, because a result of `omemo()` serves only one. */
     encryption?: () => Encryption | Promise<Encryption | undefined>;

@@ -11,7 +11,7 @@ const NO_VALUE = { get: () => undefined, subscribe: () => () => {} };
 /** @type {api.TimelineState} */
 const LOADING = { messages: [], isLoading: true, hasOlder: false, hasNewer: false };
 /** @type {ReadonlyMap<string, string>} */
-const NO_NAMES = new Map();
+const NOBODY = new Map();
 const doNothing = async () => {};
 
 /**
@@ -115,9 +115,27 @@ export function useTimeline(conversation, options = {}) {
 
 /** @type {typeof hooks.useNames} */
 export function useNames(chat, addresses) {
+    return usePeople(chat, addresses, async ({ people }, wanted) => {
+        const found = await people.names(wanted);
+        return new Map(wanted.map((address) => [address, found.get(address) ?? address]));
+    });
+}
+
+/** @type {typeof hooks.usePictureUrls} */
+export function usePictureUrls(chat, addresses) {
+    return usePeople(chat, addresses, ({ people }, wanted) => people.pictureUrls(wanted));
+}
+
+/**
+ * One value for each person, which is loaded again when it may have changed.
+ * @param {api.Chat | undefined} chat
+ * @param {readonly (string | undefined)[]} addresses
+ * @param {(chat: api.Chat, addresses: string[]) => Promise<Map<string, string>>} lookUp
+ */
+function usePeople(chat, addresses, lookUp) {
     const wanted = [...new Set(addresses.flatMap((address) => address || []))].sort();
     /** @type {ReturnType<typeof useStateOf<ReadonlyMap<string, string>>>} */
-    const [names, setNames] = useStateOf(chat);
+    const [values, setValues] = useStateOf(chat);
 
     useEffect(() => {
         if (!chat || wanted.length === 0) return;
@@ -125,18 +143,15 @@ export function useNames(chat, addresses) {
         let shown = '';
         const load = async () => {
             const attempt = ++newest;
-            const found = await chat.people.names(wanted).catch((error) => {
+            const loaded = await lookUp(chat, wanted).catch((error) => {
                 // The next connection loads them again.
                 if (!(error instanceof ChatError)) logUnexpected(error);
             });
-            if (!found || attempt !== newest) return;
+            if (!loaded || attempt !== newest) return;
 
-            const loaded = new Map(
-                wanted.map((address) => [address, found.get(address) ?? address]),
-            );
             // Most changes of the contacts concern only their presence.
             const content = JSON.stringify([...loaded]);
-            if (content !== shown) setNames(loaded);
+            if (content !== shown) setValues(loaded);
             shown = content;
         };
         const subscriptions = [
@@ -151,5 +166,5 @@ export function useNames(chat, addresses) {
         };
     }, [chat, JSON.stringify(wanted)]);
 
-    return names ?? NO_NAMES;
+    return values ?? NOBODY;
 }
