@@ -208,7 +208,7 @@ await step("a photo is shown as a reply, and its sender learns who has seen it",
   await bert.waitForFunction(
     () => document.querySelector(".chat-message img")?.naturalWidth === 300,
   );
-  await lists(bert, "Hiking||Attachment");
+  await lists(bert, "Hiking||Photo");
   await shows(bert, ".chat-message:has(img) blockquote", "Where are we going?");
   await shows(bert, ".chat-message:has(img) strong", "Anna");
   await anna.waitForSelector(".chat-message:has(img) [title='Read by Bert']");
@@ -225,19 +225,9 @@ await step("reading a group and changing its flags reach the user's other device
       ),
     );
   const laptop = await logIn("bert");
-  await lists(
-    laptop,
-    "Hiking||Attachment",
-    "Anna||Is Saturday fine?",
-    "Company|1|Welcome to Company!",
-  );
+  await lists(laptop, "Hiking||Photo", "Anna||Is Saturday fine?", "Company|1|Welcome to Company!");
   await open(bert, "Company");
-  await lists(
-    laptop,
-    "Hiking||Attachment",
-    "Anna||Is Saturday fine?",
-    "Company||Welcome to Company!",
-  );
+  await lists(laptop, "Hiking||Photo", "Anna||Is Saturday fine?", "Company||Welcome to Company!");
   await act("Pin");
   await lists(laptop, "Company||Welcome to Company!");
   await act("Mute");
@@ -247,7 +237,7 @@ await step("reading a group and changing its flags reach the user's other device
   await open(bert, "Company");
   await lists(laptop, "Company||Welcome to Company!");
   await act("Archive");
-  await lists(laptop, "Hiking||Attachment");
+  await lists(laptop, "Hiking||Photo");
   await click(laptop, "#archive");
   await lists(laptop, "Company||Welcome to Company!");
   await act("Delete chat");
@@ -259,7 +249,7 @@ await step("reading a group and changing its flags reach the user's other device
 
 await step("a member who was offline finds the group, and enables notifications", async () => {
   carla = await logIn("carla");
-  await lists(carla, "Hiking|3|Attachment");
+  await lists(carla, "Hiking|3|Photo");
   await carla.browserContext().overridePermissions(APP, ["notifications"]);
   // Headless Chromium has no push service, so the mock provides the subscription.
   await carla.exposeFunction("subscribeAtMock", async (applicationServerKey) => {

@@ -45,6 +45,18 @@ async function buildScreen(directory, app) {
   writeFileSync(`${directory}/dist/index.html`, page.replace("</html>", body));
 }
 
+/** The request of docs/integrate/own-data.md that creates a group for an order. */
+function manualOrder(members, picture) {
+  const manual = readFileSync(`${env.REPOSITORY}/docs/integrate/own-data.md`, "utf8");
+  const [, json] = manual.match(/## A group for each order.*?```json\n(.*?)```/s);
+  const request = JSON.parse(json.replaceAll("example.org", "localhost"));
+  return {
+    ...request,
+    affiliations: members.map((member) => [member, "member"]),
+    data: { ...request.data, picture_url: picture },
+  };
+}
+
 /** The other side of the chat, which is the library in Node.js. */
 async function logInColleague(directory, app) {
   const logIn = async (user) =>
@@ -78,6 +90,16 @@ export async function useManualScreen({ page, app, api, directory, until }) {
   const { chat, conversation } = await logInColleague(directory, app);
   const write = (text, content) =>
     conversation.send({ text, ...content }, { waitUntilStored: true });
+
+  const token = readFileSync(`${directory}/data/api-token`, "utf8").trim();
+  async function call(operation, request) {
+    const response = await fetch(`${api}/api/v1/${operation}`, {
+      method: "POST",
+      headers: { Authorization: `Bearer ${token}`, "Content-Type": "application/json" },
+      body: JSON.stringify(request),
+    });
+    assert.ok(response.ok, await response.text());
+  }
 
   await step("the manual's screen has at most 30 lines, and opens a chat at its end", async () => {
     await buildScreen(directory, app);
@@ -151,6 +173,7 @@ export async function useManualScreen({ page, app, api, directory, until }) {
     await until("the discard", async () => !(await texts(page)).includes("Never mind"));
     await say(page, "Hello?");
     await page.waitForSelector(".chat-failure");
+    await lists(page, "Colleague 1||Not sent: Hello?");
     await screenshot(page, "messenger-screen");
     await chat.people.unblock(conversation.address);
     await press(page, "Hello?", "Retry");
@@ -161,15 +184,6 @@ export async function useManualScreen({ page, app, api, directory, until }) {
   });
 
   await step("the backend's price and picture, and an offer's price, are shown", async () => {
-    const token = readFileSync(`${directory}/data/api-token`, "utf8").trim();
-    async function call(operation, request) {
-      const response = await fetch(`${api}/api/v1/${operation}`, {
-        method: "POST",
-        headers: { Authorization: `Bearer ${token}`, "Content-Type": "application/json" },
-        body: JSON.stringify(request),
-      });
-      assert.ok(response.ok, await response.text());
-    }
     await call("room-set", { room: "company@conference.localhost", data: { price: 120 } });
     await shows(page, ".chat-list b", "€120");
     await call("profile-set", { account: chat.address, picture_url: photoUrl });
@@ -186,6 +200,68 @@ export async function useManualScreen({ page, app, api, directory, until }) {
     await write("", { attachment: { url, name: "bike.png", type: "image/png" } });
     await shows(page, ".chat-message", url);
     assert.equal(await page.$(".chat-message img"), null);
+  });
+
+  const order = manualOrder([conversation.address, chat.address], photoUrl);
+  const { room } = order;
+  await step(
+    "the manual's order has its picture and price, and its senders' pictures",
+    async () => {
+      // The library keeps a person's picture for five minutes, and the colleague's is new.
+      await page.reload();
+      await open(page, "Colleague 1");
+      await lists(page, "Colleague 1||Photo");
+      await call("user-add", { account: order.owner });
+      await call("room-create", order);
+      await call("message-send", {
+        from: chat.address,
+        to: room,
+        attachment: `https://${new URL(app).host}/invoices/42`,
+        attachment_name: "Invoice.pdf",
+        attachment_type: "application/pdf",
+        attachment_size: 48213,
+      });
+      await lists(page, "City bike|1|Invoice.pdf");
+      await open(page, "City bike");
+      await shows(page, ".chat-view > header b", "€120");
+      await shows(page, ".chat-message", "Invoice.pdf 49 KB");
+      for (const parent of ["[aria-current=true]", ".chat-message"])
+        await page.waitForSelector(`${parent} .chat-avatar img[src="${photoUrl}"]`);
+      await screenshot(page, "messenger-order");
+    },
+  );
+
+  await step(
+    "a removed member keeps the open chat, and can write once she is added again",
+    async () => {
+      await call("room-set", { room, affiliations: [[conversation.address, "none"]] });
+      await shows(page, ".chat-view > .chat-note", "not a member");
+      await lists(page, "Colleague 1||Photo");
+      await shows(page, ".chat-view h2", "City bike");
+      await shows(page, ".chat-message strong", "Colleague 1");
+      assert.equal(await page.$("textarea, .chat-error"), null);
+
+      await call("room-set", {
+        room,
+        affiliations: [[conversation.address, "member"]],
+        subscribe: true,
+      });
+      await page.waitForSelector("textarea");
+    },
+  );
+
+  await step("a phone shows either the chat or the list", async () => {
+    const widthOf = (selector) => page.$eval(selector, (one) => one.offsetWidth);
+    await page.setViewport({ width: 390, height: 760 });
+    assert.deepEqual([await widthOf(".chat-list"), await widthOf(".chat-view")], [0, 390]);
+    await click(page, ".chat-back");
+    await page.waitForSelector(".chat-view", { hidden: true });
+    assert.equal(await widthOf(".chat-list"), 390);
+  });
+
+  await step("the list says why a login was refused", async () => {
+    await call("user-enable", { account: conversation.address, enabled: false });
+    await shows(page, ".chat-list .chat-note", "disabled");
   });
   await checkWindows();
   await chat.close();

@@ -67,7 +67,7 @@ export class Eider {
     await result(this.api.POST("/api/v1/roster-set", { body }));
   }
 
-  /** Creates a private group, and returns its address. Its first message puts it into the members' conversation lists. */
+  /** Creates a private group, and returns its address. It is in the members' conversation lists at once. */
   async createGroup(
     user: string,
     name: string,

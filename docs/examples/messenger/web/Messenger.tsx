@@ -69,10 +69,12 @@ export function Messenger({
         </footer>
       </aside>
       {open ? (
-        <ChatView chat={chat} address={open} fileUrl={backend.filePath}>
-          <button id="back" aria-label="Back to the list" onClick={() => setOpen(undefined)}>
-            ←
-          </button>
+        <ChatView
+          chat={chat}
+          address={open}
+          fileUrl={backend.filePath}
+          onClose={() => setOpen(undefined)}
+        >
           <Actions chat={chat} address={open} onClose={() => setOpen(undefined)} />
         </ChatView>
       ) : (

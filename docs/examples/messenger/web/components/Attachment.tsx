@@ -2,13 +2,14 @@
 import type { Message } from "eider-client";
 import { useState } from "react";
 import { useView } from "./context";
+import { isPhoto, sizeOf } from "./texts";
 
 const PHOTO_HEIGHT_PIXELS = 180;
 
 export function Attachment({ file }: { file: NonNullable<Message["file"]> }) {
   const { fileUrl } = useView();
   const [isBroken, setIsBroken] = useState(false);
-  const { name, type, url, width, height, progress } = file;
+  const { name, size, url, width, height, progress } = file;
   if (!url) {
     return (
       <label>
@@ -21,20 +22,26 @@ export function Attachment({ file }: { file: NonNullable<Message["file"]> }) {
   const trusted = fileUrl(url);
   if (!trusted) return <span>{url}</span>;
 
-  const isPhoto = type ? type.startsWith("image/") : /\.(png|jpe?g|gif|webp)$/i.test(name);
-  // With its size, a photo takes its space before it has loaded.
-  const size =
+  if (!isPhoto(file) || isBroken) {
+    return (
+      <span>
+        <a href={trusted} target="_blank" rel="noreferrer">
+          {name}
+        </a>{" "}
+        {size !== undefined && <small>{sizeOf(size)}</small>}
+      </span>
+    );
+  }
+
+  // With its dimensions, a photo takes its space before it has loaded.
+  const space =
     width && height
       ? { width: width * Math.min(1, PHOTO_HEIGHT_PIXELS / height), aspectRatio: width / height }
       : {};
-  const style = { ...size, maxHeight: PHOTO_HEIGHT_PIXELS };
+  const style = { ...space, maxHeight: PHOTO_HEIGHT_PIXELS };
   return (
     <a href={trusted} target="_blank" rel="noreferrer">
-      {isPhoto && !isBroken ? (
-        <img src={trusted} alt={name} style={style} onError={() => setIsBroken(true)} />
-      ) : (
-        name
-      )}
+      <img src={trusted} alt={name} style={style} onError={() => setIsBroken(true)} />
     </a>
   );
 }

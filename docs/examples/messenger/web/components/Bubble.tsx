@@ -2,12 +2,13 @@
 import type { Message } from "eider-client";
 import { useState } from "react";
 import { Attachment } from "./Attachment";
+import { Avatar } from "./Avatar";
 import { useView } from "./context";
 import { DELETED, previewOf } from "./texts";
 
 const EMOJIS = ["👍", "❤️", "😂", "😮", "🙏"];
 const TICKS = {
-  queued: ["…", "Sending"],
+  queued: ["Sending", "Sending"],
   sent: ["✓", "Sent"],
   delivered: ["✓✓", "Delivered"],
   read: ["✓✓", "Read"],
@@ -16,13 +17,13 @@ const TICKS = {
 };
 
 export function Bubble({ message }: { message: Message }) {
-  const { isGroup, nameOf } = useView();
+  const { isGroup } = useView();
   const [showsMenu, setShowsMenu] = useState(false);
-  const { sender, nickname, isOwn, time, isEdited, retracted } = message;
+  const { isOwn, time, isEdited, retracted } = message;
 
   return (
     <li className={isOwn ? "chat-message chat-own" : "chat-message"}>
-      {isGroup && !isOwn && <strong>{nameOf({ address: sender, nickname })}</strong>}
+      {isGroup && !isOwn && <Sender message={message} />}
       {retracted ? <em>{DELETED}</em> : <Content message={message} />}
       <footer>
         {!retracted && <Reactions message={message} />}
@@ -44,6 +45,18 @@ export function Bubble({ message }: { message: Message }) {
       {showsMenu && !retracted && <Menu message={message} onChoice={() => setShowsMenu(false)} />}
       <Failure message={message} />
     </li>
+  );
+}
+
+function Sender({ message: { sender, nickname } }: { message: Message }) {
+  const { nameOf, pictureUrls } = useView();
+  const name = nameOf({ address: sender, nickname });
+  const url = sender && pictureUrls.get(sender);
+  return (
+    <strong>
+      {url && <Avatar name={name} url={url} />}
+      {name}
+    </strong>
   );
 }
 

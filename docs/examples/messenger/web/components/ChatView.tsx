@@ -1,10 +1,11 @@
 // One conversation: its title, its messages and the field for a new one.
-import type { Chat, Message, Person } from "eider-client";
-import { useLive, useNames, useTimeline } from "eider-client/react";
+import type { Chat, ConversationSummary, Message, Person } from "eider-client";
+import { useLive, useNames, usePictureUrls, useTimeline } from "eider-client/react";
 import { type ReactNode, useState } from "react";
 import { Composer } from "./Composer";
 import { type View, ViewContext } from "./context";
 import { History } from "./History";
+import { groupIdOf } from "./texts";
 
 export interface ChatViewProps {
   chat: Chat;
@@ -13,8 +14,12 @@ export interface ChatViewProps {
   fileUrl: (url: string) => string | undefined;
   /** Your own content in a message, such as an offer. */
   renderExtra?: (message: Message) => ReactNode;
-  /** Your own content beside the title. */
+  /** Your own content beside the title, such as an order's price. A chat has a summary once it is in the list. */
+  renderHeader?: (summary: ConversationSummary) => ReactNode;
+  /** Your own content beside the title that needs no summary. */
   children?: ReactNode;
+  /** Called by the button that leads back to the list on a narrow screen. */
+  onClose?: () => void;
 }
 
 /** The key keeps a reply and the scroll position from moving to another conversation. */
@@ -28,10 +33,19 @@ const peopleIn = ({ sender, readBy = [], reactions }: Message): Person[] => [
   ...reactions.flatMap(({ people = [] }) => people),
 ];
 
-function OpenChat({ chat, address, fileUrl, renderExtra, children }: ChatViewProps) {
+/** A group leaves the list when the user is removed from it. Its open chat keeps the title and the senders' names. */
+function useLastSummary(chat: Chat, address: string) {
+  const current = useLive(chat.conversations)?.find((one) => one.address === address);
+  const [last, setLast] = useState(current);
+  if (current && current !== last) setLast(current);
+  return current ?? last;
+}
+
+function OpenChat(props: ChatViewProps) {
+  const { chat, address, fileUrl, renderExtra, renderHeader, children, onClose } = props;
   const conversation = chat.conversation(address);
   const timeline = useTimeline(conversation);
-  const summary = useLive(chat.conversations)?.find((one) => one.address === conversation.address);
+  const summary = useLastSummary(chat, conversation.address);
   const status = useLive(chat.status);
   const typists = useLive(conversation.typists);
   const [original, setOriginal] = useState<Message>();
@@ -42,10 +56,16 @@ function OpenChat({ chat, address, fileUrl, renderExtra, children }: ChatViewPro
     chat,
     people.map((person) => person.address),
   );
+  const isGroup = summary?.isGroup ?? false;
+  const pictureUrls = usePictureUrls(
+    chat,
+    isGroup ? timeline.messages.map(({ sender }) => sender) : [],
+  );
   const view: View = {
     conversation,
-    isGroup: summary?.isGroup ?? false,
+    isGroup,
     nameOf: ({ address, nickname }) => (address ? names.get(address) : nickname) ?? "",
+    pictureUrls,
     fileUrl,
     renderExtra,
     replyTo: setOriginal,
@@ -55,18 +75,25 @@ function OpenChat({ chat, address, fileUrl, renderExtra, children }: ChatViewPro
     },
   };
   const typing = typists.map(view.nameOf).join(", ");
-  const problem = error ?? timeline.error?.message;
+  const isOutside = summary?.left || timeline.error?.code === "forbidden";
+  const problem = error ?? (isOutside ? undefined : timeline.error?.message);
 
   return (
     <ViewContext.Provider value={view}>
       <section className="chat-view">
         <header>
-          <h2>{summary?.name ?? names.get(address)}</h2>
+          {onClose && (
+            <button className="chat-back" aria-label="Back to the list" onClick={onClose}>
+              ←
+            </button>
+          )}
+          <h2>{summary?.name ?? (isGroup ? groupIdOf(address) : names.get(address))}</h2>
           <small className="chat-activity" role="status">
             {status.state === "online"
               ? typing && `${typing} ${typists.length > 1 ? "are" : "is"} typing…`
               : "Not connected"}
           </small>
+          {summary && renderHeader?.(summary)}
           {children}
         </header>
         <History timeline={timeline} />
@@ -75,7 +102,11 @@ function OpenChat({ chat, address, fileUrl, renderExtra, children }: ChatViewPro
             {problem}
           </p>
         )}
-        <Composer original={original} />
+        {isOutside ? (
+          <p className="chat-note">You are not a member of this group</p>
+        ) : (
+          <Composer original={original} />
+        )}
       </section>
     </ViewContext.Provider>
   );

@@ -2,7 +2,8 @@
 import type { Chat, ConversationSummary } from "eider-client";
 import { useLive, useNames } from "eider-client/react";
 import type { ReactNode } from "react";
-import { previewOf } from "./texts";
+import { Avatar } from "./Avatar";
+import { groupIdOf, previewOf } from "./texts";
 
 export interface ConversationListProps {
   chat: Chat;
@@ -18,11 +19,15 @@ export interface ConversationListProps {
 
 type Row = Partial<ConversationSummary> & { address: string; extra?: ReactNode };
 
+const pictureOf = ({ data, pictureUrl }: Row) =>
+  typeof data?.picture_url === "string" ? data.picture_url : pictureUrl;
+
 export function ConversationList(props: ConversationListProps) {
   const { chat, selected, onSelect, suggestions = [], renderExtra } = props;
   const { filter = ({ archived }) => !archived } = props;
   const summaries = useLive(chat.conversations);
   const contacts = useLive(chat.people.contacts);
+  const status = useLive(chat.status);
 
   const listed = new Set(summaries?.map(({ address }) => address));
   const rows: Row[] = [
@@ -31,52 +36,46 @@ export function ConversationList(props: ConversationListProps) {
   ];
   const names = useNames(
     chat,
-    rows.map(({ address, name }) => (name ? undefined : address)),
+    rows.map(({ address, name, isGroup }) => (name || isGroup ? undefined : address)),
   );
   const online = new Set(
     contacts.filter(({ presence }) => presence !== "offline").map(({ address }) => address),
   );
 
+  let note;
+  if (status.state === "logged-out") note = status.error?.message ?? "Logged out";
+  else if (!summaries) note = status.error?.message ?? "Loading…";
+  else if (rows.length === 0) note = "No conversations";
+
   return (
     <nav className="chat-list" aria-label="Conversations" aria-busy={!summaries}>
+      {note && (
+        <p className="chat-note" role="status">
+          {note}
+        </p>
+      )}
       {summaries &&
-        rows.map(
-          ({
-            address,
-            name = names.get(address),
-            pictureUrl,
-            unread,
-            latest,
-            pinned,
-            muted,
-            extra,
-          }) => (
+        rows.map((row) => {
+          const { address, isGroup, unread, latest, pinned, muted, extra } = row;
+          const name = row.name ?? (isGroup ? groupIdOf(address) : names.get(address));
+          return (
             <button
               key={address}
               className={muted ? "chat-muted" : undefined}
               aria-current={address === selected}
               onClick={() => onSelect(address)}
             >
-              <Avatar name={name} url={pictureUrl} />
+              <Avatar name={name} url={pictureOf(row)} />
               <strong className={online.has(address) ? "chat-online" : undefined}>{name}</strong>
               <span className="chat-unread">{unread || ""}</span>
               <small className={pinned ? "chat-pinned" : undefined}>
+                {latest?.state === "failed" && "Not sent: "}
                 {latest ? previewOf(latest) : "No messages yet"}
               </small>
               {extra}
             </button>
-          ),
-        )}
+          );
+        })}
     </nav>
-  );
-}
-
-/** Only your backend can set a picture's URL, so it needs no check. */
-function Avatar({ name = "", url }: { name?: string; url?: string }) {
-  const [initial] = name;
-  return (
-    <span className="chat-avatar" aria-hidden>
-      {url ? <img src={url} alt="" loading="lazy" /> : initial}
-    </span>
   );
 }

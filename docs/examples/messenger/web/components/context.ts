@@ -6,6 +6,7 @@ export interface View {
   conversation: Conversation;
   isGroup: boolean;
   nameOf: (person: Person) => string;
+  pictureUrls: ReadonlyMap<string, string>;
   fileUrl: (url: string) => string | undefined;
   renderExtra?: (message: Message) => ReactNode;
   replyTo: (message: Message | undefined) => void;

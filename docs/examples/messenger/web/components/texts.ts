@@ -1,10 +1,23 @@
 // Texts that several components show.
-import type { Message } from "eider-client";
+import type { FileInfo, Message } from "eider-client";
 
 export const DELETED = "This message was deleted";
 
+/** The title of a group without a name. The server reports the same one once the group is opened. */
+export const groupIdOf = (address: string) => address.split("@")[0];
+
+export const isPhoto = ({ name, type }: FileInfo) =>
+  type ? type.startsWith("image/") : /\.(png|jpe?g|gif|webp)$/i.test(name);
+
+export function sizeOf(bytes: number): string {
+  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} KB` : `${(bytes / 1e6).toFixed(1)} MB`;
+}
+
 /** One line for a message in the list, or in a reply. */
 export function previewOf(message: Pick<Message, "text" | "file" | "retracted">): string {
-  if (message.retracted) return DELETED;
-  return message.text || (message.file ? "Attachment" : "Message");
+  const { text, file, retracted } = message;
+  if (retracted) return DELETED;
+  if (text) return text;
+  if (file) return isPhoto(file) ? "Photo" : file.name;
+  return "Message";
 }
