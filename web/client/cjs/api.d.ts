@@ -1,5 +1,7 @@
 // The public API. The modules in src/ are type-checked against this file.
 
+import type { Calls } from './calls.js';
+
 /**
  * Starts to connect, and reconnects until `close` or `logout` is called, or the login is refused.
  * If the platform lacks a function that the library needs, it throws a `ChatError` that names it.
@@ -25,6 +27,11 @@ export interface Options {
     /** From `omemo()` in `eider-client/omemo`. With a promise, the stored list shows while that code is loading. */
     encryption?: Encryption | Promise<Encryption | undefined>;
     /**
+     * From `calls()` in `eider-client/calls`. A function is called only when somebody calls, or by `chat.calls()`, so it can
+     * load that code. The first connection waits for a promise. Without this option, no caller is told that the app rings.
+     */
+    calls?: CallsSource | Promise<CallsSource | undefined>;
+    /**
      * Whose invitation to a private group is followed before the user has answered. The default, `contacts`, includes
      * administrators and the backend. With `anybody`, a stranger can learn the user's name and presence.
      */
@@ -36,6 +43,8 @@ export interface Options {
     /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
 }
+
+export type CallsSource = Calls | (() => Promise<Calls>);
 
 export interface Encryption {
     readonly protocol: string;
@@ -51,6 +60,15 @@ export interface Registration extends Pick<Options, 'url' | 'address' | 'WebSock
 export interface Live<T> {
     get: () => T;
     subscribe: (listener: (value: T) => void) => () => void;
+}
+
+/** The app's own JSON object, nested at most 32 deep. */
+export type Data = { readonly [key: string]: unknown };
+
+/** As in a message: `nickname` is set in a group, and an anonymous group hides `address`. */
+export interface Person {
+    address?: string;
+    nickname?: string;
 }
 
 export interface Reason {
@@ -91,20 +109,19 @@ export interface Chat {
     conversation(address: string): Conversation;
     /**
      * Reports others' new messages as they arrive, and a streamed answer again when it is complete. It can miss or repeat some
-     * around a reconnection, unlike a timeline.
+     * around a reconnection, unlike a timeline. Those that have waited for the client have `isDelayed`.
      */
     onMessage(listener: (message: Message) => void): () => void;
     /** Reports the conversation in which a retraction arrives, so that the app can close its notifications. */
     onRetraction(listener: (conversation: string) => void): () => void;
     /**
-     * The newest 50 messages with these words, without their quotations. A remote group is searched only if it is named. A named
-     * conversation that is or was encrypted, or any with `onDevice`, is searched on the device, so the server does not get the
-     * words. That covers the newest 1,000 rows of its archive.
+     * The newest 50 messages with these words or their beginnings, whatever their accents, and without their quotations. A remote
+     * group is searched only if it is named. It is then searched on the device, so the server does not get the words. So is a named
+     * conversation that is or was encrypted, and any with `onDevice`. That covers the newest 1,000 rows of its archive.
      */
-    search(
-        words: string,
-        options?: { conversation?: string; onDevice?: boolean },
-    ): Promise<Message[]>;
+    search(words: string, options?: SearchOptions): Promise<Message[]>;
+    /** The same search, which can be continued to the start of the archive. */
+    searchInPages(words: string, options?: SearchOptions): Promise<SearchResults>;
     /** The size of the largest file that the server accepts, if it has stated that. */
     maxFileBytes(): number | undefined;
 
@@ -112,11 +129,18 @@ export interface Chat {
     readonly groups: Groups;
     readonly push: Push;
     readonly pubsub: Pubsub;
+    /** The object from the option `calls`, which is loaded if necessary. Without it, this rejects with `unsupported`. */
+    calls(): Promise<Calls>;
     /** Resolves when the server has answered. */
     ping(): Promise<void>;
     /** Sends an IQ request, by default to the user's account, and returns the payload of its result. */
     request(type: 'get' | 'set', payload: XmlElement, to?: string): Promise<XmlElement | undefined>;
 
+    /**
+     * Disconnects until `reconnect`, so that the server sends push notifications. Call it when a phone's app goes to the
+     * background. It first waits up to three seconds for the outbox. The state is then `offline`, with the code `paused`.
+     */
+    pause(): Promise<void>;
     /**
      * Connects now, or replaces the connection unless it answers within 1.5 seconds. Call it when the network returns, or the app
      * comes to the foreground.
@@ -128,9 +152,26 @@ export interface Chat {
     logout(): Promise<boolean>;
 }
 
+export interface SearchOptions {
+    conversation?: string;
+    onDevice?: boolean;
+}
+
+export interface SearchResults {
+    /** The newest first. */
+    messages: Message[];
+    /** Returns these messages and up to 50 more. It is missing once everything has been searched. */
+    loadOlder?(): Promise<SearchResults>;
+}
+
 export interface Flags {
     pinned: boolean;
+    /** No notifications except calls, not even for a mention. */
     muted: boolean;
+    /** When the mute ends, in milliseconds since 1970. In `setFlags`, it implies `muted`. */
+    mutedUntil?: number;
+    /** Whether a group notifies only of mentions. That is the default in a public group without a subscription. */
+    mentionsOnly?: boolean;
     /** The next message ends this. */
     archived: boolean;
     markedUnread: boolean;
@@ -139,8 +180,12 @@ export interface Flags {
 export interface ConversationSummary extends Flags {
     address: string;
     name?: string;
+    /** The person's picture, if the backend has set its URL. */
+    pictureUrl?: string;
+    /** What the backend has set for this group. Users cannot change it. */
+    data?: Data;
     isGroup: boolean;
-    /** Whether it is a group that needs no membership. For a subscribed group, that is known once it has been opened. */
+    /** Whether it is a group that needs no membership. */
     isPublic: boolean;
     /** Whether it is a group that the user has left, or cannot enter any more. */
     left: boolean;
@@ -148,8 +193,21 @@ export interface ConversationSummary extends Flags {
     mayRejoin?: boolean;
     /** At most 100. */
     unread: number;
-    /** A preview, without reactions and read state. In a group, it names others only by `nickname`. */
+    /** Whether an unread message mentions the user. In an encrypted group, only the latest one counts. */
+    mentioned?: boolean;
+    /** Somebody's reaction to one of the user's messages, until the next message. */
+    reaction?: ReactionNotice;
+    /** A preview, without reactions and read state. In an anonymous group, it names others only by `nickname`. */
     latest?: Message;
+}
+
+/** It has `nickname` in a group, and `sender` unless that group is anonymous or on another server. */
+export interface ReactionNotice {
+    /** Another reaction has another id. */
+    id: string;
+    sender?: string;
+    nickname?: string;
+    emojis: readonly string[];
 }
 
 export interface Content {
@@ -160,6 +218,8 @@ export interface Content {
     replyTo?: Message;
     /** The members of a group whom the text names. */
     mentions?: readonly Mention[];
+    /** An encrypted conversation refuses this and `elements`. */
+    data?: Data;
     /** The app's own elements. Each needs an `xmlns` attribute. */
     elements?: readonly XmlElement[];
 }
@@ -211,11 +271,8 @@ export interface Mention {
 
 export interface Conversation {
     readonly address: string;
-    /**
-     * Opens the newest messages, or those around a search result. Close it when it leaves the screen. `events` adds those that
-     * have an `event`.
-     */
-    timeline(options?: { around?: Message; events?: boolean }): Timeline;
+    /** Opens the newest messages. Close it when it leaves the screen. */
+    timeline(options?: TimelineOptions): Timeline;
 
     /** Resolves with the message's key once it is in the outbox. Edits, reactions and retractions are queued there too. */
     send(content: Content, options?: SendOptions): Promise<string>;
@@ -247,19 +304,44 @@ export interface Conversation {
      * Marks everything up to this message as read, on all devices, and ends `markedUnread`. It can be the user's own message.
      * A contact learns that, and so does a private group of up to 32 people. Undecrypted messages and files without a URL
      * remain unread, unless a readable message follows them. With `includesUnreadable`, which is for the user's explicit choice,
-     * they count as read, but their senders are not told.
+     * they count as read, but their senders are not told. A message before the last one that was read changes nothing.
      */
     markRead(message: Message, options?: { includesUnreadable?: boolean }): void;
+    /** Searches the newest 1,000 rows of the archive for the oldest unread message. Below 100, `unread` tells that for less. */
+    firstUnread(): Promise<Message | undefined>;
+    /** Whether somebody else's message in a group refers to the user, answers her, or has her nickname in its text. */
+    mentionsUser(message: Message): boolean;
+    /**
+     * Changes the summary at once. It resolves when the server has answered, or while offline when the change is stored.
+     * A message that arrives before the server has the change ends `archived` and `markedUnread`, and stays unread.
+     */
     setFlags(flags: Partial<Flags>): Promise<void>;
     /** Hides the history from this user, permanently. */
     delete(): Promise<void>;
 
     readonly draft: Live<string>;
+    /** Changes `draft` at once, and resolves when the store has it. */
     setDraft(text: string): Promise<void>;
     /** The address of the contact who is typing, or nicknames in a group. */
     readonly typing: Live<readonly string[]>;
+    /** The same people, with their addresses. */
+    readonly typists: Live<readonly Person[]>;
     /** Call it for each keystroke. It limits the rate itself. */
     setTyping(isTyping: boolean): void;
+}
+
+export interface TimelineOptions {
+    /** Opens the messages around this one instead, for example a search result. */
+    around?: Message;
+    /** Adds the messages that have an `event`. */
+    events?: boolean;
+    /** Adds the messages that have `renamedTo`. */
+    renames?: boolean;
+    /**
+     * Has only the files and their captions, for a gallery. Their reactions and read state are incomplete. The texts between them
+     * are not downloaded, except from a remote group, or if they are encrypted and long enough to be a file's link.
+     */
+    onlyFiles?: boolean;
 }
 
 export interface TimelineState {
@@ -306,9 +388,13 @@ export interface Message {
     isUnstyled?: boolean;
     /** A change of the members of a group that announces them. Such a message has no sender and no content. */
     event?: { type: 'joined' | 'left' | 'removed'; address?: string };
+    /** The new name of a group that announces its changes. Such a message has no sender and no content either. */
+    renamedTo?: string;
     /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
     replyTo?: {
         id: string;
+        /** The original's author, as the sender has stated it: an address, or a group's address with a nickname. */
+        author?: string;
         key?: string;
         text: string;
         file?: Message['file'];
@@ -317,15 +403,22 @@ export interface Message {
     };
     /** In the order of the text, and without overlaps. */
     mentions: readonly Mention[];
-    /** `senders` has addresses, or nicknames in a group. */
-    reactions: readonly { emoji: string; senders: readonly string[]; isOwn: boolean }[];
+    reactions: readonly Reaction[];
+    /** The JSON that the sender has attached (XEP-0335). Any user can send any object, so check `sender` before you trust it. */
+    data?: Data;
     elements: readonly XmlElement[];
     isEdited: boolean;
+    /** Only in `onMessage`: it was sent while this client was away, so a push notification may have announced it. */
+    isDelayed?: boolean;
     retracted?: { by: 'sender' | 'moderator'; reason?: string };
     /** The group to which this message invites. Its text can be empty. */
     invitesTo?: string;
+    /** Whether it is the server's notice that the sender has created her account with the user's link. Its text is English. */
+    acceptsInvitation?: boolean;
     /** Content that the library cannot show. */
     unsupported?: 'encrypted' | 'call';
+    /** Set in addition for an audio or video call between two people. `isOwn` says who has called. */
+    call?: CallSummary;
     /** Only with the option `encryption`, for a message that was sent encrypted. */
     encryption?: {
         /** The sender's device. */
@@ -338,11 +431,32 @@ export interface Message {
     /** Others' messages are always `sent`. `delivered` and `read` occur only in one-to-one chats. */
     state: 'queued' | 'sent' | 'delivered' | 'read' | 'failed' | 'unconfirmed';
     /** In a group, the others whose apps have reported reading it, without its sender. It is missing if there are none. */
-    readBy?: readonly { address?: string; nickname?: string }[];
+    readBy?: readonly Person[];
     /** Why it is failed or unconfirmed. In another state, why an edit, reaction or retraction has failed. */
     error?: Reason;
     /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). `source` is that of a file's separate URL. */
     ids: { id?: string; origin?: string; stanza?: string; source?: string };
+}
+
+export interface CallSummary {
+    id: string;
+    isVideo: boolean;
+    /**
+     * With `busy`, the callee was in another call, and has missed this one. A `failed` call was answered, but never connected.
+     * A call without an outcome rings for a minute, and is missed after that. A preview and `onMessage` never have one.
+     */
+    outcome?: 'missed' | 'busy' | 'declined' | 'answered' | 'failed';
+    /** The time from the answer to the end, if one of the two apps has reported the end. */
+    seconds?: number;
+}
+
+export interface Reaction {
+    emoji: string;
+    /** Addresses, or nicknames in a group. */
+    senders: readonly string[];
+    /** The same people, with their addresses. The library always sets this. */
+    people?: readonly Person[];
+    isOwn: boolean;
 }
 
 export interface Contact {
@@ -351,6 +465,8 @@ export interface Contact {
     presence: 'online' | 'away' | 'busy' | 'offline';
     /** Whether the user's contact request is unanswered. */
     isPending: boolean;
+    /** The contact's groups in the roster, such as a shared group. It is missing if there are none. */
+    groups?: readonly string[];
 }
 
 export interface Profile {
@@ -382,14 +498,37 @@ export interface People {
     profile(address: string): Promise<Profile>;
     /** The names of contacts and of this server's users, by address. It takes one request for 100 people, and is cached too. */
     names(addresses: readonly string[]): Promise<Map<string, string>>;
+    /** The URLs that the backend has set for these people's pictures, by address. They come with the names. */
+    pictureUrls(addresses: readonly string[]): Promise<Map<string, string>>;
     /** Reports that a profile may have changed: the user's own, a group's, or a contact's. */
     onProfile(listener: (address: string) => void): () => void;
     setProfile(changes: Profile): Promise<void>;
     setPresence(presence: 'online' | 'away' | 'busy'): void;
     /** Whether the host lets the user create invitation links. */
     mayInvite(): Promise<boolean>;
-    /** Creates a link for one new account, which also becomes a member of `group`. */
-    invitationLink(options?: { group?: string }): Promise<string>;
+    /** Creates a link with which people create an account. They become contacts of the user, and members of `group`. */
+    invitationLink(options?: InvitationOptions): Promise<string>;
+    invitationLimits(): Promise<InvitationLimits>;
+    /**
+     * Uses somebody's invitation with this account, and returns the inviter's address. It takes the link's `xmpp:` URI. The
+     * link's group then arrives in `groups.invitations`. With an unusable link, the inviter gets an ordinary contact request.
+     */
+    acceptInvitation(uri: string): Promise<string>;
+}
+
+/** `people` and `hours` need a group, and Eider 0.6 or newer. */
+export interface InvitationOptions {
+    group?: string;
+    /** How many people the link admits. The default is 1. Each counts against the user's limit. */
+    people?: number;
+    /** How long the link is valid. The default is the longest time that the server allows. */
+    hours?: number;
+}
+
+/** The largest values for the user's next link. An older server has no `hours`. */
+export interface InvitationLimits {
+    people: number;
+    hours?: number;
 }
 
 export type Role = 'owner' | 'admin' | 'member' | 'none' | 'banned';
@@ -399,6 +538,8 @@ export interface Member {
     nickname?: string;
     /** The user's name for this contact, or else the name in the member's profile. */
     name?: string;
+    /** The member's picture, if the backend has set its URL. */
+    pictureUrl?: string;
     role: Role;
     /** Whether a moderator has taken the member's voice. Of those who are absent, only Eider 0.5 and newer tell that. */
     isMuted: boolean;
@@ -448,7 +589,7 @@ export interface Groups {
     /** One entry for each person. */
     members(group: string): Promise<(Member & MemberRights)[]>;
     rights(group: string): Promise<GroupRights>;
-    /** Reports that `members` or `rights` has changed for a group that this client has joined, at most once a second. */
+    /** Reports that `members` or `rights` has changed for a joined or subscribed group, at most once a second. */
     onMembers(listener: (group: string) => void): () => void;
     /** `none` removes a person from a private group. */
     setRole(group: string, address: string, role: Role): Promise<void>;
@@ -467,7 +608,10 @@ export interface Groups {
 export interface Push {
     /** The `applicationServerKey` for `pushManager.subscribe`. */
     key(): Promise<string>;
-    /** Takes a browser's `subscription.toJSON()`, or a phone's token. Call it after each `createChat`. A logout ends it. */
+    /**
+     * Takes a browser's `subscription.toJSON()`, or a phone's token. Call it after each `createChat`. A logout ends it. If the user
+     * has a private group on another server, the session stays in it for some days after the app has closed.
+     */
     enable(target: { endpoint?: string; keys?: Record<string, string> } | PushToken): Promise<void>;
     /** `node` selects a registration (XEP-0357) that another client has made, instead of this device's. */
     disable(node?: string): Promise<void>;

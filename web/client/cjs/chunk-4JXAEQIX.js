@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_HUDY23FY_exports = {};
-__export(chunk_HUDY23FY_exports, {
+var chunk_4JXAEQIX_exports = {};
+__export(chunk_4JXAEQIX_exports, {
   ATTACH: () => ATTACH,
   BIND: () => BIND,
   BLOCKING: () => BLOCKING,
@@ -37,8 +37,11 @@ __export(chunk_HUDY23FY_exports, {
   DISCO_INFO: () => DISCO_INFO,
   DISCO_ITEMS: () => DISCO_ITEMS,
   DISPLAYED: () => DISPLAYED,
+  DTLS: () => DTLS,
   EIDER_CARBONS: () => EIDER_CARBONS,
   EIDER_CLIENT: () => EIDER_CLIENT,
+  EIDER_INVITATION: () => EIDER_INVITATION,
+  EIDER_MAM: () => EIDER_MAM,
   EIDER_MEMBERSHIP: () => EIDER_MEMBERSHIP,
   EIDER_MUCSUB: () => EIDER_MUCSUB,
   EIDER_NAMES: () => EIDER_NAMES,
@@ -57,8 +60,11 @@ __export(chunk_HUDY23FY_exports, {
   FORMS: () => FORMS,
   FRAMING: () => FRAMING,
   HINTS: () => HINTS,
+  ICE: () => ICE,
   INBOX: () => INBOX,
+  JINGLE: () => JINGLE,
   JINGLE_FILE: () => JINGLE_FILE,
+  JSON_DATA: () => JSON_DATA,
   Job: () => Job,
   MAM: () => MAM,
   MARKERS: () => MARKERS,
@@ -78,6 +84,7 @@ __export(chunk_HUDY23FY_exports, {
   OPENPGP: () => OPENPGP,
   OPENPGP_OLD: () => OPENPGP_OLD,
   PING: () => PING,
+  PREAUTH: () => PREAUTH,
   PUBSUB: () => PUBSUB,
   PUSH: () => PUSH,
   REACTIONS: () => REACTIONS,
@@ -89,6 +96,9 @@ __export(chunk_HUDY23FY_exports, {
   RETRACT: () => RETRACT,
   ROSTER: () => ROSTER,
   RSM: () => RSM,
+  RTP: () => RTP,
+  RTP_EXTENSIONS: () => RTP_EXTENSIONS,
+  RTP_FEEDBACK: () => RTP_FEEDBACK,
   SASL: () => SASL,
   SEARCH: () => SEARCH,
   SM: () => SM,
@@ -112,7 +122,7 @@ __export(chunk_HUDY23FY_exports, {
   serial: () => serial,
   skipFailure: () => skipFailure
 });
-module.exports = __toCommonJS(chunk_HUDY23FY_exports);
+module.exports = __toCommonJS(chunk_4JXAEQIX_exports);
 var ATTACH = "urn:xmpp:message-attaching:1";
 var BIND = "urn:xmpp:bind:0";
 var BLOCKING = "urn:xmpp:blocking";
@@ -124,6 +134,7 @@ var CARBONS = "urn:xmpp:carbons:2";
 var CHAT_STATES = "http://jabber.org/protocol/chatstates";
 var CLIENT = "jabber:client";
 var COMMANDS = "http://jabber.org/protocol/commands";
+var PREAUTH = "urn:xmpp:pars:0";
 var CONVERSATIONS = "urn:eider:conversations:0";
 var CORRECT = "urn:xmpp:message-correct:0";
 var DELAY = "urn:xmpp:delay";
@@ -131,9 +142,12 @@ var DIRECT_INVITATION = "jabber:x:conference";
 var DISCO_INFO = "http://jabber.org/protocol/disco#info";
 var DISCO_ITEMS = "http://jabber.org/protocol/disco#items";
 var DISPLAYED = "urn:xmpp:mds:displayed:0";
+var DTLS = "urn:xmpp:jingle:apps:dtls:0";
 var EIDER_CARBONS = "urn:eider:carbons:0";
 var EIDER_CLIENT = "urn:eider:client:0";
+var EIDER_MAM = "urn:eider:mam:0";
 var EIDER_MEMBERSHIP = "urn:eider:membership:0";
+var EIDER_INVITATION = "urn:eider:invitation:0";
 var EIDER_MUCSUB = "urn:eider:mucsub:0";
 var EIDER_NAMES = "urn:eider:names:0";
 var EIDER_NOTIFY = "urn:eider:notify:0";
@@ -151,8 +165,11 @@ var FILE_SHARING = "urn:xmpp:sfs:0";
 var FORMS = "jabber:x:data";
 var FRAMING = "urn:ietf:params:xml:ns:xmpp-framing";
 var HINTS = "urn:xmpp:hints";
+var ICE = "urn:xmpp:jingle:transports:ice-udp:1";
 var INBOX = "urn:xmpp:inbox:1";
+var JINGLE = "urn:xmpp:jingle:1";
 var JINGLE_FILE = "urn:xmpp:jingle:apps:file-transfer:5";
+var JSON_DATA = "urn:xmpp:json:0";
 var MAM = "urn:xmpp:mam:2";
 var MARKERS = "urn:xmpp:chat-markers:0";
 var MEDIA_SHARING = "urn:xmpp:sims:1";
@@ -182,6 +199,9 @@ var REPORTING = "urn:xmpp:reporting:1";
 var RETRACT = "urn:xmpp:message-retract:1";
 var ROSTER = "jabber:iq:roster";
 var RSM = "http://jabber.org/protocol/rsm";
+var RTP = "urn:xmpp:jingle:apps:rtp:1";
+var RTP_EXTENSIONS = "urn:xmpp:jingle:apps:rtp:rtp-hdrext:0";
+var RTP_FEEDBACK = "urn:xmpp:jingle:apps:rtp:rtcp-fb:0";
 var SASL = "urn:xmpp:sasl:2";
 var SEARCH = "jabber:iq:search";
 var SM = "urn:xmpp:sm:3";
