@@ -1,8 +1,8 @@
 // Calls between Firefox and Chromium, in both directions, directly and by the relay alone.
 import puppeteer from "puppeteer-core";
-import { discard, finish, step } from "./browser.js";
+import { discard, finish } from "./browser.js";
 import { createFamily, operate } from "./operator.js";
-import { all, connect, hangUp, party, talk } from "./party.js";
+import { all, connect, hangUp, party, step, talk } from "./party.js";
 
 const firefox = await puppeteer.launch({
   browser: "firefox",

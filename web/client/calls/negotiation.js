@@ -101,8 +101,16 @@ export class Negotiation {
         );
         prepare?.();
         await this.#connection.setLocalDescription(await this.#connection.createAnswer());
-        for (const { name, transport } of this.local)
-            this.#setups.set(name, transport.setup === 'active' ? 'passive' : 'active');
+        for (const own of this.local) {
+            this.#setups.set(own.name, own.transport.setup === 'active' ? 'passive' : 'active');
+            // The browser can give the id of an extension that it has refused to another one, when it adds video.
+            const content = this.find(own.name);
+            if (content)
+                content.rtp = {
+                    ...content.rtp,
+                    headerExtensions: withinOffer(content, own).rtp.headerExtensions,
+                };
+        }
     }
 
     /** @param {Content} own @returns {Content} */
