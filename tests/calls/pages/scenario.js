@@ -200,6 +200,7 @@ await step("only a missed call is unread, and a busy person misses one", async (
 
   const carla = await party("carla");
   await bert.press("Call back");
+  await anna.shows("Incoming");
   await anna.press("Accept");
   await talk(anna, bert);
   await carla.call(bert);
@@ -278,6 +279,7 @@ if (IS_LONG) {
     await operate("restart", { relay: false });
     await all([anna, bert], "lacks", ".connection .note");
     await anna.call(bert);
+    await bert.shows("Incoming");
     await bert.press("Accept");
     for (const one of [anna, bert]) {
       await until("it fails", async () => /no relay/.test(await one.texts(CALL)));
