@@ -14,7 +14,8 @@ import {
   writeSdp,
 } from "../../web/client/calls/contents.js";
 import { calls } from "../../web/client/calls/index.js";
-import { Requests } from "../../web/client/calls/requests.js";
+import { answer, Requests } from "../../web/client/calls/requests.js";
+import { JingleSession } from "../../web/client/calls/session.js";
 import { next } from "../../web/client/calls/states.js";
 import { createChat } from "../../web/client/index.js";
 import { FEATURES_WITH_CALLS } from "../../web/client/src/calls.js";
@@ -416,6 +417,133 @@ test("presence repeats a request only if the device may have reconnected", async
   }
   requests.close();
   assert.deepEqual(counts, [1, 1, 2, 2, 3]);
+});
+
+describe("the responder's session", () => {
+  const content = (name, media) =>
+    `<content creator='initiator' name='${name}'><description ${RTP} media='${media}'><payload-type id='96' name='x'/></description>
+    <transport xmlns='urn:xmpp:jingle:transports:ice-udp:1' ufrag='abcd' pwd='secret'>
+    <fingerprint xmlns='urn:xmpp:jingle:apps:dtls:0' hash='sha-256' setup='actpass'>AB:CD</fingerprint></transport></content>`;
+
+  /** It answers with the offer itself, and its own offer adds video. */
+  class PeerConnection {
+    connectionState = "connected";
+    getConfiguration() {}
+    setConfiguration() {}
+    close() {}
+    getTransceivers = () => [];
+    addTransceiver = () => ({ mid: "1" });
+    createAnswer = () => ({ type: "answer", sdp: this.remote });
+    createOffer() {
+      const audio = this.remote.slice(this.remote.indexOf("m=audio"));
+      return {
+        type: "offer",
+        sdp: this.remote + audio.replace("m=audio", "m=video").replace("mid:0", "mid:1"),
+      };
+    }
+    setRemoteDescription({ sdp }) {
+      this.remote = sdp;
+    }
+    setLocalDescription(description) {
+      this.localDescription = description;
+      this.signalingState = description.type === "offer" ? "have-local-offer" : "stable";
+    }
+  }
+
+  /** An audio call. `beforeResult` runs while one of its requests waits for the result. */
+  async function start(t, beforeResult = () => {}) {
+    const [sent, events] = [[], []];
+    const capture = { tracks: {}, stopVideo: () => (capture.video = undefined) };
+    const connection = {
+      account: ACCOUNT,
+      next: () => new Promise(() => {}),
+      async request(type, payload) {
+        if (type === "get") return undefined;
+        sent.push(payload);
+        await beforeResult(payload.attrs.action);
+      },
+    };
+    const session = new JingleSession({
+      session: { connection, stanzas: new Signal(), online: new Signal() },
+      connection: new PeerConnection(),
+      capture,
+      id: "c",
+      device: `${BERT}/phone`,
+      role: "responder",
+      report: ({ type }) => events.push(type),
+      onChange() {},
+    });
+    t.after(() => session.close());
+
+    /** Returns the conditions of the error. */
+    async function receive(action, inner = "") {
+      const jingle = parse(
+        `<jingle xmlns='urn:xmpp:jingle:1' action='${action}' sid='c'>${inner}</jingle>`,
+      );
+      const refusal = await new Promise((reply) => session.receive(jingle, reply));
+      await setImmediate();
+      const error = answer({ attrs: {} }, refusal).getChild("error");
+      return error?.getChildElements().map(({ name }) => name) ?? [];
+    }
+    await receive("session-initiate", content("0", "audio"));
+    const requests = () =>
+      sent.map((one) => {
+        const { creator, name } = one.getChild("content").attrs;
+        return `${one.attrs.action} ${creator} ${name}`;
+      });
+    return { session, capture, receive, requests, events };
+  }
+
+  test("refuses unknown actions and notices with the conditions of XEP-0166", async (t) => {
+    const { receive } = await start(t);
+    for (const action of ["dance", "content-dance", "session-dance"])
+      assert.deepEqual(await receive(action), ["bad-request"]);
+    for (const action of ["session-info", "description-info"])
+      assert.deepEqual(await receive(action, "<dance xmlns='urn:example'/>"), [
+        "feature-not-implemented",
+        "unsupported-info",
+      ]);
+    for (const known of ["", "<ringing xmlns='urn:xmpp:jingle:apps:rtp:info:1'/>"])
+      assert.deepEqual(await receive("session-info", known), []);
+  });
+
+  test("rejects an addition that is neither audio nor video, and goes on", async (t) => {
+    const { receive, requests, events } = await start(t);
+    assert.deepEqual(await receive("content-add", content("file", "application")), []);
+    assert.deepEqual(requests().slice(1), ["content-reject initiator file"]);
+
+    for (let count = 0; count < 30; count++) await receive("content-add", content("file", "text"));
+    assert.equal(requests().slice(1).length, 20);
+    assert.deepEqual(events, ["initiated"]);
+  });
+
+  test("does not offer video again that the other side has removed", async (t) => {
+    const { capture, receive, requests } = await start(t);
+    await receive("content-add", content("1", "video"));
+    capture.video = {};
+    await receive("content-remove", "<content creator='initiator' name='1'/>");
+    assert.deepEqual(
+      [capture.video, requests().slice(1)],
+      [undefined, ["content-accept initiator 1"]],
+    );
+  });
+
+  test("names the initiator as the creator if both add video at once", async (t) => {
+    const { session, capture, receive, requests } = await start(t, async (action) => {
+      if (action === "content-add") await new Promise((_, reject) => (refuse = reject));
+    });
+    let refuse;
+    capture.video = {};
+    session.update();
+    await setImmediate();
+    await receive("content-add", content("1", "video"));
+    refuse({ code: "conflict" });
+    await setImmediate();
+    assert.deepEqual(requests().slice(1), [
+      "content-add responder 1",
+      "content-accept initiator 1",
+    ]);
+  });
 });
 
 test("a subscription counts only if the conversation list says that no user has made it", () => {

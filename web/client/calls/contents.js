@@ -143,11 +143,15 @@ function writeSection(content, role) {
     );
 }
 
+/** @param {Element} element A `<content/>`. */
+export const isAudioOrVideo = (element) =>
+    ['audio', 'video'].includes(element.getChild('description', ns.RTP)?.attrs.media ?? '');
+
 /** Keys for SDES, which Dino offers too, are ignored. @param {Element} element A `<content/>`. @returns {Content} */
 export function readContent(element) {
     const description = element.getChild('description', ns.RTP);
     const media = description?.attrs.media;
-    if (!description || (media !== 'audio' && media !== 'video'))
+    if (!description || !media || !isAudioOrVideo(element))
         throw new Error('A content is neither audio nor video.');
 
     const headerExtensions = description

@@ -21,6 +21,7 @@ const CONDITIONS = {
     'unknown-session': 'item-not-found',
     'tie-break': 'conflict',
     'out-of-order': 'unexpected-request',
+    'unsupported-info': 'feature-not-implemented',
 };
 
 /** @param {Element} request @param {string} [refusal] A condition of Jingle (XEP-0166 §10), or of XMPP. */

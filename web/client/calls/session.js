@@ -6,7 +6,14 @@ import { bare } from '../src/protocol/address.js';
 import * as ns from '../src/protocol/ns.js';
 import { serial } from '../src/tasks.js';
 import { xml } from '../vendor/xmpp.js';
-import { hasBundle, otherRole, readContent, writeBundle, writeContent } from './contents.js';
+import {
+    hasBundle,
+    isAudioOrVideo,
+    otherRole,
+    readContent,
+    writeBundle,
+    writeContent,
+} from './contents.js';
 import { Negotiation } from './negotiation.js';
 import { Requests } from './requests.js';
 import { Transport } from './transport.js';
@@ -42,8 +49,12 @@ import { Transport } from './transport.js';
  */
 
 const INFO = 'urn:xmpp:jingle:apps:rtp:info:1';
+/** XEP-0166 §7.2 */
+const ACTIONS =
+    /^(content-(accept|add|modify|reject|remove)|(description|security)-info|session-(accept|info|initiate|terminate)|transport-(accept|info|reject|replace))$/;
 const CONTENTS_MAX = 4;
 const WAITING_MAX = 200;
+const REJECTIONS_MAX = 20;
 const ORDINARY_ENDS = [undefined, 'success', 'cancel', 'decline', 'busy', 'expired', 'gone'];
 
 /** @param {Content} content @param {Role} role */
@@ -56,6 +67,7 @@ export class JingleSession {
     #transport;
     #serial = serial();
     #waiting = 0;
+    #rejections = 0;
     #isClosed = false;
     /** This side's `content-add`, until it is accepted or rejected. @type {{name: string, isAcknowledged: boolean} | undefined} */
     #addition;
@@ -171,21 +183,24 @@ export class JingleSession {
      * @returns {Promise<string | undefined>}
      */
     async #handle(jingle, acknowledge) {
-        const { action } = jingle.attrs;
+        const { action = '' } = jingle.attrs;
+        if (!ACTIONS.test(action)) return 'bad-request';
+
         const contents = jingle.getChildren('content', ns.JINGLE);
         const isEstablished = this.#negotiation.remote.length > 0;
         const expected = this.#setup.role === 'initiator' ? 'session-accept' : 'session-initiate';
         if (action === 'transport-info') return this.#transport.receive(contents);
-        if (action === 'session-info') return void this.#receiveInfo(jingle);
+        if (action === 'session-info') return this.#receiveInfo(jingle);
+        if (action === 'description-info') return 'unsupported-info';
         if (action === expected) {
             acknowledge();
             if (!isEstablished) await this.#establish(jingle, contents);
             return undefined;
         }
 
-        if (!isEstablished || action?.startsWith('session-')) return 'out-of-order';
+        if (!isEstablished || action.startsWith('session-')) return 'out-of-order';
         if (action === 'content-add') return this.#receiveAddition(contents, acknowledge);
-        if (!action?.startsWith('content-')) return 'feature-not-implemented';
+        if (!action.startsWith('content-')) return 'feature-not-implemented';
         acknowledge();
         for (const element of contents) await this.#receiveChange(action, element);
     }
@@ -224,9 +239,16 @@ export class JingleSession {
                 !negotiation.find(name) || negotiation.unaccepted.has(name),
         );
         if (added.length === 0) return undefined;
+        if (!added.every(isAudioOrVideo)) {
+            if (++this.#rejections > REJECTIONS_MAX) return 'resource-constraint';
+            acknowledge();
+            return void this.#rejectAddition(added);
+        }
         if (!(await this.#makeWay())) return 'tie-break';
 
         acknowledge();
+        // This side's withdrawn addition can have had the same name.
+        for (const { attrs } of added) this.#creators.delete(attrs.name ?? '');
         this.#put(added);
         await negotiation.takeOffer(() => this.#offerToSend());
         const names = added.map(({ attrs }) => attrs.name);
@@ -236,6 +258,15 @@ export class JingleSession {
             negotiation.local.filter(({ name }) => names.includes(name)),
         );
         await this.#transport.start(added);
+    }
+
+    /** @param {Element[]} elements */
+    #rejectAddition(elements) {
+        const contents = elements.map(({ attrs: { creator, name } }) =>
+            xml('content', { creator, name }),
+        );
+        const reason = xml('reason', {}, xml('unsupported-applications'));
+        this.#requests.send(() => this.#requests.compose('content-reject', [contents, reason]));
     }
 
     /** @param {string} action @param {Element} element */
@@ -256,15 +287,25 @@ export class JingleSession {
             !isAddition &&
             (action === 'content-modify' || action === 'content-remove')
         ) {
+            // A running camera would be offered again at once.
+            if (
+                action === 'content-remove' &&
+                content.media === 'video' &&
+                sends(content, this.#setup.role)
+            )
+                this.#setup.capture.stopVideo();
             content.senders = action === 'content-modify' ? senders : 'none';
             if (!negotiation.hasOpenOffer) await negotiation.takeOffer();
         }
     }
 
-    /** XEP-0167 §8.3. A notice without a name is about all contents. @param {Element} jingle */
+    /** Returns the condition of a refusal. A notice without a name is about all contents (XEP-0167 §8.3). @param {Element} jingle */
     #receiveInfo(jingle) {
         const [info] = jingle.getChildElements();
-        if (info?.getNS() !== INFO) return;
+        // An empty request is a ping.
+        if (!info) return undefined;
+        if (info.getNS() !== INFO) return 'unsupported-info';
+
         const named = [...this.#negotiation.remote, ...this.#negotiation.local]
             .map(({ name }) => name)
             .filter((name) => name === (info.attrs.name ?? name));
