@@ -30,7 +30,7 @@ pub struct Mark {
     pub owes_answer: bool,
 }
 
-/// What the member with the socket knows of a stream whose home has failed between two writes.
+/// The state of a stream whose home has failed between two writes, as the member with the socket knows it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Interrupted {
     /// The session's resumption id and its last mark. `None` if the home has written nothing.

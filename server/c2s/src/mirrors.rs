@@ -135,7 +135,7 @@ pub struct Inheritance {
     pub is_complete: bool,
 }
 
-/// What has become of a slot's previous home.
+/// The state of a slot's previous home.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunState {
     Alive,

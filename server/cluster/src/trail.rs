@@ -1,4 +1,4 @@
-//! What the member with a client's socket remembers, so that the stream can follow its session if the home fails.
+//! The state that the member with a client's socket keeps, so that the stream can follow its session if the home fails.
 //!
 //! The home ends each write with a [`Mark`]. The *trail* is the last mark, and the client's input since the position that the
 //! mark names. It has no output, because the session's mirror has that, and nothing here parses XML.

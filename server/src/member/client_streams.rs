@@ -90,7 +90,7 @@ enum ClientHandling {
     Disconnect,
 }
 
-/// What was sent to the home of a relayed stream. If that home fails, the next one needs it.
+/// The data that was sent to the home of a relayed stream. If that home fails, the next one needs it.
 struct Sent {
     home: Run,
     state: Box<[u8]>,

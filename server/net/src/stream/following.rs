@@ -1,4 +1,4 @@
-//! What a stream in a cluster needs in order to follow its session, if its home fails and its socket is on another member.
+//! The bookkeeping that lets a stream follow its session, if its home fails and its socket is on another member.
 //!
 //! The next home treats such a stream like a resumption for which the client need not reconnect. It must therefore check the
 //! login again, and know which of the repeated input has been handled.
