@@ -1483,8 +1483,15 @@ var Negotiation = class {
     );
     prepare?.();
     await this.#connection.setLocalDescription(await this.#connection.createAnswer());
-    for (const { name, transport } of this.local)
-      this.#setups.set(name, transport.setup === "active" ? "passive" : "active");
+    for (const own of this.local) {
+      this.#setups.set(own.name, own.transport.setup === "active" ? "passive" : "active");
+      const content = this.find(own.name);
+      if (content)
+        content.rtp = {
+          ...content.rtp,
+          headerExtensions: withinOffer(content, own).rtp.headerExtensions
+        };
+    }
   }
   /** @param {Content} own @returns {Content} */
   #placeholder(own) {
