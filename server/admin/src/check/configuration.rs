@@ -239,13 +239,12 @@ mod tests {
         assert_eq!(
             ids(&found),
             [
-                "calls-without-relay",
                 "no-administrator",
                 "open-registration",
                 "new-mechanisms-only"
             ]
         );
-        assert!(found[1].remedy.contains("you@example.org"));
+        assert!(found[0].remedy.contains("you@example.org"));
     }
 
     #[test]

@@ -546,8 +546,9 @@ mod tests {
 
         let mut end = event(Visible::Call, 3);
         Arc::make_mut(&mut end.summary).message.is_cancelled_call = true;
-        queue.add(KEY, end.clone(), true);
-        queue.settle(KEY, &end);
+        queue.add(KEY, end, true);
+        assert_eq!(first().summary.at, 3);
+        queue.settle(KEY, &first());
         assert!(queue.finish(KEY));
     }
 
