@@ -424,7 +424,8 @@ var ABSENT = ["service-unavailable", "recipient-unavailable", "remote-server-not
 var CONDITIONS = {
   "unknown-session": "item-not-found",
   "tie-break": "conflict",
-  "out-of-order": "unexpected-request"
+  "out-of-order": "unexpected-request",
+  "unsupported-info": "feature-not-implemented"
 };
 function answer({ attrs: { id, from } }, refusal) {
   if (!refusal) return (0, import_chunk_2NTHFFUS.export_xml)("iq", { type: "result", id, to: from });
@@ -1242,10 +1243,11 @@ function writeSection(content, role) {
   return (content.isRejected ? head.replace(" 9 ", " 0 ") : head) + attributes.map((one) => one ? `a=${one}\r
 ` : "").join("");
 }
+var isAudioOrVideo = (element) => ["audio", "video"].includes(element.getChild("description", import_chunk_4JXAEQIX.RTP)?.attrs.media ?? "");
 function readContent(element) {
   const description = element.getChild("description", import_chunk_4JXAEQIX.RTP);
   const media = description?.attrs.media;
-  if (!description || media !== "audio" && media !== "video")
+  if (!description || !media || !isAudioOrVideo(element))
     throw new Error("A content is neither audio nor video.");
   const headerExtensions = description.getChildren("rtp-hdrext", import_chunk_4JXAEQIX.RTP_EXTENSIONS).map(({ attrs }) => ({ id: Number(attrs.id), uri: token(attrs.uri) }));
   const codecs = description.getChildren("payload-type").flatMap((one) => readCodec(one, description) ?? []);
@@ -1742,8 +1744,10 @@ var Transport = class {
   }
 };
 var INFO = "urn:xmpp:jingle:apps:rtp:info:1";
+var ACTIONS = /^(content-(accept|add|modify|reject|remove)|(description|security)-info|session-(accept|info|initiate|terminate)|transport-(accept|info|reject|replace))$/;
 var CONTENTS_MAX = 4;
 var WAITING_MAX = 200;
+var REJECTIONS_MAX = 20;
 var ORDINARY_ENDS = [void 0, "success", "cancel", "decline", "busy", "expired", "gone"];
 var sends = ({ senders }, role) => senders === "both" || senders === role;
 var JingleSession = class {
@@ -1753,6 +1757,7 @@ var JingleSession = class {
   #transport;
   #serial = (0, import_chunk_4JXAEQIX.serial)();
   #waiting = 0;
+  #rejections = 0;
   #isClosed = false;
   /** This side's `content-add`, until it is accepted or rejected. @type {{name: string, isAcknowledged: boolean} | undefined} */
   #addition;
@@ -1859,20 +1864,22 @@ var JingleSession = class {
    * @returns {Promise<string | undefined>}
    */
   async #handle(jingle, acknowledge) {
-    const { action } = jingle.attrs;
+    const { action = "" } = jingle.attrs;
+    if (!ACTIONS.test(action)) return "bad-request";
     const contents = jingle.getChildren("content", import_chunk_4JXAEQIX.JINGLE);
     const isEstablished = this.#negotiation.remote.length > 0;
     const expected = this.#setup.role === "initiator" ? "session-accept" : "session-initiate";
     if (action === "transport-info") return this.#transport.receive(contents);
-    if (action === "session-info") return void this.#receiveInfo(jingle);
+    if (action === "session-info") return this.#receiveInfo(jingle);
+    if (action === "description-info") return "unsupported-info";
     if (action === expected) {
       acknowledge();
       if (!isEstablished) await this.#establish(jingle, contents);
       return void 0;
     }
-    if (!isEstablished || action?.startsWith("session-")) return "out-of-order";
+    if (!isEstablished || action.startsWith("session-")) return "out-of-order";
     if (action === "content-add") return this.#receiveAddition(contents, acknowledge);
-    if (!action?.startsWith("content-")) return "feature-not-implemented";
+    if (!action.startsWith("content-")) return "feature-not-implemented";
     acknowledge();
     for (const element of contents) await this.#receiveChange(action, element);
   }
@@ -1907,8 +1914,14 @@ var JingleSession = class {
       ({ attrs: { name = "" } }) => !negotiation.find(name) || negotiation.unaccepted.has(name)
     );
     if (added.length === 0) return void 0;
+    if (!added.every(isAudioOrVideo)) {
+      if (++this.#rejections > REJECTIONS_MAX) return "resource-constraint";
+      acknowledge();
+      return void this.#rejectAddition(added);
+    }
     if (!await this.#makeWay()) return "tie-break";
     acknowledge();
+    for (const { attrs } of added) this.#creators.delete(attrs.name ?? "");
     this.#put(added);
     await negotiation.takeOffer(() => this.#offerToSend());
     const names = added.map(({ attrs }) => attrs.name);
@@ -1918,6 +1931,14 @@ var JingleSession = class {
       negotiation.local.filter(({ name }) => names.includes(name))
     );
     await this.#transport.start(added);
+  }
+  /** @param {Element[]} elements */
+  #rejectAddition(elements) {
+    const contents = elements.map(
+      ({ attrs: { creator, name } }) => (0, import_chunk_2NTHFFUS.export_xml)("content", { creator, name })
+    );
+    const reason = (0, import_chunk_2NTHFFUS.export_xml)("reason", {}, (0, import_chunk_2NTHFFUS.export_xml)("unsupported-applications"));
+    this.#requests.send(() => this.#requests.compose("content-reject", [contents, reason]));
   }
   /** @param {string} action @param {Element} element */
   async #receiveChange(action, element) {
@@ -1932,14 +1953,17 @@ var JingleSession = class {
       if (!this.#transport.restart) await negotiation.takeAnswer();
       await this.#transport.start([element]);
     } else if (content && !isAddition && (action === "content-modify" || action === "content-remove")) {
+      if (action === "content-remove" && content.media === "video" && sends(content, this.#setup.role))
+        this.#setup.capture.stopVideo();
       content.senders = action === "content-modify" ? senders : "none";
       if (!negotiation.hasOpenOffer) await negotiation.takeOffer();
     }
   }
-  /** XEP-0167 §8.3. A notice without a name is about all contents. @param {Element} jingle */
+  /** Returns the condition of a refusal. A notice without a name is about all contents (XEP-0167 §8.3). @param {Element} jingle */
   #receiveInfo(jingle) {
     const [info] = jingle.getChildElements();
-    if (info?.getNS() !== INFO) return;
+    if (!info) return void 0;
+    if (info.getNS() !== INFO) return "unsupported-info";
     const named = [...this.#negotiation.remote, ...this.#negotiation.local].map(({ name }) => name).filter((name) => name === (info.attrs.name ?? name));
     for (const name of named) {
       if (info.is("mute")) this.#muted.other.add(name);
