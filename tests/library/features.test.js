@@ -725,8 +725,8 @@ describe("the API", { concurrency: 3 }, () => {
       anna.address,
     );
     await server.command("room", "set", group, "--member", bert.address, "--member", carla.address);
-    for (const { chat } of [bert, carla])
-      await equals(async () => (await chat.groups.rights(group)).role, "member");
+    // Writing before the list has the group would bookmark it, and a bookmarked group keeps its row after a removal.
+    for (const member of [bert, carla]) await equals(() => member.summary(group)?.isGroup, true);
     await carla.say(group, "first");
     await bert.sees(group, "first");
     await bert.chat.groups.leave(group);
