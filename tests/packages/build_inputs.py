@@ -10,7 +10,7 @@ import re
 from steps import ROOT, run
 
 # Files below web/ that only the page's own tools use.
-UNREAD = re.compile(r"web/(bundle/.*|watch|tsconfig\.json|\.gitignore)")
+UNREAD = re.compile(r"web/(bundle/.*|watch|package\.json|tsconfig\.json|\.gitignore)")
 INCLUDED = re.compile(r'(?:include(?:_str|_bytes)?!\(\s*|#\[path = )"([^"]+)"')
 OUTSIDE_THE_CRATE = re.compile(r'"(\.\./[^"{]*)')
 
