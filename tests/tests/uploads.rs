@@ -269,13 +269,13 @@ async fn a_full_quota_refuses_until_the_user_deletes_a_file() -> Result<()> {
     let film = slot(&mut anna, "film.mp4", 2_000, "").await?;
     browser.exchange(&film, &[b'y'; 2_000]).await?;
 
-    // A database of version 0.5 has no such key.
+    // The same holds for a database of version 0.5, which has no such key.
     bench
         .database()?
         .execute("DELETE FROM meta WHERE key = 'owner'", [])?;
-    let findings = bench.server.json_rows(&["check", "--no-dns"])?;
-    ensure!(findings.iter().any(|one| one["id"] == "uploads-evicting"));
-    slot(&mut anna, "next.mp4", 2_000, "").await.map(drop)
+    ensure!(slot(&mut anna, "next.mp4", 2_000, "").await.is_err());
+    ensure!(browser.get(&film.get, "").await?.status == 200);
+    Ok(())
 }
 
 #[tokio::test]
@@ -353,7 +353,7 @@ async fn a_moderated_message_takes_only_its_writers_file_with_it() -> Result<()>
     browser.exchange(&other, b"abc").await?;
     crate::commands::run(
         server,
-        &format!("room create {room} --owner anna@localhost"),
+        &format!("room create {room} membersonly=0 --owner anna@localhost"),
         "",
     )
     .await?;

@@ -20,9 +20,8 @@ section! {
         /// `eider user quota` changes it for one account.
         #[option(counted_per_cluster)]
         pub quota_bytes: u64 = 1 << 30,
-        /// Whether an account's oldest files sent in messages are deleted to make room for new ones, without a warning. If unset,
-        /// they are deleted only if the installation had uploads before version 0.6.
-        pub evict_oldest: Option<bool> = None,
+        /// Whether an account's oldest files sent in messages are deleted to make room for new ones, without a warning.
+        pub evict_oldest: bool = false,
         /// Maximum total size of an account's profile files and permanent files, which are never deleted to make room.
         #[option(counted_per_cluster)]
         pub lasting_quota_bytes: u64 = 50 << 20,

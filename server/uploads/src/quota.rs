@@ -3,8 +3,6 @@
 use eider_config::Config;
 use eider_storage::{AccountId, Error, Storage};
 
-use crate::store::owner;
-
 /// The maximum total size of an account's files: its own quota, or else that of the configuration.
 ///
 /// # Errors
@@ -18,17 +16,6 @@ pub async fn of_account(
     Ok(own.unwrap_or(config.uploads.quota_bytes))
 }
 
-/// Whether old files make room. An upgraded installation keeps that behaviour until its operator decides.
-///
-/// # Errors
-/// If the database cannot be read.
-pub async fn evicts(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
-    match config.uploads.evict_oldest {
-        Some(evicts) => Ok(evicts),
-        None => owner::is_upgraded(storage).await,
-    }
-}
-
 /// The size beyond which an account's files are evicted when a new one has arrived.
 ///
 /// # Errors
@@ -38,7 +25,7 @@ pub(crate) async fn eviction_limit(
     config: &Config,
     account: AccountId,
 ) -> Result<u64, Error> {
-    if evicts(storage, config).await? {
+    if config.uploads.evict_oldest {
         of_account(storage, config, account).await
     } else {
         Ok(u64::MAX)

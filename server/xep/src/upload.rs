@@ -297,10 +297,9 @@ async fn reserve(
     per_day: u32,
 ) -> Result<(), StanzaError> {
     let uploads = &config.uploads;
-    let evicts = quota::evicts(storage, config).await;
     let bytes_max = quota::of_account(storage, config, upload.account).await;
     let limits = UploadLimits {
-        evicts: evicts.map_err(|error| storage_error(&error))?,
+        evicts: uploads.evict_oldest,
         per_day,
         bytes_max: bytes_max.map_err(|error| storage_error(&error))?,
         lasting_bytes_max: uploads.lasting_quota_bytes,

@@ -1,5 +1,4 @@
-//! Reports what Eider leaves to the operator: the next owner of a room, what a full upload quota does after an upgrade, and
-//! the accounts of a removed account source.
+//! Reports what Eider leaves to the operator: the next owner of a room, and the accounts of a removed account source.
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;
@@ -14,15 +13,6 @@ const OWNERLESS: Kind = Kind {
     remedy: "run `eider room set {room} --owner ACCOUNT`, or `eider room destroy {room}`",
 };
 
-const EVICTING: Kind = Kind {
-    id: "uploads-evicting",
-    severity: Severity::Warning,
-    symptom: Symptom::Web,
-    what: "a full upload quota deletes the account's oldest files, as it did before version 0.6",
-    effect: "old photos disappear for everybody, without a warning",
-    remedy: "set `uploads.evict_oldest` to false to refuse new files instead, or to true to keep this behaviour",
-};
-
 const SOURCE_REMOVED: Kind = Kind {
     id: "source-removed",
     severity: Severity::Warning,
@@ -32,7 +22,7 @@ const SOURCE_REMOVED: Kind = Kind {
     remedy: "set the host's `source.kind` again, or list the accounts that should stay in `source.local_accounts`",
 };
 
-pub const KINDS: &[&Kind] = &[&OWNERLESS, &EVICTING, &SOURCE_REMOVED];
+pub const KINDS: &[&Kind] = &[&OWNERLESS, &SOURCE_REMOVED];
 
 pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     // Another check reports a database that does not answer.
@@ -43,9 +33,6 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     }
     for host in &open.hosts_without_source {
         findings.push(SOURCE_REMOVED.finding(&[("host", host)]));
-    }
-    if open.evicts_by_default {
-        findings.push(EVICTING.finding(&[]));
     }
     findings
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use eider_config::{Config, Host};
 use eider_storage::{AccountFilter, AccountSource, Error, Storage};
-use eider_uploads::quota;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
@@ -79,8 +78,6 @@ impl fmt::Display for WaitingDeletions {
 pub struct OpenDecisions {
     /// Some of the persistent rooms that have no owner.
     pub ownerless_rooms: Vec<String>,
-    /// Whether a full quota deletes old files only because an earlier version has created the database.
-    pub evicts_by_default: bool,
     /// The hosts that have accounts of an account source, but no source.
     #[serde(default)]
     pub hosts_without_source: Vec<String>,
@@ -163,11 +160,6 @@ impl Operation for DecisionList {
             if has_lost_source(storage, host).await? {
                 open.hosts_without_source.push(host.name.clone());
             }
-        }
-
-        let takes_uploads = config.hosts.iter().any(|host| config.takes_uploads(host));
-        if takes_uploads && config.uploads.evict_oldest.is_none() {
-            open.evicts_by_default = quota::evicts(storage, config).await?;
         }
         Ok(open)
     }

@@ -36,12 +36,6 @@ pub async fn ids(storage: &dyn Storage) -> Result<Vec<String>, eider_storage::Er
     Ok(ids)
 }
 
-/// Whether a version before 0.6 has stored the database's first files. Later ones create an id before they mark a store.
-pub(crate) async fn is_upgraded(storage: &dyn Storage) -> Result<bool, eider_storage::Error> {
-    Ok(storage.meta_get(OWNER_KEY).await?.is_none()
-        && storage.meta_get(MARKER_KEY).await?.is_some())
-}
-
 /// The database's id, which is created if it has none.
 ///
 /// # Errors
