@@ -17,10 +17,11 @@ mod tests;
 
 use std::collections::VecDeque;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use eider_core::messages::writer::Stored;
+use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, Stanza};
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
@@ -39,6 +40,8 @@ pub enum State {
     Held,
     /// It waits for a filter (a hook that can refuse stanzas), and is then routed or finished.
     Filtering(BoxFuture<'static, StepOutcome>),
+    /// A message that waits for a place in its room's queue.
+    Queueing(BoxFuture<'static, oneshot::Receiver<Stored>>),
     /// A message that waits for its commit.
     Committing(oneshot::Receiver<Stored>),
     /// An asynchronous handler is running, or the router is waiting for something that it needs to route the stanza.
@@ -59,6 +62,8 @@ pub enum Completion {
     /// The stanza must be routed again, because a filter has allowed it, or because the router now has what it was waiting for,
     /// such as the recipient's account.
     Reroute,
+    /// The message has entered its room's queue and is now `Committing`, so later messages may start.
+    Queued,
 }
 
 /// One stanza, or the end of the client's stream.
@@ -89,6 +94,10 @@ impl Entry {
         match &mut self.state {
             State::Unrouted | State::Held | State::Handled => Poll::Pending,
             State::Finished => Poll::Ready(Completion::Handled),
+            State::Queueing(wait) => {
+                self.state = State::Committing(ready!(wait.as_mut().poll(cx)));
+                Poll::Ready(Completion::Queued)
+            }
             // The outer error means that no answer came. Another member may then have stored the message.
             State::Committing(answer) => Pin::new(answer).poll(cx).map(|answer| match answer {
                 Ok(Ok(_)) => Completion::Handled,
@@ -101,6 +110,19 @@ impl Entry {
                     StepOutcome::Reroute => Completion::Reroute,
                 })
             }
+        }
+    }
+
+    /// Whether a hook, an operator's program or an occupant's remote server may be working on the stanza. Each has a timeout.
+    fn may_wait_for_others(&self) -> bool {
+        match self.state {
+            State::Filtering(_) => true,
+            State::Running(_) if self.stanza.kind() == Kind::Iq => {
+                let has_resource = self.stanza.to().is_some_and(|to| !to.is_bare());
+                (self.scope == Scope::Room && has_resource)
+                    || self.stanza.has("command", ns::COMMANDS)
+            }
+            _ => false,
         }
     }
 
@@ -210,6 +232,14 @@ impl Inbox {
         }
     }
 
+    /// The oldest stanza, unless it may be waiting for somebody other than the server.
+    pub fn waiting_for_server(&self) -> Option<&Stanza> {
+        let Item::Stanza(entry) = self.items.front()? else {
+            return None;
+        };
+        (!entry.may_wait_for_others()).then_some(&entry.stanza)
+    }
+
     /// Removes the oldest item, if it is a stanza that has been handled.
     pub fn pop_handled(&mut self) -> Option<Entry> {
         if !matches!(self.items.front()?, Item::Stanza(entry) if entry.is_handled()) {
@@ -229,7 +259,7 @@ impl Inbox {
     }
 
     /// Polls the oldest started stanza of each lane, and returns the first whose work has ended. That stanza is then `Handled`,
-    /// or `Unrouted` again.
+    /// `Committing`, or `Unrouted` again.
     pub fn poll_lanes(&mut self, cx: &mut Context<'_>) -> Option<(&Entry, Completion)> {
         let mut polled: Lanes = 0;
         for item in &mut self.items {
@@ -243,10 +273,11 @@ impl Inbox {
 
             polled |= entry.lanes;
             if let Poll::Ready(completion) = entry.poll(cx) {
-                entry.state = match completion {
-                    Completion::Reroute => State::Unrouted,
-                    _ => State::Handled,
-                };
+                match completion {
+                    Completion::Reroute => entry.state = State::Unrouted,
+                    Completion::Queued => {}
+                    _ => entry.state = State::Handled,
+                }
                 return Some((&*entry, completion));
             }
         }
@@ -306,7 +337,7 @@ impl Inbox {
                     return Some((entry, turn));
                 }
                 State::Held | State::Filtering(_) => return None,
-                State::Unrouted | State::Running(_) => blocked |= entry.lanes,
+                State::Unrouted | State::Queueing(_) | State::Running(_) => blocked |= entry.lanes,
                 State::Committing(_) => committing |= entry.lanes,
                 State::Finished => {}
             }

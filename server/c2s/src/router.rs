@@ -30,6 +30,7 @@ use eider_core::messages::delivery::LocalDelivery;
 use eider_core::messages::federation::RemoteDomains;
 use eider_core::messages::message::Message;
 use eider_core::messages::pipeline::{Next, Pipeline, Sides};
+use eider_core::messages::refusals::Reason;
 use eider_core::messages::writer::{Stored, Writer};
 use eider_core::peers::SlotGuard;
 use eider_core::presence::Presence;
@@ -38,7 +39,7 @@ use eider_core::sessions::mailbox::Delivery;
 use eider_core::sessions::resends::Resends;
 use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spec::Component;
-use eider_muc::Rooms;
+use eider_muc::{Queued, Rooms};
 use eider_net::access::{Policy, Subject};
 use eider_services::messages::Post;
 use eider_services::pubsub::PubsubServices;
@@ -83,6 +84,8 @@ pub enum Step {
     Done,
     /// The stanza is handled when the writer answers.
     Committing(oneshot::Receiver<Stored>),
+    /// The message waits for a place in its room's queue, and is then `Committing`.
+    Queueing(BoxFuture<'static, oneshot::Receiver<Stored>>),
     /// The stanza is handled, or must be routed again, when this future completes.
     Run(BoxFuture<'static, StepOutcome>),
 }
@@ -350,7 +353,7 @@ impl Router {
             // There is nothing to store, but going through the writer keeps it behind the sender's earlier messages.
             Next::Deliver(message) => Step::Committing(self.writer.submit(message, from.weight())),
             Next::Commit(message) => self.commit(from, stanza, message),
-            Next::Room(message) => self.to_room(from, stanza, message, remote_slot),
+            Next::Room(message) => self.to_room(from, stanza, message, slot_guard),
             Next::CrossMember(own) => {
                 // The pipeline returns this only for `Sides::Sender`, so `remote_slot` is set.
                 self.send_to_home(from, stanza, remote_slot.unwrap_or(Slot::KEEPER), own, turn)
@@ -368,29 +371,23 @@ impl Router {
         from: &Arc<SessionHandle>,
         stanza: &Stanza,
         message: Message,
-        remote_slot: Option<Slot>,
+        slot_guard: Result<SlotGuard, Slot>,
     ) -> Step {
         // Duplicates of a groupchat message are found in the room's archive, and those of a private message in the account's.
         let is_groupchat = message.stanza.message_type() == MessageType::Groupchat;
         if !is_groupchat && let Some(step) = self.check_duplicate(from, stanza, &message) {
             return step;
         }
-        if let Some(slot) = remote_slot {
-            return self.send_to_room_home(from, slot, &message);
-        }
+        let slot_guard = match slot_guard {
+            Ok(slot_guard) => slot_guard,
+            Err(slot) => return self.send_to_room_home(from, slot, &message),
+        };
         let earlier_sessions = is_groupchat
             .then(|| self.resend_suspects(from, &message))
             .flatten();
         match self.rooms.message(from, message, earlier_sessions) {
-            Ok(answer) => Step::Committing(answer),
-            Err(message) => {
-                // The room's queue is full or closed.
-                let rooms = self.rooms.clone();
-                Step::Run(Box::pin(async move {
-                    rooms.wait(&message.to.bare()).await;
-                    StepOutcome::Reroute
-                }))
-            }
+            Queued::Now(answer) => Step::Committing(answer),
+            Queued::Later(wait) => Step::Queueing(Box::pin(wait.inspect(|_| drop(slot_guard)))),
         }
     }
 
@@ -424,7 +421,15 @@ impl Router {
             } else {
                 "offline_messages"
             });
-            StanzaError::new(StanzaCondition::ServiceUnavailable)
+            let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
+            let why = Reason::Recipient("too many messages already wait for the recipient");
+            (self.cache.refusals).record(
+                message.from.bare_str(),
+                &message.stanza,
+                Some(&error),
+                why,
+            );
+            error
         })
     }
 

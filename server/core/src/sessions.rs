@@ -9,6 +9,7 @@ pub mod answers;
 pub mod control;
 pub mod federation;
 mod handle;
+pub mod inbox_wait;
 pub mod joined_rooms;
 pub mod ledger;
 pub mod mailbox;

@@ -55,6 +55,7 @@ mod owner;
 mod presence;
 mod presence_batches;
 mod push;
+mod queueing;
 mod rate_limit;
 mod read_position;
 mod rejoin;
@@ -86,6 +87,7 @@ pub use mentions::is_withdrawn_mention;
 pub use mutes::is_muted;
 pub use operator_commands::change_stored;
 pub use operator_queries::{OccupantSummary, fields_of};
+pub use queueing::Queued;
 pub use service::{Rooms, RoomsParts, name_of};
 pub use subscriptions::sessions::Follow;
 

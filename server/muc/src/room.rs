@@ -173,6 +173,18 @@ impl Effect {
 #[derive(Default)]
 pub struct Effects(pub Vec<Effect>);
 
+/// The error reply to a client's stanza, unless the stanza must not be answered with one.
+pub(crate) fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
+    let reply = error_reply(stanza, error)?;
+    if reply.kind() != Kind::Presence {
+        return Some(reply);
+    }
+
+    // §7.2.5: clients recognise a failed join by this element.
+    let x = Fragment::new(&Element::new("x", ns::MUC));
+    Some(reply.rewrite().append(&x).build())
+}
+
 impl Effects {
     /// Answers an IQ with a result.
     pub fn result(&mut self, input: &Incoming, payload: Option<Element>) {
@@ -182,15 +194,9 @@ impl Effects {
 
     /// Answers a stanza of any kind with an error.
     pub fn refuse(&mut self, input: &Incoming, error: &StanzaError) {
-        let Some(mut reply) = error_reply(&input.stanza, error) else {
-            return;
-        };
-        if reply.kind() == Kind::Presence {
-            // §7.2.5: clients recognise a failed join by this element.
-            let x = Fragment::new(&Element::new("x", ns::MUC));
-            reply = reply.rewrite().append(&x).build();
+        if let Some(reply) = refusal(&input.stanza, error) {
+            self.0.push(Effect::Answer(input.from.clone(), reply));
         }
-        self.0.push(Effect::Answer(input.from.clone(), reply));
     }
 
     pub fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {

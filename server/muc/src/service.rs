@@ -12,13 +12,11 @@ use eider_config::{ConfigWatch, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::delivery::LocalDelivery;
 use eider_core::messages::federation::RemoteDomains;
-use eider_core::messages::message::Message;
 use eider_core::messages::pipeline::Pipeline;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::messages::writer::{Stored, Writer};
 use eider_core::presence::RoomPresence;
 use eider_core::roster::Rosters;
-use eider_core::sessions::resumable::Lineage;
 use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spec::{Component, Target};
 use eider_services::messages::Post;
@@ -26,12 +24,12 @@ use eider_storage::{AccountId, Position, RoomRecord, RoomSettings, RoomsListed, 
 use eider_xep::archive::{ArchiveRequest, Archives, Senders};
 use eider_xep::{Access, Answer, DeferredWork, Request, Route, Routes, handler, request_kind};
 use eider_xmpp::element::Element;
-use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 use eider_xmpp::payload::rsm;
-use eider_xmpp::stanza::{Kind, Stanza, error_reply, iq_result};
+use eider_xmpp::stanza::{Stanza, iq_result};
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
@@ -43,7 +41,7 @@ use crate::config::RoomConfig;
 use crate::database_turns::DatabaseTurns;
 use crate::nick_lookups::NickLookups;
 use crate::rate_limit::RateLimiter;
-use crate::room::{AccountRequest, Event, HostLimits, Ids, Incoming};
+use crate::room::{AccountRequest, Event, HostLimits, Ids, Incoming, refusal};
 use crate::task::{Job, Task, Work};
 use crate::{Follow, abandoned_rooms, delivery, mentions};
 
@@ -174,56 +172,6 @@ impl Rooms {
         Arc::new(crate::routing::WeakRooms(Arc::downgrade(&self.0)))
     }
 
-    /// Queues a message for a room or an occupant, after the sender's rules have been applied. `failed` lists the sessions that
-    /// the client could not resume, in which it may already have sent this message.
-    ///
-    /// # Errors
-    /// Returns the message if the room's queue is full or closed. Call [`Rooms::wait`] and try again.
-    pub fn message(
-        &self,
-        from: &Arc<SessionHandle>,
-        message: Message,
-        failed: Option<Lineage>,
-    ) -> Result<oneshot::Receiver<Stored>, Box<Message>> {
-        let (done, answer) = oneshot::channel();
-        let room = message.to.bare();
-        let input = Incoming {
-            from: from.clone(),
-            stanza: message.stanza.clone(),
-        };
-        let message = Some(Box::new(message));
-        let work = match failed {
-            Some(failed) => Work::MaybeResent(input, message, failed),
-            None => Work::Event(Event::Received(input, message)),
-        };
-        let job = Job {
-            work,
-            done: Some(done),
-        };
-        match self.0.queue(&room).try_send(job) {
-            Ok(()) => Ok(answer),
-            Err(mpsc::error::TrySendError::Full(job) | mpsc::error::TrySendError::Closed(job)) => {
-                match job.work {
-                    Work::Event(Event::Received(_, Some(message)))
-                    | Work::MaybeResent(_, Some(message), _)
-                        if !self.0.closing.is_cancelled() =>
-                    {
-                        Err(message)
-                    }
-                    // The server is shutting down. The dropped `done` tells the sender that the message was not stored.
-                    _ => Ok(answer),
-                }
-            }
-        }
-    }
-
-    /// Waits until the room's queue has space. Returns false if this member no longer serves the room.
-    pub async fn wait(&self, room: &BareJid) -> bool {
-        let queue = self.0.queue(room);
-        drop(queue.reserve().await);
-        self.0.is_served(room)
-    }
-
     /// Handles an IQ for a room or an occupant. Returns once it has been answered or forwarded.
     pub async fn iq(&self, from: &Arc<SessionHandle>, stanza: Stanza) {
         let (done, answer) = oneshot::channel();
@@ -329,7 +277,7 @@ pub fn name_of(settings: &RoomSettings) -> String {
 
 impl Shared {
     /// Whether this cluster member is responsible for the room, and is not shutting down.
-    fn is_served(&self, room: &BareJid) -> bool {
+    pub(crate) fn is_served(&self, room: &BareJid) -> bool {
         let peers = &self.sessions.peers;
         // An address without a localpart is the service and not a room. Any cluster member can refuse such a stanza.
         let is_here = room.localpart().is_none() || peers.keeps(peers.slot(room.as_str()));
@@ -347,7 +295,7 @@ impl Shared {
     }
 
     /// Returns a room's job queue, and starts its task if necessary. The queue is closed if this member does not serve the room.
-    fn queue(self: &Arc<Self>, room: &BareJid) -> mpsc::Sender<Job> {
+    pub(crate) fn queue(self: &Arc<Self>, room: &BareJid) -> mpsc::Sender<Job> {
         let mut rooms = self.rooms.lock();
         if let Some(running) = rooms.get(room).filter(|one| !one.queue.is_closed()) {
             return running.queue.clone();
@@ -364,26 +312,6 @@ impl Shared {
             });
         }
         queue
-    }
-
-    /// Queues a job for a room, and waits if its queue is full.
-    pub(crate) async fn enqueue(self: &Arc<Self>, room: &BareJid, mut job: Job) {
-        while self.is_served(room) {
-            match self.queue(room).send(job).await {
-                Ok(()) => return,
-                // The task was idle and has just exited. The next attempt starts a new one.
-                Err(mpsc::error::SendError(back)) => job = back,
-            }
-        }
-        // The room has closed since the stanza was routed. Its sender would wait forever for the answer to a request or a join.
-        if let Work::Event(Event::Received(input, _)) = &job.work
-            && (input.stanza.kind() == Kind::Iq || input.stanza.has("x", ns::MUC))
-        {
-            let error = StanzaError::new(StanzaCondition::ResourceConstraint)
-                .kind(ErrorType::Wait)
-                .text("the room is moving or restarting; try again");
-            self.answer(input, Err(error));
-        }
     }
 
     /// Unregisters an idle room, unless a job is queued or about to be sent. Returns whether the task may exit.
@@ -515,12 +443,12 @@ impl Shared {
         self.answer(input, answer);
     }
 
-    fn answer(&self, input: &Incoming, answer: Answer) {
+    pub(crate) fn answer(&self, input: &Incoming, answer: Answer) {
         let reply = match answer {
             Ok(payload) => Some(iq_result(&input.stanza, payload)),
             Err(error) => {
                 self.metrics.stanza_error(&error);
-                error_reply(&input.stanza, &error)
+                refusal(&input.stanza, &error)
             }
         };
         if let Some(reply) = reply {

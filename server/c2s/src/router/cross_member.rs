@@ -25,6 +25,7 @@ use eider_core::sessions::SessionHandle;
 use eider_core::sessions::resends::arrival_key;
 use eider_core::sessions::resends::federation::{Seen, is_precaution};
 use eider_core::sessions::resumable::{Lineage, Resumable};
+use eider_muc::Queued;
 use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
 use tokio::sync::oneshot;
@@ -273,21 +274,18 @@ impl Router {
             .filter(|_| is_groupchat)
             .map(|resend_mark| lineage(&resend_mark));
         // `own_side` rebuilds the sender's side of the message. `failed` lets the room recognise a resend.
-        let mut next = own_side(stanza, kept);
-        while let Some(message) = next.take() {
-            match self.rooms.message(from, message, failed.clone()) {
-                Ok(stored) => {
-                    return drop(tasks::spawn(async move {
-                        if let Ok(Ok(_)) = stored.await {
-                            receipt.done();
-                        }
-                    }));
-                }
-                // The room's queue is full or closed. Try again, unless the room has moved to another member.
-                Err(message) if self.rooms.wait(&message.to.bare()).await => next = Some(*message),
-                Err(_) => {}
+        let Some(message) = own_side(stanza, kept) else {
+            return;
+        };
+        let stored = match self.rooms.message(from, message, failed) {
+            Queued::Now(stored) => stored,
+            Queued::Later(wait) => wait.await,
+        };
+        tasks::spawn(async move {
+            if let Ok(Ok(_)) = stored.await {
+                receipt.done();
             }
-        }
+        });
     }
 
     /// Forwards an IQ, or a message for a pubsub service, to its addressee's home, and waits until it is handled.

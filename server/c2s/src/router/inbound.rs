@@ -357,9 +357,12 @@ impl Router {
             return Ok(());
         }
         let (limits, now) = (&config.federation, eider_base::clock::timestamp());
-        self.remote_domains
-            .strangers()
-            .count(limits, allowance, from.domain(), account, now)
+        let strangers = self.remote_domains.strangers();
+        if config.spam.is_open(account.as_str()) {
+            strangers.count_to_open(limits, allowance, from.bare_str(), now)
+        } else {
+            strangers.count(limits, allowance, from.domain(), account, now)
+        }
     }
 
     /// Routes a stanza whose sender has no local session, and waits until it is handled. A `Step::Run` may only load data that
@@ -370,30 +373,29 @@ impl Router {
         stanza: &Stanza,
         turn: Turn,
     ) {
-        loop {
+        let stored = loop {
             match self.route(from, stanza, turn) {
                 Step::Done => return,
-                Step::Committing(stored) => {
-                    let stored = stored.await;
-                    // `Ok(Err(_))` means certainly not stored, and `Err(_)` unknown. The duplicate check may already have cached
-                    // this message's key. Drop the cache in both cases, so that the sender's next attempt is compared with what
-                    // was really stored.
-                    if !matches!(stored, Ok(Ok(_))) {
-                        if let Some(to) = stanza.to() {
-                            self.resends.federation.forget(&from.full, to);
-                        }
-                        match stored {
-                            Ok(_) => self.not_stored(from, stanza),
-                            Err(_) => self.unconfirmed(from, stanza),
-                        }
-                    }
-                    return;
-                }
+                Step::Committing(stored) => break stored,
+                Step::Queueing(wait) => break wait.await,
                 Step::Run(run) => {
                     if run.await == StepOutcome::Done {
                         return;
                     }
                 }
+            }
+        };
+
+        // `Ok(Err(_))` means certainly not stored, and `Err(_)` unknown. The duplicate check may already have cached this
+        // message's key. Drop the cache in both cases, so that the sender's next attempt is compared with what was really stored.
+        let stored = stored.await;
+        if !matches!(stored, Ok(Ok(_))) {
+            if let Some(to) = stanza.to() {
+                self.resends.federation.forget(&from.full, to);
+            }
+            match stored {
+                Ok(_) => self.not_stored(from, stanza),
+                Err(_) => self.unconfirmed(from, stanza),
             }
         }
     }

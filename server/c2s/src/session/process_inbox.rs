@@ -30,6 +30,7 @@ impl Session {
         }
 
         let mut progressed = false;
+        let mut has_completed = false;
         loop {
             progressed |= self.start_items();
             // The client keeps sending although it does not take its answers. An acknowledgement would have reset this count.
@@ -41,7 +42,7 @@ impl Session {
             // that message be routed without waiting for the commit.
             let has_advanced = self.finish_next(cx)
                 || (self.parts.sessions.hooks.filters_stanzas() && self.inbox.poll_filter(cx));
-            self.complete_handled();
+            has_completed |= self.complete_handled();
             if let Some(end) = self.inbox.reached_end() {
                 return Progress::End(end.clone());
             }
@@ -50,6 +51,8 @@ impl Session {
             }
             progressed = true;
         }
+
+        self.publish_wait(has_completed);
 
         // A new stream that wants to resume this session waits until the inbox is empty, and until the background checks for
         // gaps have finished.
@@ -78,6 +81,16 @@ impl Session {
         } else {
             Progress::None
         }
+    }
+
+    /// Shows for how long the inbox has not moved. The time in which the client does not take its output is left out, because
+    /// stanzas do not start then, and handlers with long answers pause.
+    fn publish_wait(&self, has_completed: bool) {
+        let oldest = match self.inbox.waiting_for_server() {
+            Some(_) if self.is_congested() || self.waits_for_acknowledgement() => None,
+            oldest => oldest,
+        };
+        self.handle.about.inbox_wait.update(oldest, has_completed);
     }
 
     fn is_inbox_half_full(&self) -> bool {
@@ -145,6 +158,7 @@ impl Session {
             entry.state = match router.route(&self.handle, stanza, turn) {
                 Step::Done => State::Finished,
                 Step::Committing(answer) => State::Committing(answer),
+                Step::Queueing(wait) => State::Queueing(wait),
                 Step::Run(future) => {
                     let metrics = &self.parts.metrics;
                     State::Running(self.catching_up.count(metrics, self.handle.since, future))
@@ -161,7 +175,7 @@ impl Session {
         };
 
         match completion {
-            Completion::Reroute => return true,
+            Completion::Reroute | Completion::Queued => return true,
             Completion::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
             Completion::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
             Completion::Handled => {}
@@ -178,9 +192,11 @@ impl Session {
         true
     }
 
-    /// Completes the handled stanzas that have no other before them.
-    fn complete_handled(&mut self) {
+    /// Completes the handled stanzas that have no other before them, and returns whether there was one.
+    fn complete_handled(&mut self) -> bool {
+        let mut has_completed = false;
         while let Some(entry) = self.inbox.pop_handled() {
+            has_completed = true;
             // Stream management counts only the stanzas that were read after it was enabled.
             if entry.counted {
                 if !is_only_chat_state(&entry.stanza) {
@@ -189,6 +205,7 @@ impl Session {
                 self.count_handled();
             }
         }
+        has_completed
     }
 
     /// Counts a stanza as handled, and answers an `<r/>` that waited for it.

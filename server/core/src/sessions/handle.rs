@@ -15,7 +15,8 @@ use rustls::ProtocolVersion;
 use tokio_util::sync::CancellationToken;
 
 use crate::sessions::federation::{OutboundRoute, ToServer};
-use crate::sessions::joined_rooms::{Seat, Seats};
+use crate::sessions::inbox_wait::InboxWait;
+use crate::sessions::joined_rooms::{Departures, Seat, Seats};
 use crate::sessions::mailbox::Mailbox;
 use crate::sessions::privacy::PrivacyCell;
 use crate::sessions::push_state::PushState;
@@ -47,6 +48,7 @@ pub struct SessionDetails {
     pub resumable: AtomicBool,
     /// Whether the client has reported that it is inactive (XEP-0352).
     pub inactive: AtomicBool,
+    pub inbox_wait: InboxWait,
 }
 
 /// A retraction (XEP-0424), and the tombstones that replace the retracted messages in the archives. `None` if the search for them
@@ -91,6 +93,7 @@ pub struct SessionHandle {
     /// The recipients of directed presence, sorted and unique. Most sessions have few or none.
     directed: Mutex<Vec<Jid>>,
     seats: Mutex<Seats>,
+    departures: Mutex<Departures>,
     subscriptions_lock: OnceLock<Box<tokio::sync::Mutex<()>>>,
     bookmarks_seen: Mutex<Box<[(u64, u64)]>>,
     /// Counts changes to the state that is saved with the session.
@@ -162,6 +165,7 @@ impl SessionHandle {
             presence: Mutex::new(None),
             directed: Mutex::default(),
             seats: Mutex::default(),
+            departures: Mutex::default(),
             subscriptions_lock: OnceLock::new(),
             bookmarks_seen: Mutex::default(),
             version: AtomicU32::new(0),
@@ -229,6 +233,11 @@ impl SessionHandle {
     /// Calls `visit` with the rooms that the session has joined. They are recorded only in a cluster.
     pub fn with_seats<R>(&self, visit: impl FnOnce(&mut Seats) -> R) -> R {
         visit(&mut self.seats.lock())
+    }
+
+    /// Calls `visit` with the rooms that the client has asked to leave. They are recorded only in a cluster.
+    pub fn with_departures<R>(&self, visit: impl FnOnce(&mut Departures) -> R) -> R {
+        visit(&mut self.departures.lock())
     }
 
     /// Whether the room of this [`Seat`] should send its traffic to the session. A joined room always should. A subscribed room
