@@ -60,7 +60,9 @@ async fn check_names(server: &Server, cause: &str) -> Result<()> {
     until_alert(server, cause).await?;
     let findings = server.json_rows(&["check", "--no-dns"])?;
     let errors = findings.iter().filter(|one| one["severity"] == "error");
-    let ids: Vec<_> = errors.filter_map(|one| one["id"].as_str()).collect();
+    let ids = errors.filter_map(|one| one["id"].as_str());
+    // A message that has waited half a minute for the database is reported too.
+    let ids: Vec<_> = ids.filter(|id| *id != "work-stuck").collect();
     ensure!(ids == [cause], "{findings:#?}");
     Ok(())
 }

@@ -24,6 +24,7 @@ pub(crate) mod logins;
 pub mod page;
 mod permissions;
 pub(crate) mod push;
+mod queues;
 pub mod run;
 mod same_config;
 pub(crate) mod services;
@@ -49,6 +50,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         sources::KINDS,
         spam::KINDS,
         backlogs::KINDS,
+        queues::KINDS,
         dns::KINDS,
         services::KINDS,
         web::KINDS,

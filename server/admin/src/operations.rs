@@ -97,6 +97,7 @@ pub mod notices;
 pub mod presence;
 pub mod profiles;
 pub mod pubsub;
+pub mod queues;
 pub mod quotas;
 pub mod rebind;
 pub mod reports;
@@ -145,6 +146,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         audit::OPERATIONS,
         certificates::OPERATIONS,
         check::OPERATIONS,
+        queues::OPERATIONS,
         clear_history::OPERATIONS,
         cluster::OPERATIONS,
         components::OPERATIONS,

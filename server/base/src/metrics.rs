@@ -31,6 +31,7 @@ pub use self::hosts::HostCounters;
 pub use self::process::resident_bytes;
 pub use self::sampled::Sampled;
 pub use self::values::{Sample, Values};
+use crate::waiting::{self, Queue};
 
 /// A gauge of whole numbers.
 pub type Level = Gauge<i64, AtomicI64>;
@@ -170,6 +171,10 @@ macro_rules! metrics {
 metrics! {
     /// Open connections, logged in or not.
     pub connections: Level = level,
+    /// Always 1, with the version of the running binary.
+    build_info: Sampled = sampled(&["version"]),
+    /// Requests to the HTTP API, by operation and result.
+    api_calls: Family<TwoLabels, Counter> = family(&["operation", "result"]),
     /// Logins that wait because the database is overloaded.
     pub logins_waiting: Level = level,
     /// Sessions under 30 seconds old that wait for a request, such as joining a room.
@@ -256,7 +261,7 @@ metrics! {
     pub push_registrations_refused: Counter = counter,
     /// 1 if the push service is unreachable or does not accept the configured credentials, otherwise 0.
     pub push_service_failing: Sampled = sampled(&["service"]) => Max,
-    /// Calls to hooks and their events, by outcome: accepted, allowed, refused, failed or dropped (a queue was full).
+    /// Calls to hooks and their events, by outcome: accepted, allowed, refused, overloaded, failed or dropped (a queue was full).
     pub hook_events: Sampled = sampled_total(&["hook", "outcome"]),
     /// 1 if the last call to the hook failed or its program is not running, otherwise 0.
     pub hook_failing: Sampled = sampled(&["hook"]) => Max,
@@ -374,6 +379,10 @@ metrics! {
     pub stanza_seconds: ByKind<Histogram> = stanza_histograms,
     /// Messages refused because the server could not store them: the write queue was full or too slow, or the commit failed.
     pub messages_refused: Sampled = sampled_total(&[]),
+    /// Age of the oldest work that waits for the server, in seconds, by kind of queue: session, room, hook, source or archive.
+    pub waiting_oldest_seconds: Sampled = sampled(&["queue"]) => Max,
+    /// Requests refused with a temporary error because they found no place in a queue, by kind of queue.
+    overloads: Sampled = sampled_total(&["queue"]),
     /// Current use of a limit at which something is refused or dropped. For a limit per address, the highest use.
     limit_used: Sampled = sampled(&["limit"]) => Max,
     /// The value of each limit in `eider_limit_used`.
@@ -417,6 +426,12 @@ impl Default for Metrics {
 }
 
 impl Metrics {
+    /// Counts a request to the HTTP API.
+    pub fn api_call(&self, operation: &'static str, result: &'static str) {
+        let labels = [("operation", operation), ("result", result)];
+        self.api_calls.get_or_create(&labels).inc();
+    }
+
     /// Counts one login attempt. `mechanism` as in SASL: `SCRAM-SHA-256-PLUS`.
     pub fn login(&self, mechanism: &'static str, outcome: LoginOutcome) {
         self.logins
@@ -523,6 +538,7 @@ impl Metrics {
         // Held to the end, so that another scrape does not clear what this one has read.
         let samplers = self.samplers.lock();
         self.families.sampled.iter().for_each(Sampled::clear);
+        self.show_queues();
         for sampler in samplers.iter() {
             sampler(self);
         }
@@ -530,10 +546,22 @@ impl Metrics {
             let seconds = age.as_secs() as f64;
             self.permanent_error_age_seconds.set(&[work], seconds);
         }
+        self.build_info.set(&[env!("CARGO_PKG_VERSION")], 1.0);
         self.show_process();
         let mut text = String::with_capacity(32 * 1024);
         encode(&mut text, &self.families.registry).expect("a String takes everything");
         text
+    }
+
+    /// Runs before the samplers, one of which replaces the wait of the sessions.
+    fn show_queues(&self) {
+        for queue in Queue::ALL {
+            let labels = [queue.as_str()];
+            let seconds = waiting::oldest(queue).map_or(0, |(_, age)| age.as_secs());
+            self.waiting_oldest_seconds.set(&labels, seconds as f64);
+            let refused = waiting::overloads(queue).map_or(0, |overloads| overloads.total);
+            self.overloads.set(&labels, refused as f64);
+        }
     }
 
     /// This member's current values, as a scrape would get them.

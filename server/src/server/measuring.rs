@@ -12,6 +12,7 @@ use eider_admin::monitoring::metrics::recorder;
 use eider_admin::runtime::{archive_databases, health};
 use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
+use eider_base::waiting::Queue;
 use eider_base::{clock, tasks};
 use eider_config::Config;
 use eider_storage::disk::{self, Disk};
@@ -50,6 +51,11 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
         dispatcher.parts.router.measure(metrics);
         dispatcher.parts.resends.measure(metrics);
         dispatcher.parts.sessions.peers.measure(metrics);
+        if let Some(wait) = dispatcher.parts.sessions.longest_inbox_wait() {
+            let labels = [Queue::Session.as_str()];
+            let seconds = wait.age.as_secs() as f64;
+            metrics.waiting_oldest_seconds.set(&labels, seconds);
+        }
         extensions.pep.measure(metrics);
         extensions.sourced.sources.measure(metrics);
         extensions.avatars.measure(metrics);

@@ -36,7 +36,7 @@ recipients = ['admin@localhost']
 interval_seconds = 1
 window_seconds = 12
 clear_seconds = 15
-thresholds = { cluster-recovered = 60, commits-slow = 1000, logins-failing = 5, permanent-error = 15 }
+thresholds = { cluster-recovered = 60, commits-slow = 1000, logins-failing = 5, permanent-error = 15, work-stuck = 1 }
 [alerts.for_seconds]
 ";
 const USERS: [&str; 7] = ["admin", "u0", "u1", "u2", "u3", "u4", "u5"];
@@ -331,6 +331,7 @@ async fn faults_of_the_database(setup: &mut Setup) -> Result<()> {
     setup.sql("CREATE TRIGGER fault AFTER INSERT ON archive EXECUTE FUNCTION fault()")?;
     for (alert, statement) in [
         ("commits-slow", "PERFORM pg_sleep(1.3)"),
+        ("work-stuck", "PERFORM pg_sleep(3.5)"),
         ("messages-refused", "RAISE disk_full"),
     ] {
         let fault = async |setup: &Setup, on: bool| setup.on_commit(on.then_some(statement));

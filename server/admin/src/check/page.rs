@@ -76,6 +76,7 @@ const EXAMPLES: &[(&str, &str)] = &[
         "TCP ports 3478 and 5349, and UDP ports 3478 and 49152-65535",
     ),
     ("problem", ""),
+    ("queue", "the room team@conference.example.org"),
     ("reason", ""),
     ("record", "`_xmpp-client._tcp.example.org`"),
     ("role", "eider"),

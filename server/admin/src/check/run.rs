@@ -2,13 +2,14 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eider_base::clock;
 use eider_base::dns::Dns;
 use eider_config::Config;
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{LocalBoxFuture, join_all};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::{
     Finding, acme, calls, certificates, cluster, configuration, database, dns, hooks, listeners,
@@ -26,6 +27,9 @@ use crate::operations::users::UserList;
 use crate::operations::{Operation, Request};
 use crate::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind, Status, parse_reply};
 
+/// Other checks report a member that does not answer.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The server that is checked. It may be stopped.
 pub trait Server {
     /// Sends a request, and returns its result.
@@ -36,6 +40,18 @@ impl dyn Server + '_ {
     /// Runs an operation on the server.
     pub(super) async fn call<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
         parse_reply(self.send(Request::new(operation)).await?)
+    }
+
+    /// Runs an operation on this server and on the members `others`, and returns the results of those that answer.
+    pub(super) async fn call_members<O: Operation>(
+        &self,
+        others: &[String],
+        operation: impl Fn(Option<String>) -> O,
+    ) -> Vec<O::Output> {
+        let members = others.iter().cloned().map(Some).chain([None]);
+        let requests = members.map(|member| timeout(MEMBER_TIMEOUT, self.call(operation(member))));
+        let answers = join_all(requests).await;
+        answers.into_iter().flatten().flatten().collect()
     }
 }
 
@@ -151,7 +167,8 @@ async fn service_findings(
     if config.calls.is_on() {
         findings.extend(call_findings(server, config, check).await);
     }
-    findings.extend(super::backlogs::check(server, others).await);
+    findings.extend(super::backlogs::check(server, &others).await);
+    findings.extend(super::queues::check(server, config, &others).await);
     findings.extend(super::spam::check(server, config).await);
     let (host, after, limit) = (None, None, None);
     // Without an answer, the server has just stopped, or is of an older version.

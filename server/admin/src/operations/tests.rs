@@ -76,6 +76,7 @@ announce {"request":"announce","host":"one.example","text":"hunter2"}
 notice-show {"request":"notice-show","host":"one.example"}
 motd-set {"request":"motd-set","host":"one.example","text":"hunter2"}
 welcome-set {"request":"welcome-set","host":"one.example","text":"hunter2"}
+message-status {"request":"message-status","account":"a@one.example","id":"1","with":"b@two.example"}
 message-send {"request":"message-send","to":"a@one.example","body":"hunter2"}
 message-send {"request":"message-send","to":"a@one.example","body":"","attachment":"a","attachment_name":"hunter2","data":{"a":"hunter2"}}
 roster-set {"request":"roster-set","account":"a@one.example","contact":"b@x","name":"B","groups":["g"]}
@@ -163,6 +164,7 @@ upload-delete {"request":"upload-delete","file":"hunter2","host":"one.example"}
 upload-prune {"request":"upload-prune","mib":5,"dry_run":true}
 upload-slot {"request":"upload-slot","host":"one.example"}
 full-backlogs {"request":"full-backlogs"}
+queue-list {"request":"queue-list"}
 cluster-status {"request":"cluster","seen_here":true}
 cluster-remove {"request":"cluster-remove","member":"1"}
 cluster-pin {"request":"cluster-pin","name":"a@localhost","member":"1"}
@@ -319,6 +321,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "import-compare",
             "upload-slot",
             "full-backlogs",
+            "queue-list",
             "cluster-recover",
             "cluster-save",
             "server-stop"

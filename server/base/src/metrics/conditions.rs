@@ -122,6 +122,20 @@ pub const LIMIT_USED: &str = "eider_limit_used";
 /// The gauge of each limit's value.
 pub const LIMIT_MAX: &str = "eider_limit_max";
 
+/// Work does not move. `eider check` uses its threshold too.
+pub const WORK_STUCK: Condition = Condition {
+    name: "work-stuck",
+    severity: Urgency::Critical,
+    scope: Scope::Cluster,
+    measure: Measure::Gauge("eider_waiting_oldest_seconds"),
+    by: Some("queue"),
+    // An overloaded queue refuses most requests sooner.
+    trigger: Trigger::Above(30),
+    seconds: 30,
+    summary: "Work has been waiting for {value} seconds in a {subject} queue.",
+    remedy: "Run `eider check`, which names the room, account or hook.",
+};
+
 /// Every condition.
 pub const CONDITIONS: &[Condition] = &[
     Condition {
@@ -195,6 +209,7 @@ pub const CONDITIONS: &[Condition] = &[
         summary: "Messages were refused because they could not be stored ({value} recently).",
         remedy: "Run `eider check`. If the database works, it is too slow for the load.",
     },
+    WORK_STUCK,
     Condition {
         name: "source-failing",
         severity: Urgency::Critical,
