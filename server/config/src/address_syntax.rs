@@ -25,6 +25,7 @@ impl Config {
         self.hosts.iter_mut().for_each(Host::normalise);
         self.admin.accounts.iter_mut().for_each(account);
         self.alerts.recipients.iter_mut().for_each(account);
+        self.spam.open_accounts.iter_mut().for_each(account);
         self.public_name.iter_mut().for_each(domain);
         self.tls.default_host.iter_mut().for_each(domain);
         for rule in &mut self.access.rules {

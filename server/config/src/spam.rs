@@ -26,10 +26,18 @@ section! {
         /// Like `new_messages_per_stranger`, for an ordinary account.
         #[option(counted_per_cluster)]
         pub messages_per_stranger: u32 = 100,
+        /// Accounts (bare JIDs) to which any number of new or remote users may write, such as a support account. Each sender
+        /// still has a limit on messages.
+        pub open_accounts: Vec<String> = Vec::new(),
     }
 }
 
 impl Spam {
+    /// Whether this bare JID is one of `open_accounts`.
+    pub fn is_open(&self, account: &str) -> bool {
+        self.open_accounts.iter().any(|open| open == account)
+    }
+
     /// Whether an account that got the trust level "new" at `since` still counts as new.
     pub fn is_new(&self, since: Timestamp, now: Timestamp) -> bool {
         self.new_account_days > 0

@@ -33,6 +33,7 @@ pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     crate::hooks::validate(config, &mut found);
     crate::commands::validate(config, &mut found);
     crate::alerts::validate(config, &mut found);
+    found.accounts("spam.open_accounts", &config.spam.open_accounts);
     limits(config, &mut found);
     streams(config, &mut found);
     access(config, &mut found);

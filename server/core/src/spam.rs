@@ -56,25 +56,30 @@ struct Limits {
     messages: u32,
     /// The limit that the account shares with the other new accounts of its host, if it is new.
     shared: Option<u32>,
+    /// Whether the recipient is one of `spam.open_accounts`, so that only the limit on messages applies.
+    is_open: bool,
 }
 
 impl Limits {
     /// Returns `None` for a trusted account.
-    fn of(account: &CachedAccount, spam: &Spam) -> Option<Limits> {
+    fn of(account: &CachedAccount, spam: &Spam, to: &Addressee) -> Option<Limits> {
         let Trust::NewSince(since) = account.status.trust else {
             return None;
         };
+        let is_open = spam.is_open(to.jid.as_str());
         Some(if spam.is_new(since, eider_base::clock::timestamp()) {
             Limits {
                 strangers: spam.new_strangers_per_day,
                 messages: spam.new_messages_per_stranger,
                 shared: Some(spam.all_new_strangers_per_day),
+                is_open,
             }
         } else {
             Limits {
                 strangers: spam.strangers_per_day,
                 messages: spam.messages_per_stranger,
                 shared: None,
+                is_open,
             }
         })
     }
@@ -158,7 +163,7 @@ impl Correspondents {
     /// or the stranger is already counted and no limit on messages applies.
     pub fn is_free(&self, spam: &Spam, account: &CachedAccount, to: &Addressee) -> bool {
         self.has_written(account.id, to.jid.as_str())
-            || Limits::of(account, spam).is_none_or(|limits| {
+            || Limits::of(account, spam, to).is_none_or(|limits| {
                 (!to.is_message || limits.messages == 0)
                     && self.decisions.is_counted((account.id, limits), to)
             })
@@ -223,7 +228,7 @@ impl Correspondents {
         account: &CachedAccount,
         to: &Addressee,
     ) -> Result<(), StanzaError> {
-        let Some(limits) = Limits::of(account, spam) else {
+        let Some(limits) = Limits::of(account, spam, to) else {
             return Ok(());
         };
         let sender = (account.id, limits);
@@ -242,12 +247,12 @@ impl Correspondents {
             is_message: to.is_message,
             has_text: to.has_text,
             now: eider_base::clock::timestamp(),
-            strangers_max: limits.strangers,
+            strangers_max: if limits.is_open { 0 } else { limits.strangers },
             // Allow a contact request even at the limit, because becoming a contact is how a user gets past it.
             messages_max: limits
                 .messages
                 .saturating_add(u32::from(to.is_request && limits.messages > 0)),
-            shared_max: limits.shared.filter(|_| exists),
+            shared_max: limits.shared.filter(|_| exists && !limits.is_open),
         };
         let answer = storage.stranger_approach(&attempt).await;
         let answer = answer.map_err(|error| storage_error(&error))?;

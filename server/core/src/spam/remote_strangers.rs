@@ -1,8 +1,8 @@
 //! Rate limits for remote users who are not in the recipient's roster. The limits keep one remote domain, or all of them
-//! together, from flooding an account.
+//! together, from flooding an account. An account that the operator has opened to all has only a limit for each sender.
 
 use std::collections::HashMap;
-use std::hash::Hash;
+use std::hash::{BuildHasher as _, Hash};
 
 use eider_config::Federation;
 use eider_storage::Timestamp;
@@ -21,6 +21,8 @@ const MINUTE_MICROS: i64 = 60 * 1_000_000;
 const SIGNALS_PER_MESSAGE: u32 = 5;
 /// Receipts are stored, so a larger one counts as a message.
 const SIGNAL_BYTES_MAX: usize = 2_048;
+/// The senders who write to open accounts share this many counters, because a remote server can make up any number of them.
+const SENDER_COUNTERS: u64 = 65_536;
 
 /// The kinds of stanzas that are counted separately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -104,6 +106,8 @@ impl<K: Hash + Eq> PerMinute<K> {
 pub struct Strangers {
     domains: Mutex<PerMinute<(Allowance, String)>>,
     accounts: Mutex<PerMinute<(Allowance, BareJid)>>,
+    senders: Mutex<PerMinute<(Allowance, u64)>>,
+    hasher: std::hash::RandomState,
 }
 
 impl Strangers {
@@ -133,6 +137,27 @@ impl Strangers {
             .lock()
             .count((allowance, account), 1, max_count, now)
         {
+            Ok(())
+        } else {
+            Err(limit_error("federation.strangers_per_account"))
+        }
+    }
+
+    /// Counts a stanza to one of `spam.open_accounts`. Each sender may send as much as all of them together may send to another
+    /// account. It does not count for the sender's domain.
+    ///
+    /// # Errors
+    /// If the sender exceeds the limit.
+    pub fn count_to_open(
+        &self,
+        limits: &Federation,
+        allowance: Allowance,
+        sender: &str,
+        now: Timestamp,
+    ) -> Result<(), StanzaError> {
+        let key = (allowance, self.hasher.hash_one(sender) % SENDER_COUNTERS);
+        let max_count = allowance.limit(limits.strangers_per_account);
+        if self.senders.lock().count(key, 1, max_count, now) {
             Ok(())
         } else {
             Err(limit_error("federation.strangers_per_account"))
