@@ -47,6 +47,7 @@ pub use extensions::{
 };
 use futures_util::future::{BoxFuture, join_all};
 use last_activity::LastActivities;
+use lost_requests::Repeated;
 use recent::Recent;
 use records::Records;
 use resync::Outages;
@@ -86,6 +87,7 @@ pub struct Presence {
     outages: Outages,
     /// The sessions whose presence has changed recently. It is sent again if another cluster member fails.
     recent: Recent,
+    repeated: Repeated,
     /// Tracks the session records that must be written or read.
     records: Records,
     watchers: OnceLock<Vec<Arc<dyn PresenceWatcher>>>,
@@ -138,6 +140,7 @@ impl Presence {
             backlog: Backlog::default(),
             outages: Outages::default(),
             recent: Recent::default(),
+            repeated: Repeated::default(),
             records: Records::default(),
             watchers: OnceLock::new(),
             stamp: OnceLock::new(),
@@ -306,6 +309,7 @@ impl Presence {
             }
             self.send_initial_presences(from, &own).await;
             self.send_requests(from, own.cache.as_deref()).await;
+            self.repeat_at_login(from, &own);
         }
         for watcher in self.watchers() {
             watcher.available(from, &stamped, is_initial);

@@ -14,6 +14,7 @@
 pub mod contacts;
 pub mod group_cache;
 pub mod legacy_shared_items;
+mod overflow;
 pub(crate) mod pushes;
 pub mod shared_groups;
 pub(crate) mod subscription;
@@ -40,6 +41,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use crate::peers::{Peers, messages};
 use crate::roster::contacts::{Contacts, state_of};
 use crate::roster::group_cache::GroupCache;
+use crate::roster::overflow::Overflow;
 use crate::roster::pushes::{interim, item_element, push, removed, shared_push};
 use crate::roster::shared_groups::{View, keep_own_part, merged_item, merged_roster, union};
 use crate::roster::subscription::{
@@ -129,6 +131,7 @@ pub struct Removal {
 pub struct Rosters {
     /// The shared groups, whose contacts are added to the stored ones.
     pub groups: GroupCache,
+    pub(crate) overflow: Overflow,
     storage: Arc<dyn Storage>,
     hasher: RandomState,
     locks: Box<[Arc<Mutex<()>>]>,
@@ -171,6 +174,7 @@ impl Rosters {
         let by_contacts = ContactsWeighter { weight_cap };
         Rosters {
             groups: GroupCache::new(peers.clone()),
+            overflow: Overflow::default(),
             storage,
             hasher: RandomState::new(),
             locks,
@@ -458,9 +462,13 @@ impl Rosters {
                     };
                     let put = self.storage.pending_put(account, &request, limits.pending);
                     if !put.await? {
+                        self.overflow.add(account, contact, &request.stanza);
                         return Err(Error::TooManyRequests);
                     }
                 }
+            }
+            if matches!(request, Request::Subscribe | Request::Unsubscribe) {
+                self.overflow.remove(account, contact);
             }
             return Ok((decision, pushed.filter(|_| decision.push)));
         }
@@ -615,11 +623,13 @@ impl Rosters {
     /// Invalidates the cached contacts on this member, except for the accounts for which `is_current` returns true.
     pub fn forget_except(&self, is_current: impl Fn(AccountId) -> bool) {
         self.contacts.retain(|account, _| is_current(*account));
+        self.overflow.retain(is_current);
     }
 
     /// Invalidates all cached contacts on this member.
     pub fn forget_all(&self) {
         self.contacts.clear();
+        self.overflow.retain(|_| false);
         self.groups.all_stale.notify_one();
     }
 

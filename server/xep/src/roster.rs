@@ -129,7 +129,7 @@ type Written = (OwnedMutexGuard<()>, Element, Effects);
 /// The context for one change to an account's roster.
 struct RosterEdit<'a> {
     rosters: &'a Rosters,
-    presence: &'a Presence,
+    presence: &'a Arc<Presence>,
     account: AccountId,
     bare: &'a BareJid,
     /// The new subscription state, or `None` to keep the current one.

@@ -19,13 +19,17 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
 use super::subscriptions::subscription_stanza;
-use super::{Presence, roster_limits};
+use super::{AccountData, Presence, roster_limits};
 use crate::account::changes::AccountChanges;
 use crate::account::invitations::{token, usable};
-use crate::account::reach::PrivacyList;
 use crate::peers::messages;
 use crate::roster::Error;
-use crate::roster::subscription::Request;
+use crate::roster::subscription::{PendingChange, Request};
+
+fn has_room_for(config: &Config, own: &AccountData, contact: &BareJid) -> bool {
+    own.contacts.find(contact.as_str()).is_some()
+        || own.contacts.len() < config.limits.roster_items as usize
+}
 
 impl AccountChanges {
     /// Subscribes two local accounts to each other's presence. Returns false if one of them cannot have this contact, and `None`
@@ -129,10 +133,11 @@ impl Presence {
     }
 
     async fn make_contacts(self: &Arc<Self>, one: &BareJid, other: &BareJid) -> Option<bool> {
-        // Checked first, so that this refusal leaves both rosters unchanged.
-        let known = self.cache.load(other).await.ok()?;
-        let is_blocked = known.is_some_and(|known| !known.allows(&one.to_jid(), PrivacyList::Skip));
-        let is_done = !is_blocked
+        // Checked first, so that these refusals leave both rosters unchanged.
+        let known = self.load_account(other).await.ok()?;
+        let config = self.config.borrow().clone();
+        let is_done = !known.blocks(&one.to_jid())
+            && has_room_for(&config, &known, one)
             && self.has_rosters(other)
             && self.add_contact(one, other, true).await?
             && self.add_contact(other, one, true).await?;
@@ -175,8 +180,7 @@ impl Presence {
         let Some(cache) = own.cache.as_ref().filter(|_| is_allowed) else {
             return Some(false);
         };
-        let is_listed = own.contacts.find(contact.as_str()).is_some();
-        if !is_listed && own.contacts.len() >= config.limits.roster_items as usize {
+        if !has_room_for(&config, &own, contact) {
             tracing::info!(%account, %contact, "an invitation adds no contact, because the roster is full");
             if !is_mutual {
                 // XEP-0379 §5.2: the request then waits for manual approval.
@@ -220,7 +224,7 @@ impl Presence {
             Subscription::From
         };
         self.storage.pending_remove(id, contact.as_str()).await?;
-        self.cache.forget(account.as_str());
+        self.requests_changed(account, PendingChange::Drop);
         let item = self.storage.roster_item(id, contact.as_str()).await?;
         let (item, jid) = (item.unwrap_or_default(), contact.to_jid());
         let name = item.name.as_deref();

@@ -256,7 +256,12 @@ impl Presence {
     }
 
     /// RFC 6121 §2.5.2: the effects of removing a roster item.
-    pub fn removed(&self, account: &BareJid, contact: &BareJid, removal: &Removal) -> Effects {
+    pub fn removed(
+        self: &Arc<Self>,
+        account: &BareJid,
+        contact: &BareJid,
+        removal: &Removal,
+    ) -> Effects {
         let mut effects = Effects::default();
         self.requests_changed(account, PendingChange::Drop);
         effects.add_presence(account, contact, removal.presence);
@@ -399,12 +404,14 @@ impl Presence {
             &from.to_jid(),
             PrivacyList::At(&self.sessions, &own, Traffic::Other),
         ) {
+            self.rosters.overflow.remove(cache.id, from);
             return Ok(None);
         }
         // A request with a valid token from the recipient's invitation (XEP-0379) is approved in the background instead.
         if request == Request::Subscribe
             && self.use_token(config, from, to, cache.id, stanza).await?
         {
+            self.rosters.overflow.remove(cache.id, from);
             return Ok(None);
         }
         let limits = roster_limits(config);
@@ -423,9 +430,11 @@ impl Presence {
         self.push.end_request(pending_push, is_new);
         let (decision, pushed) = match applied {
             Ok(applied) => applied,
-            // Drop it silently, because an error would reveal that the account exists.
+            // An error would reveal that the account exists. The request is repeated instead (`lost_requests.rs`).
             Err(crate::roster::Error::TooManyRequests) => {
                 self.metrics.refused("pending_requests");
+                let error = "it has reached limits.pending_requests";
+                tracing::warn!(account = %to, error, "contact requests wait until this account answers earlier ones");
                 return Ok(None);
             }
             Err(error) => return Err(error),
@@ -501,10 +510,13 @@ impl Presence {
         Ok(())
     }
 
-    /// Invalidates the cached account, which has the number of its unanswered subscription requests.
-    fn requests_changed(&self, account: &BareJid, change: PendingChange) {
+    /// Invalidates the cached account, which has the number of its unanswered subscription requests, and fills a freed place.
+    pub(super) fn requests_changed(self: &Arc<Self>, account: &BareJid, change: PendingChange) {
         if change != PendingChange::Unchanged {
             self.cache.forget(account.as_str());
+        }
+        if change == PendingChange::Drop {
+            self.repeat_overflow(account);
         }
     }
 
