@@ -11,6 +11,7 @@ use eider_base::errors::storage_error;
 use eider_base::tasks;
 use eider_xmpp::error::ErrorType;
 
+use super::stores::too_many;
 use super::{AccountId, Bookmarks, Element, Feature, Request, StanzaError, bookmarks, ns};
 
 /// A shorter list is cheap to rewrite.
@@ -18,7 +19,7 @@ const LONG_LIST: usize = 32;
 const UPDATE_DELAY: Duration = Duration::from_secs(2);
 
 impl Bookmarks {
-    /// Answers the request if it adds a room to a long list.
+    /// Answers the request if it adds a room to a long list, and refuses it if the list is full.
     pub(super) async fn add_to_long_list(
         self: &Arc<Self>,
         request: &Request,
@@ -33,13 +34,15 @@ impl Bookmarks {
             .pubsub_item_heads(request.to.as_str(), ns::BOOKMARKS, items_max);
         let known = known.await.map_err(|error| storage_error(&error))?;
 
-        // A full node drops its oldest item, which is a removal.
-        let is_long = (LONG_LIST..items_max as usize).contains(&known.len());
-        if !is_long
-            || known
-                .iter()
-                .any(|item| bookmarks::room_key(&item.id).as_ref() == Some(&room))
-        {
+        let mut rooms = known.iter().map(|item| bookmarks::room_key(&item.id));
+        if rooms.any(|known| known.as_ref() == Some(&room)) {
+            return Ok(None);
+        }
+        // A full node would drop its oldest bookmark, and the user's clients would leave that room.
+        if known.len() >= items_max as usize {
+            return Err(too_many(items_max));
+        }
+        if known.len() < LONG_LIST {
             return Ok(None);
         }
 

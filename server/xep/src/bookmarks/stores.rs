@@ -58,6 +58,10 @@ pub struct Stores<'a> {
     legacy_node: Option<Element>,
 }
 
+pub(super) fn too_many(max: u32) -> StanzaError {
+    StanzaError::over("pep_items").text(format!("an account can have at most {max} bookmarks"))
+}
+
 impl<'a> Stores<'a> {
     /// Nothing is read until [`Stores::merge`].
     pub fn new(
@@ -161,8 +165,7 @@ impl<'a> Stores<'a> {
         // Refuse a list that is too long, because the native node would otherwise make room by dropping its oldest bookmarks.
         let max = self.request.config.limits.pep_items;
         if list.len() > max as usize {
-            let text = format!("an account can have at most {max} bookmarks");
-            return Err(StanzaError::over("pep_items").text(text));
+            return Err(too_many(max));
         }
         self.write_native(list).await?;
         // The new content of a legacy store, or `None` if it needs no write. No copy is created for an empty list.
