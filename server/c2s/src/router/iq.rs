@@ -95,16 +95,15 @@ impl Router {
                 Some(may_see) => !may_see,
                 None => return self.load_contacts(from, stanza, to.bare()),
             };
-        if !private {
+        let delivered = if private {
+            Err(StanzaError::new(StanzaCondition::ServiceUnavailable))
+        } else {
             // Wake the device if the IQ starts a call or a file transfer.
             self.presence.push.note_iq(&stamped);
-        }
-        if private || !self.delivery.iq(to, stamped) {
-            refuse(
-                from,
-                stanza,
-                &StanzaError::new(StanzaCondition::ServiceUnavailable),
-            );
+            self.delivery.iq(to, stamped)
+        };
+        if let Err(error) = delivered {
+            refuse(from, stanza, &error);
         }
         Step::Done
     }

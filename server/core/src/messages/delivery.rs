@@ -12,7 +12,7 @@
 use std::sync::Arc;
 
 use eider_storage::{AccountId, Position, PushDue};
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::{carbons, stanza_id};
@@ -156,7 +156,7 @@ impl LocalDelivery {
                 })
         };
 
-        let mut must_bounce = false;
+        let mut refused = None;
         if let Some(recipients) = message.recipients {
             let stored = stored(false);
             let accepted = self.deliver_incoming(&Incoming {
@@ -166,8 +166,10 @@ impl LocalDelivery {
                 carbons: message.carbons.received,
                 stored,
             });
-            // Bounce if the resource has gone since the pipeline checked it, and the message is not stored for later delivery.
-            must_bounce = !accepted && !stored.is_some_and(|stored| stored.debt);
+            // A message that is stored for later delivery is never bounced.
+            if !stored.is_some_and(|stored| stored.debt) {
+                refused = accepted.err();
+            }
         }
 
         if let Some(push) = &self.push {
@@ -194,20 +196,20 @@ impl LocalDelivery {
         }
 
         // A bounce replaces the report of delivery that the sender has requested (XEP-0079).
-        if must_bounce {
-            self.bounce_undelivered(&message.stanza);
+        if let Some(refused) = refused {
+            self.bounce_refused(&message.stanza, refused);
         } else if let Some(notification) = &message.notification {
             self.reply(notification.clone());
         }
     }
 
-    /// Delivers a message. Returns true if at least one resource accepted it.
-    fn deliver_incoming(&self, incoming: &Incoming<'_>) -> bool {
+    /// Delivers a message. Fails if no resource has accepted it.
+    fn deliver_incoming(&self, incoming: &Incoming<'_>) -> Result<(), Refused> {
         let stanza = self.identified(incoming.stanza, incoming.to.bare_str(), incoming.stored);
         self.sessions
             .with(incoming.to.bare_str(), |entry| match entry {
                 Some(entry) => deliver_to_entry(entry, incoming, &stanza),
-                None => false,
+                None => Err(Refused::Closed),
             })
     }
 
@@ -270,6 +272,17 @@ impl LocalDelivery {
         }
     }
 
+    /// Tells the sender that the recipient's mailboxes are full, or that her resource has gone since the pipeline checked it.
+    fn bounce_refused(&self, message: &Stanza, refused: Refused) {
+        // A room keeps an occupant after a temporary error, and she would not notice that she has missed its messages.
+        if refused != Refused::Full || is_groupchat(message) {
+            self.bounce_undelivered(message);
+        } else if let Some(reply) = error_reply(message, &mailbox_full()) {
+            // A headline is answered too, because its recipient is not offline (RFC 6121 §8.5.2.2.1).
+            self.reply(reply);
+        }
+    }
+
     /// Tells the sender that no session took a stanza.
     pub fn bounce_undelivered(&self, stanza: &Stanza) {
         // A room removes an occupant who answers a private message with `service-unavailable`, but forwards a temporary error.
@@ -315,12 +328,18 @@ impl LocalDelivery {
         });
     }
 
-    /// Delivers an IQ to the resource that it names. Returns false if that resource is not bound, is invisible or has no room.
-    pub fn iq(&self, to: &FullJid, stanza: Stanza) -> bool {
-        let Some(handle) = self.sessions.find(to) else {
-            return false;
-        };
-        !handle.hides_from(&stanza) && handle.mailbox.push(Delivery::direct(stanza)).is_ok()
+    /// Delivers an IQ to the resource that it names.
+    ///
+    /// # Errors
+    /// The error for its sender, if that resource is not bound, is invisible or has no room.
+    pub fn iq(&self, to: &FullJid, stanza: Stanza) -> Result<(), StanzaError> {
+        let handle = self.sessions.find(to);
+        let handle = handle.filter(|handle| !handle.hides_from(&stanza));
+        match handle.map(|handle| handle.mailbox.push(Delivery::direct(stanza))) {
+            Some(Ok(())) => Ok(()),
+            Some(Err(Refused::Full)) => Err(mailbox_full()),
+            _ => Err(StanzaError::new(StanzaCondition::ServiceUnavailable)),
+        }
     }
 
     /// Delivers a stanza to every resource for which `wanted` returns true. Returns how many accepted it.
@@ -388,9 +407,19 @@ impl Deliver for LocalDelivery {
     }
 }
 
-/// Pushes a message and its carbon copies to an account's sessions, and records in the ledger which of them hold the debt. Returns
-/// true if a session has accepted the message, or will read it from storage.
-fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza) -> bool {
+fn mailbox_full() -> StanzaError {
+    StanzaError::new(StanzaCondition::ResourceConstraint)
+        .kind(ErrorType::Wait)
+        .text("the recipient's client has not read its earlier stanzas yet; try again later")
+}
+
+/// Pushes a message and its carbon copies to an account's sessions, and records in the ledger which of them hold the debt. Succeeds
+/// if a session has accepted the message, or will read it from storage.
+fn deliver_to_entry(
+    entry: &mut Entry,
+    incoming: &Incoming<'_>,
+    stanza: &Stanza,
+) -> Result<(), Refused> {
     let debt = incoming
         .stored
         .filter(|stored| stored.debt)
@@ -404,6 +433,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     }
 
     let mut accepted = false;
+    let mut refused = Refused::Closed;
     let mut holders = Holders::new();
     let mut overflowed = Holders::new();
     for handle in &targets {
@@ -435,10 +465,13 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
             // The mailbox is full, and the client is disconnected or has push notifications. A group chat message then counts as
             // accepted, because an error would make a remote room remove the occupant. The client will read the room's archive
             // instead.
-            Err(Refused::Full) if !handle.has_stream() || handle.can_hibernate() => {
-                accepted |= is_groupchat(stanza);
+            Err(Refused::Full)
+                if is_groupchat(stanza) && (!handle.has_stream() || handle.can_hibernate()) =>
+            {
+                accepted = true;
             }
-            Err(Refused::Full | Refused::Closed) => {}
+            Err(Refused::Full) => refused = Refused::Full,
+            Err(Refused::Closed) => {}
         }
     }
 
@@ -457,7 +490,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
             }
         }
     }
-    accepted
+    if accepted { Ok(()) } else { Err(refused) }
 }
 
 /// Whether a message is a room's broadcast.

@@ -31,7 +31,7 @@ fn deliver(delivery: &LocalDelivery, position: i64) -> bool {
     let stanza = Bytes::from_static(b"<message to='a@h'><body>x</body></message>");
     let stanza = Stanza::parse_stored(stanza).expect("well-formed");
     let to = stanza.to().cloned().expect("it has one");
-    delivery.deliver_incoming(&Incoming {
+    let delivered = delivery.deliver_incoming(&Incoming {
         stanza: &stanza,
         to: &to,
         recipients: Recipients::Account,
@@ -42,7 +42,8 @@ fn deliver(delivery: &LocalDelivery, position: i64) -> bool {
             archived: true,
             debt: true,
         }),
-    })
+    });
+    delivered.is_ok()
 }
 
 fn setup() -> (Arc<Sessions>, LocalDelivery) {
