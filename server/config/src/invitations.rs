@@ -17,7 +17,7 @@ section! {
         /// Maximum people that one account may invite within `valid_hours`. A link counts once for each person that it admits,
         /// whether it is used or not. The limit does not apply to administrators.
         #[option(counted_per_cluster, range(1..=100_000))]
-        pub per_account: u32 = 20,
+        pub per_account: u32 = 50,
     }
 }
 

@@ -44,8 +44,8 @@ section! {
         #[option(counted_per_cluster)]
         pub attempts_per_account: u32 = 20,
         /// Maximum wrong passwords from one IP address (IPv6: one /64) within `attempts_window_seconds`. Additional attempts
-        /// are refused, with the time to wait. Accounts that have logged in from that address before are counted separately,
-        /// and are refused only for their own failures. 0 means no limit.
+        /// are refused, with the time to wait. Accounts that have logged in or signed up from that address are counted
+        /// separately, and are refused only after three failures of their own. 0 means no limit.
         #[option(counted_per_cluster)]
         pub attempts_per_address: u32 = 60,
         /// The period over which failed attempts are counted, in seconds.

@@ -35,6 +35,8 @@ pub struct Policy {
     source_admins: RwLock<HashSet<String>>,
     /// The hosts' restrictions on which XMPP addresses may communicate with each other.
     pub barriers: Arc<Barriers>,
+    /// The recent login attempts, which a reload keeps.
+    pub attempts: Arc<Attempts>,
 }
 
 #[derive(Debug)]
@@ -52,6 +54,7 @@ impl Policy {
             current: RwLock::new(Arc::new(Compiled::new(config))),
             source_admins: RwLock::default(),
             barriers,
+            attempts: Arc::default(),
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aws_lc_rs::rand::SystemRandom;
 use axum::Router;
 use eider_net::access::overload::LoginQueue;
-use eider_net::access::{Admission, Attempts, Policy};
+use eider_net::access::{Admission, Policy};
 use eider_net::stream::{BeforeLogin, PasswordWorkers, StreamParts};
 use eider_net::web::Bosh;
 use eider_net::{stream, web};
@@ -77,9 +77,9 @@ impl Setup {
         StreamParts {
             config: self.reloader.watch(),
             tls,
+            attempts: policy.attempts.clone(),
             policy,
             admission,
-            attempts: Arc::new(Attempts::default()),
             logins: LoginQueue::new(
                 home_state::ask(core.parts.sessions.clone(), self.metrics.clone()),
                 self.metrics.sessions_catching_up.clone(),

@@ -352,6 +352,8 @@ impl Registration {
         new.origin.trust = Trust::NewSince(eider_base::clock::timestamp());
         new.origin.awaits_approval = host.registration_approval;
         self.create(config, host, account, new).await?;
+        let attempts = &self.parts.policy.attempts;
+        attempts.password_chosen(jid.as_str(), address, Instant::now());
         if host.registration_approval {
             self.notify(host, &jid);
         }

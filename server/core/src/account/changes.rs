@@ -11,7 +11,7 @@ mod restrict;
 mod rooms;
 
 use std::num::NonZeroU32;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use aws_lc_rs::rand;
 use eider_base::metrics::Metrics;
@@ -23,7 +23,7 @@ use eider_storage::{AccountId, Cause, Credentials, HookEvent, ScramKeys, StatusU
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
 use futures_util::future::BoxFuture;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use self::create::create;
 pub use self::names::Mark;
@@ -563,9 +563,16 @@ async fn change_stored(
 /// # Errors
 /// [`Error::Password`] if the password cannot be normalised.
 pub async fn credentials(password: &str, iterations: u32) -> Result<Credentials, Error> {
+    // With a thread for each of a crowd's sign-ups, the threads that deliver messages would get almost no CPU time.
+    static CORES: LazyLock<Semaphore> = LazyLock::new(|| {
+        Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from))
+    });
+
     let prepared = sasl::prepare_password(password).map_err(|e| Error::Password(e.to_string()))?;
     let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
+    let core = CORES.acquire().await;
     let derived = tokio::task::spawn_blocking(move || {
+        let _core = core;
         let mut salts = [[0; sasl::scram::SALT_BYTES]; 3];
         for salt in &mut salts {
             rand::fill(salt).map_err(|_| {

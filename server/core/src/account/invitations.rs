@@ -14,7 +14,7 @@ pub(crate) mod token;
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use eider_base::fault::Point;
 use eider_base::tasks::run_to_completion;
@@ -393,9 +393,12 @@ impl Invitations {
             }
             let (this, invitation) = (self.clone(), invitation.clone());
             let profile = profile::chosen(names.display);
-            run_to_completion(
-                async move { this.apply(config, invitation, jid, change, profile).await },
-            )
+            run_to_completion(async move {
+                let jid = this.apply(config, invitation, jid, change, profile).await?;
+                let attempts = &this.policy.attempts;
+                attempts.password_chosen(jid.as_str(), peer, Instant::now());
+                Ok(jid)
+            })
             .await
         })
     }

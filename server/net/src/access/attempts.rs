@@ -51,6 +51,11 @@ const MAX_CONCURRENT_PER_ADDRESS: u32 = 4_000;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long an address from which an account has logged in is remembered.
 const KNOWN_ADDRESS_TTL: Duration = Duration::from_secs(30 * 24 * 3_600);
+/// While an address is at its limit, an account that is known there may still fail once per window. It may use the failures of this
+/// many windows at once, so that its user can correct a typing error, and a guesser gains nothing over time.
+const TYPOS: u32 = 3;
+/// More failures than `TYPOS` are remembered, because those of a round of mechanisms can be retracted.
+const TYPOS_REMEMBERED: u32 = 16;
 /// The maximum delay of a failure response. Some clients time out after five seconds.
 const MAX_FAILURE_DELAY: Duration = Duration::from_secs(4);
 /// This many failures for one account from one address within this time suggest an outdated password or guessing. They are logged
@@ -91,6 +96,13 @@ impl AttemptLimits {
             window: self.window,
         }
     }
+
+    fn typo_rate(&self, limit: u32) -> Rate {
+        Rate {
+            limit,
+            window: self.window * TYPOS,
+        }
+    }
 }
 
 /// Counts attempts over all streams.
@@ -121,8 +133,10 @@ struct AddressKey {
 struct State {
     accounts: Histories<AccountKey>,
     addresses: Histories<AddressKey>,
+    /// The failures of accounts at their known addresses. A login does not clear them.
+    typos: Histories<AccountKey>,
     logins: Windows<String>,
-    /// The addresses from which each account has recently logged in.
+    /// The addresses from which each account has recently logged in, signed up or reset its password.
     known_addresses: Windows<(String, IpAddr)>,
     /// The number of failures by account and address, for reporting repeated ones to the operator.
     failure_counts: Windows<(String, IpAddr)>,
@@ -216,6 +230,15 @@ impl Attempts {
         })
     }
 
+    /// Makes an address known for an account whose password a client there has just chosen, as a login would.
+    pub fn password_chosen(&self, account: &str, address: IpAddr, now: Instant) {
+        let address = counted_address(address);
+        let key = (account.to_owned(), address);
+        let mut state = self.state.lock();
+        state.known_addresses.restart(key, KNOWN_ADDRESS_TTL, now);
+        state.share(AttemptReport::known(account, address, now));
+    }
+
     /// The accounts that have recently had repeated failures from one address, most failures first.
     pub fn repeated_failures(&self, now: Instant) -> Vec<RepeatedFailures> {
         let state = self.state.lock();
@@ -241,14 +264,29 @@ impl State {
         let limits = &attempt.limits;
         let account = self.accounts.histories.get_mut(&attempt.account)?;
         let of_account = account.wait(limits.rate(limits.per_account), now);
-        // An account that is known at this address and has no failures is exempt from the address's limit.
-        let is_exempt = attempt.address.is_known && account.is_clean();
         let address = self.addresses.histories.get_mut(&attempt.address)?;
-        let of_address = address.wait(limits.rate(limits.per_address), now);
-        if is_exempt {
-            of_account
-        } else {
-            of_account.max(of_address)
+        let mut of_address = address.wait(limits.rate(limits.per_address), now);
+        if attempt.address.is_known {
+            // The address's limit applies only once the account has used up its own typing errors.
+            let typos = self.typos.histories.get_mut(&attempt.account);
+            let of_typos = typos.and_then(|typos| typos.wait(limits.typo_rate(TYPOS), now));
+            of_address = of_address.min(of_typos);
+        }
+        of_account.max(of_address)
+    }
+
+    /// Changes the history of an account's typing errors, if the key has a known address.
+    fn change_typos(
+        &mut self,
+        account: &AccountKey,
+        limits: &AttemptLimits,
+        now: Instant,
+        change: impl FnOnce(&mut FailureHistory, Rate),
+    ) {
+        if account.known_address.is_some() {
+            let rate = limits.typo_rate(TYPOS_REMEMBERED);
+            let change = |history: &mut FailureHistory| change(history, rate);
+            self.typos.change(account, rate.window, now, change);
         }
     }
 
@@ -347,6 +385,9 @@ impl Attempt {
         if let Some(history) = state.addresses.histories.get_mut(&self.address) {
             history.count(failure, limits.rate(limits.per_address));
         }
+        state.change_typos(&self.account, &limits, now, |history, rate| {
+            history.learn(failure, rate, now);
+        });
         let outcome = Outcome::Wrong {
             mark: failure.mark,
             again: failure.repetitions,
@@ -401,6 +442,9 @@ impl Attempt {
             history.retract_failure(mark);
         }
         if let Some(history) = state.addresses.histories.get_mut(&self.address) {
+            history.retract_failure(mark);
+        }
+        if let Some(history) = state.typos.histories.get_mut(&self.account) {
             history.retract_failure(mark);
         }
         state.share_result(self, at, Outcome::GivenBack { mark });

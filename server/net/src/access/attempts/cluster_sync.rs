@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::history::{FailedAttempt, FailureHistory, Mark};
+use super::history::{FailedAttempt, FailureHistory, Mark, Rate};
 use super::windows::MAX_ENTRIES;
 use super::{AccountKey, AddressKey, Attempt, AttemptLimits, Attempts, KNOWN_ADDRESS_TTL, State};
 
@@ -28,6 +28,19 @@ pub struct AttemptReport {
     /// Whether the account had logged in from this address before.
     known: bool,
     what: Outcome,
+}
+
+impl AttemptReport {
+    /// The report that makes an address known for an account.
+    pub(super) fn known(account: &str, address: IpAddr, at: Instant) -> AttemptReport {
+        AttemptReport {
+            at,
+            account: account.to_owned(),
+            address,
+            known: true,
+            what: Outcome::LoggedIn,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -67,13 +80,7 @@ impl Attempts {
         let logins = state
             .known_addresses
             .starts()
-            .map(|((account, address), at)| AttemptReport {
-                at,
-                account: account.clone(),
-                address: *address,
-                known: true,
-                what: Outcome::LoggedIn,
-            });
+            .map(|((account, address), at)| AttemptReport::known(account, *address, at));
         let histories = state.accounts.histories.iter();
         let failures = histories.flat_map(|(account, history)| {
             history.failures().map(|failure| AttemptReport {
@@ -112,7 +119,7 @@ impl Attempts {
             ..
         } = report;
         // Applies the outcome to one history. It is used for the account's history, and below for the address's.
-        let change = |history: &mut FailureHistory, limit| match what {
+        let change = |history: &mut FailureHistory, rate: Rate| match what {
             Outcome::Wrong { mark, again } => {
                 let wrong = FailedAttempt {
                     at,
@@ -120,7 +127,7 @@ impl Attempts {
                     repetitions: again,
                     address,
                 };
-                history.learn(wrong, limits.rate(limit), now);
+                history.learn(wrong, rate, now);
             }
             Outcome::GivenBack { mark } => history.retract_failure(mark),
             Outcome::LoggedIn => history.clear_failures(at),
@@ -131,7 +138,8 @@ impl Attempts {
         };
         let window = limits.window;
         let mut state = self.state.lock();
-        let of_account = |history: &mut FailureHistory| change(history, limits.per_account);
+        let of_account =
+            |history: &mut FailureHistory| change(history, limits.rate(limits.per_account));
         state.accounts.change(&account, window, now, of_account);
         match what {
             // A login does not clear the address's failures, which may concern other accounts.
@@ -143,12 +151,14 @@ impl Attempts {
             // A repeated password does not count against the address again.
             Outcome::Wrong { again: 1.., .. } => {}
             _ => {
-                let of_address = |history: &mut FailureHistory| change(history, limits.per_address);
+                let of_address =
+                    |history: &mut FailureHistory| change(history, limits.rate(limits.per_address));
                 let key = AddressKey {
                     ip: address,
                     is_known: known,
                 };
                 state.addresses.change(&key, window, now, of_address);
+                state.change_typos(&account, limits, now, change);
             }
         }
     }
@@ -157,16 +167,20 @@ impl Attempts {
 impl State {
     /// Queues an attempt's result for the other members, if there are any.
     pub(super) fn share_result(&mut self, attempt: &Attempt, at: Instant, what: Outcome) {
+        self.share(AttemptReport {
+            at,
+            account: attempt.account.jid.clone(),
+            address: attempt.address.ip,
+            known: attempt.address.is_known,
+            what,
+        });
+    }
+
+    pub(super) fn share(&mut self, report: AttemptReport) {
         if let Some(reports) = &mut self.unsent_reports
             && reports.len() < MAX_ENTRIES
         {
-            reports.push(AttemptReport {
-                at,
-                account: attempt.account.jid.clone(),
-                address: attempt.address.ip,
-                known: attempt.address.is_known,
-                what,
-            });
+            reports.push(report);
         }
     }
 }

@@ -98,14 +98,9 @@ impl FailureHistory {
         )
     }
 
-    /// Whether there are no recent failures.
-    pub fn is_clean(&self) -> bool {
-        self.failures.is_empty()
-    }
-
     /// Whether nothing is left to remember.
     pub fn is_idle(&self) -> bool {
-        self.is_clean() && self.expected_back_until.is_empty() && self.in_progress == 0
+        self.failures.is_empty() && self.expected_back_until.is_empty() && self.in_progress == 0
     }
 
     /// The time of the last wrong attempt.

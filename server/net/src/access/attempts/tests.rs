@@ -157,7 +157,7 @@ fn success_forgets_the_account_and_logins_are_limited_too() {
 }
 
 #[test]
-fn a_known_account_without_failures_is_exempt_from_the_address_limit() {
+fn a_known_account_with_few_failures_is_exempt_from_the_address_limit() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
     for account in ["a@x", "b@x", "c@x", "d@x"] {
@@ -172,15 +172,44 @@ fn a_known_account_without_failures_is_exempt_from_the_address_limit() {
         Ok(()),
         "past strangers"
     );
-    for account in ["a@x", "a@x", "b@x", "b@x", "c@x"] {
-        fail(&attempts, account, IP_A, now);
+    // Failures are told apart by their times.
+    for (nanos, account) in (1..).zip(["a@x", "a@x", "b@x", "b@x", "c@x"]) {
+        fail(&attempts, account, IP_A, now + Duration::from_nanos(nanos));
     }
     assert_eq!(
         may_try(&attempts, "d@x", IP_A, now),
         Ok(()),
         "past the others"
     );
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Ok(()), "two typos");
+
+    // A login clears the account's own limit, but gives nothing back to the address.
+    log_in(&attempts, "a@x", IP_A, now);
+    fail(&attempts, "a@x", IP_A, now);
     assert_eq!(may_try(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
+    assert_eq!(may_try(&attempts, "new@x", IP_A, now), Err(LIMITS.window));
+}
+
+#[test]
+fn a_guesser_at_a_full_address_gets_one_try_per_known_account_and_window() {
+    const WINDOWS: u32 = TYPOS * 4;
+    let attempts = Arc::new(Attempts::default());
+    let start = Instant::now();
+    let mut guesses = 0;
+    attempts.password_chosen("victim@x", IP_A, start);
+    for window in 0..WINDOWS {
+        let now = start + LIMITS.window * window;
+        for other in 0..LIMITS.per_address {
+            let other = format!("{window}-{other}@x");
+            attempts.password_chosen(&other, IP_A, now);
+            fail(&attempts, &other, IP_A, now);
+        }
+        for _ in 0..10 {
+            let mut attempt = attempts.begin("victim@x", IP_A, &LIMITS, now).unwrap();
+            guesses += u32::from(attempt.failed(Some(guesses.into()), now).is_ok());
+        }
+    }
+    assert_eq!(guesses, WINDOWS);
 }
 
 #[test]

@@ -233,3 +233,25 @@ fn a_flood_does_not_fill_memory() {
     assert!(state.accounts.histories.len() <= MAX_ENTRIES);
     assert!(state.addresses.histories.len() <= MAX_ENTRIES);
 }
+
+#[test]
+fn sign_ups_and_typing_errors_count_at_all_members() {
+    let now = Instant::now();
+    let [one, two] = two_members(now);
+    for (number, account) in (0..).zip(["a@x", "a@x", "a@x", "b@x", "b@x"]) {
+        one.password_chosen(account, IP_A, now);
+        fail(&one, account, IP_A, now + Duration::from_millis(number));
+    }
+    let now = now + seconds(1);
+    begin(&one, "a@x", IP_A, now).succeeded(now);
+    for number in 0..LIMITS.per_address {
+        let at = now + Duration::from_millis(number.into());
+        fail(&one, &format!("{number}@x"), IP_A, at);
+    }
+
+    let now = now + seconds(1);
+    receive(&two, &one.take_new_reports(now), now);
+    assert_eq!(wait_time(&two, "b@x", IP_A, now), Duration::ZERO);
+    assert_ne!(wait_time(&two, "a@x", IP_A, now), Duration::ZERO);
+    assert_ne!(wait_time(&two, "new@x", IP_A, now), Duration::ZERO);
+}
