@@ -161,6 +161,22 @@ fn no_session_is_lost_in_an_outage_while_slots_move() {
 }
 
 #[test]
+fn nothing_is_lost_when_a_crowd_writes_to_a_room() {
+    let faults: &[&str] = match is_long() {
+        true => &["--hits=1", "--blind=2", "--drains=1", "--freezes=0"],
+        false => &["--blind=1", "--only=other killed"],
+    };
+    let crowd = [
+        "--members=3",
+        "--rooms",
+        "--room-count=1",
+        "--burst-writers=80",
+        "--rate=20",
+    ];
+    block_on(lossless(&[&crowd, faults].concat()));
+}
+
+#[test]
 fn nothing_is_lost_for_a_hook() {
     block_on(lossless(&[
         "--hooks",

@@ -33,6 +33,40 @@ const QUIET_TIME: Duration = Duration::from_secs(4);
 /// The longest time that an occupant stays after sending has ended.
 const LINGER_MAX: Duration = Duration::from_secs(90);
 
+/// Bursts are at multiples of this time of the wall clock, and thus at the same moment for all clients.
+const BURST_INTERVAL: Duration = Duration::from_secs(3);
+/// The messages of one client in a burst.
+const BURST_MESSAGES: usize = 5;
+/// Between bursts, a client still goes on with joining and reading the archive this often.
+const REPLY_PAUSE: Duration = Duration::from_millis(250);
+
+/// When a client writes.
+#[derive(Debug, Clone, Copy)]
+pub enum Pace {
+    /// One message after each such pause.
+    Steady(Duration),
+    /// Several messages at once, unless those of its last burst are still unanswered.
+    Bursts,
+}
+
+impl Pace {
+    /// For how long the client listens before it may send again.
+    fn pause(self) -> Duration {
+        match self {
+            Pace::Steady(pause) => pause,
+            Pace::Bursts => current_burst().1.min(REPLY_PAUSE),
+        }
+    }
+}
+
+/// The number of the last burst, and the time until the next.
+fn current_burst() -> (u128, Duration) {
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
+    let interval = BURST_INTERVAL.as_micros();
+    let since_burst = Duration::from_micros((now % interval) as u64);
+    (now / interval, BURST_INTERVAL - since_burst)
+}
+
 /// One client that is in rooms.
 pub struct Occupant {
     pub endpoints: Endpoints,
@@ -46,8 +80,7 @@ pub struct Occupant {
     pub random: Seeded,
     /// Whether its messages carry an origin-id.
     pub origin_ids: bool,
-    /// The time between two messages.
-    pub interval: Duration,
+    pub pace: Pace,
     /// The maximum number of unanswered messages.
     pub window: Option<usize>,
     /// Records the outcome of its messages.
@@ -277,6 +310,8 @@ struct State {
     leaves_at: Option<Instant>,
     /// Whether it last dropped its stream before any message sent on it was answered.
     has_dropped_unanswered: bool,
+    /// The number of the last burst that it has taken part in, or missed.
+    burst: u128,
 }
 
 impl State {
@@ -304,6 +339,7 @@ impl Occupant {
             last_stanza_at: Instant::now(),
             leaves_at: None,
             has_dropped_unanswered: false,
+            burst: current_burst().0,
         };
         let (mut old_sm, mut disconnected_at): (Option<Management>, Option<Instant>) = (None, None);
         while !self.is_past_deadline(&mut state) {
@@ -472,7 +508,7 @@ impl Occupant {
                 last_stanza_at,
                 ..
             } = state;
-            let listening = channel.listen(self.interval, |stanza| {
+            let listening = channel.listen(self.pace.pause(), |stanza| {
                 let from = attribute(stanza, "from").unwrap_or_default();
                 let room = from.split('/').next();
                 let room_client = room_clients
@@ -496,18 +532,32 @@ impl Occupant {
         false
     }
 
-    /// Once all rooms are joined, resends pending messages and sends a new one.
+    /// How many new messages to send now.
+    fn messages_due(&self, state: &mut State) -> usize {
+        let (burst, _) = current_burst();
+        let is_new_burst = std::mem::replace(&mut state.burst, burst) != burst;
+        if self.stop.load(Ordering::Relaxed) || !state.to_send.is_empty() {
+            return 0;
+        }
+        match self.pace {
+            Pace::Steady(_) if state.outbox.has_capacity(self.window) => 1,
+            Pace::Bursts if is_new_burst && state.outbox.is_empty() => BURST_MESSAGES,
+            _ => 0,
+        }
+    }
+
+    /// Once all rooms are joined, resends pending messages and sends new ones.
     fn send_messages(&self, state: &mut State, connection: &mut Connection) {
         for room_client in &mut state.room_clients {
             if room_client.stage == Stage::Outside {
                 connection.push_stanza(&room_client.join_request());
             }
         }
+        let due = self.messages_due(state);
         if !state.is_in_all_rooms() {
             return;
         }
-        let may_send = state.to_send.is_empty() && state.outbox.has_capacity(self.window);
-        if !self.stop.load(Ordering::Relaxed) && may_send {
+        for _ in 0..due {
             let room = state.room_clients[state.messages_created % state.room_clients.len()].room;
             state.messages_created += 1;
             let number = state.last_numbers.entry(room).or_insert(0);

@@ -6,7 +6,7 @@
 //! with the database.
 //!
 //! Accounts and rooms are identified by numbers from one sequence, from which their JIDs are derived. The occupants come first,
-//! followed by the subscribers, the rooms and the strangers.
+//! followed by the subscribers, the occupants who write in bursts, the rooms and the strangers.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use eider_storage::{RoomFound, Storage, Timestamp};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::channel::{self, Endpoints, LoginOptions};
-use super::occupant::{Occupant, RoomClient, address};
+use super::occupant::{Occupant, Pace, RoomClient, address};
 use super::owner::{Lists, Owner, affiliation_with_reason};
 use super::record::{Message, Record};
 use super::run::Options;
@@ -41,8 +41,13 @@ const STRANGERS: u32 = 3;
 /// The timeout for the last acknowledgements.
 const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The number of accounts that occupants and subscribers need. Both options are flags, which count as 0 or 1.
+/// The number of accounts that the rooms' clients need.
 pub fn accounts(options: &Options) -> u32 {
+    steady_writers(options) + options.burst_writers
+}
+
+/// The number of occupants and subscribers that write all the time. Both options are flags, which count as 0 or 1.
+fn steady_writers(options: &Options) -> u32 {
     OCCUPANTS * u32::from(options.rooms) + SUBSCRIBERS * u32::from(options.subscribers)
 }
 
@@ -75,9 +80,10 @@ pub struct RoomObservations {
 impl Rooms {
     /// Creates the rooms and starts their clients, which use the accounts from `first` on.
     pub async fn begin(options: &Options, endpoints: &Endpoints, first: u32) -> Result<Rooms> {
-        let count = accounts(options);
+        let count = steady_writers(options);
         let first_subscriber = first + OCCUPANTS;
-        let accounts = first..first + count;
+        let first_burst_writer = first + count;
+        let accounts = first..first + accounts(options);
         let rooms = accounts.end..accounts.end + options.room_count;
         let addresses: BTreeMap<u32, String> = rooms
             .clone()
@@ -86,7 +92,7 @@ impl Rooms {
         for room in addresses.values() {
             create(endpoints, first, room).await?;
         }
-        for account in first_subscriber..accounts.end {
+        for account in first_subscriber..first_burst_writer {
             subscribers::add(endpoints, account, addresses.values().cloned().collect()).await?;
         }
         let record = Record::default();
@@ -98,7 +104,7 @@ impl Rooms {
         for account in accounts.clone() {
             // `replay` limits how many missed messages the server sends again, so subscribers must then read the archive too.
             let part = match options.replay {
-                _ if account < first_subscriber => Part::Occupant,
+                _ if !(first_subscriber..first_burst_writer).contains(&account) => Part::Occupant,
                 None => Part::Subscriber,
                 Some(_) => Part::ReadingSubscriber,
             };
@@ -106,7 +112,7 @@ impl Rooms {
                 .keys()
                 .map(|room| RoomClient::new(endpoints, &record, account, *room, part));
             // The last occupant and the last subscriber *flap*: they keep disconnecting and reconnecting.
-            let flaps = [first_subscriber, accounts.end].contains(&(account + 1));
+            let flaps = [first_subscriber, first_burst_writer].contains(&(account + 1));
             let occupant = Occupant {
                 endpoints: endpoints.clone(),
                 account,
@@ -116,7 +122,10 @@ impl Rooms {
                 random: options.random(&format!("occupant {account}")),
                 // If a client resends without trying to resume, only the origin-id identifies the duplicate.
                 origin_ids: flaps || account < first + WITH_ORIGIN_IDS,
-                interval,
+                pace: match account < first_burst_writer {
+                    true => Pace::Steady(interval),
+                    false => Pace::Bursts,
+                },
                 window: options.window,
                 record: Record::clone(&record),
                 stop: Arc::clone(&stop),

@@ -169,6 +169,15 @@ pub struct Options {
     /// Adds clients that join rooms and send messages there.
     #[arg(long, conflicts_with_all = ["no_archive", "address"], default_value_if("upgrade", "true", "true"))]
     pub rooms: bool,
+    /// Adds this many occupants who all write at the same moment, every few seconds. About 80 fill a room's queue.
+    #[arg(
+        long,
+        value_name = "OCCUPANTS",
+        default_value_t = 0,
+        requires = "rooms",
+        conflicts_with = "upgrade"
+    )]
+    pub burst_writers: u32,
     /// Adds two subscribers (MUC/Sub) to the rooms. They never read an archive, and must still get every message.
     #[arg(long, requires = "rooms", conflicts_with = "upgrade")]
     pub subscribers: bool,
