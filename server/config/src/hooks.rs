@@ -24,7 +24,8 @@ section! {
         pub events: Vec<HookEventKind> = Vec::new(),
         /// The actions that the hook is asked to allow or refuse. Requires `on_failure`.
         pub filters: Vec<HookFilter> = Vec::new(),
-        /// What happens to a filtered action if the hook gives no valid answer in time. There is no default.
+        /// What happens to a filtered action if the hook fails or has stopped answering, but not if it is overloaded. There is
+        /// no default.
         pub on_failure: Option<HookFallback> = None,
         /// Limits the hook to events that concern these hosts. If empty, it gets those of all hosts and of the server itself.
         pub hosts: Vec<String> = Vec::new(),
@@ -39,9 +40,13 @@ section! {
         pub command: Vec<String> = Vec::new(),
         /// A bare JID that gets each event as a message. It cannot have `filters`.
         pub jid: Option<String> = None,
-        /// How long to wait for an answer.
+        /// How long to wait for an answer. The time in which the hook answers earlier calls does not count.
         #[option(range(1..=60_000))]
         pub timeout_ms: u32 = 5_000,
+        /// The most events that the hook gets at once, and separately the most filter calls. Further ones wait.
+        // The default is below the API's 64 requests at once, because a bot calls the API while it holds an event.
+        #[option(counted_per_member, range(1..=256))]
+        pub concurrent_calls: u32 = 32,
         /// The number of stored events that may wait for the hook. Beyond it, the oldest are dropped.
         #[option(counted_per_cluster, at_least(1))]
         pub backlog_events: u32 = 100_000,

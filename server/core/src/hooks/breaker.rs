@@ -1,4 +1,4 @@
-//! A circuit breaker for filters that may be skipped, so that one that hangs does not cost every message its whole timeout.
+//! A circuit breaker for filters, so that one that hangs does not cost every message its whole timeout.
 
 use std::time::Duration;
 
@@ -20,15 +20,29 @@ pub(super) enum Call {
     Skip,
 }
 
-#[derive(Default)]
 pub(super) struct Breaker {
+    timeouts_max: u32,
     timeouts: u32,
     last_trial: Option<Instant>,
 }
 
 impl Breaker {
+    /// `places` is the number of calls at once. If all of them have timed out, no further one can.
+    pub fn new(places: u32) -> Self {
+        Breaker {
+            timeouts_max: places.min(TIMEOUTS_MAX),
+            timeouts: 0,
+            last_trial: None,
+        }
+    }
+
+    /// Whether the filter hangs.
+    pub fn is_open(&self) -> bool {
+        self.timeouts >= self.timeouts_max
+    }
+
     pub fn next_call(&mut self, now: Instant) -> Call {
-        if self.timeouts < TIMEOUTS_MAX {
+        if !self.is_open() {
             return Call::Normal;
         }
         if self.last_trial.is_some_and(|at| now < at + TRIAL_INTERVAL) {
@@ -43,7 +57,8 @@ impl Breaker {
     }
 
     pub fn on_answer(&mut self) {
-        *self = Self::default();
+        self.timeouts = 0;
+        self.last_trial = None;
     }
 }
 
@@ -53,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_hanging_filter_gets_one_trial_a_second_until_it_answers() {
-        let mut breaker = Breaker::default();
+        let mut breaker = Breaker::new(32);
         let now = Instant::now();
         for _ in 0..TIMEOUTS_MAX {
             assert_eq!(breaker.next_call(now), Call::Normal);

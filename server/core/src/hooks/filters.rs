@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use eider_config::{Hook, HookFallback, HookFilter};
+use eider_base::waiting::Overloaded;
+use eider_config::{Hook, HookFilter};
 use eider_storage::HookEvent;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -18,6 +19,7 @@ use super::payloads::{
     MessageFilterData, RegistrationFilterData, RoomJoinFilterData, TransferFilterData,
 };
 use super::running::Outcome;
+use super::target::CallError;
 use super::{Hooks, Running, Shared, filter_bit};
 use crate::destination::Destination;
 use crate::spec::Component;
@@ -76,7 +78,7 @@ impl Question {
         }
     }
 
-    /// Asks the hooks. Each one's timeout starts when it is asked.
+    /// Asks the hooks. An overloaded one refuses temporarily, whatever its `on_failure` says.
     ///
     /// # Errors
     /// The error for the sender, if the action is not allowed.
@@ -86,11 +88,13 @@ impl Question {
             return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
         }
         for (hook, event) in &self.calls {
-            let is_optional = hook.definition.hook.on_failure == Some(HookFallback::Allow);
-            let answer = if is_optional {
-                hook.call_optional(event).await
-            } else {
-                hook.call(event).await
+            let answer = match hook.call_filter(event).await {
+                Ok(answer) => Ok(answer),
+                Err(CallError::Failed(reason)) => Err(reason),
+                Err(CallError::Busy(_)) => {
+                    hook.count(Outcome::Overloaded, 1);
+                    return Err(Overloaded.into());
+                }
             };
             let verdict = answer.and_then(|answer| {
                 let verdict = serde_json::from_slice::<Verdict>(&answer);
@@ -111,7 +115,7 @@ impl Question {
                 }
                 Err(error) => {
                     hook.failed(&error);
-                    if !is_optional {
+                    if !hook.is_optional() {
                         let error = StanzaError::new(StanzaCondition::ResourceConstraint)
                             .kind(ErrorType::Wait);
                         return Err(

@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::target::Backoff;
+use super::target::{Backoff, CallError, HANG_MARGIN};
 
 /// The longest answer.
 const LINE_BYTES: u64 = 64 * 1024;
@@ -27,8 +27,6 @@ const LINE_BYTES: u64 = 64 * 1024;
 const QUEUED_MAX: usize = 64;
 /// The most events that a program may have read without answering.
 const UNANSWERED_MAX: usize = 1_024;
-/// A program is considered hung if an answer is this much later than the hook's timeout.
-const HANG_MARGIN: Duration = Duration::from_secs(10);
 /// After running this long, a program is restarted without the backoff of earlier failures.
 const STABLE_AFTER: Duration = Duration::from_secs(30);
 
@@ -37,6 +35,7 @@ type Reply = oneshot::Sender<Result<Bytes, String>>;
 /// An event that has been written to the program.
 struct Unanswered {
     id: String,
+    /// When it was written, or when the program last answered an earlier event.
     since: Instant,
     reply: Reply,
 }
@@ -66,13 +65,13 @@ impl Program {
         self.problem.lock().clone()
     }
 
-    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
+    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, CallError> {
         let (reply, answer) = oneshot::channel();
         // If this fails, `reply` is dropped.
         let _ = self.requests.send((event.clone(), reply)).await;
-        answer
-            .await
-            .unwrap_or_else(|_| Err("the hook was stopped".to_owned()))
+        // A reload that replaces the program is not a failure, so it lets nothing pass a filter.
+        let stopped = |_| CallError::Busy("the hook was stopped".to_owned());
+        Ok(answer.await.map_err(stopped)??)
     }
 }
 
@@ -207,9 +206,11 @@ async fn read(
         };
         let mut waiting = unanswered.lock();
         let at = waiting.iter().position(|event| event.id == answer.id);
-        let Some(event) = at.and_then(|at| waiting.remove(at)) else {
+        let Some((at, event)) = at.and_then(|at| Some((at, waiting.remove(at)?))) else {
             return "answered an event that it was not sent".to_owned();
         };
+        let now = Instant::now();
+        waiting.range_mut(at..).for_each(|later| later.since = now);
         let _ = event.reply.send(match answer.error {
             Some(error) => Err(format!(
                 "the program answered: {}",

@@ -13,24 +13,22 @@ use std::time::Duration;
 use bytes::Bytes;
 use eider_base::metrics::Metrics;
 use eider_base::tasks;
+use eider_base::waiting::{self, Line};
 use eider_config::{Config, Hook, HookApi, HookEventKind};
 use eider_net::access::grants::{GrantProblem, Grants};
 use eider_storage::HookEvent;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, Semaphore};
-use tokio::time::Instant;
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::Shared;
 use super::added::Added;
-use super::breaker::{Breaker, Call};
+use super::breaker::Breaker;
+use super::clocks::Clocks;
 use super::send_loop::{self, Memory, Queue};
-use super::target::Target;
+use super::target::{CallError, Target};
 use crate::peers::payload::HookState;
-
-/// The most calls to one hook that are in progress at once. Further calls wait, within their timeout.
-pub(super) const CALLS_MAX: usize = 256;
 
 /// Everything that determines how a hook runs. If it changes, the hook is restarted.
 #[derive(Debug, Clone, PartialEq)]
@@ -103,8 +101,8 @@ impl Definition {
     }
 }
 
-/// The result of a call or an event, for the metrics. `Allowed` and `Refused` are the answers of filters, and `Dropped` counts
-/// events that did not fit into the memory queue.
+/// The result of a call or an event, for the metrics. `Allowed` and `Refused` are the answers of filters, and `Overloaded` counts
+/// the actions for which a filter had no capacity. `Dropped` counts events that did not fit into the memory queue.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Outcome {
     Accepted,
@@ -112,10 +110,18 @@ pub(super) enum Outcome {
     Refused,
     Failed,
     Dropped,
+    Overloaded,
 }
 
 /// The metric labels of the outcomes, in their order.
-const OUTCOMES: [&str; 5] = ["accepted", "allowed", "refused", "failed", "dropped"];
+const OUTCOMES: [&str; 6] = [
+    "accepted",
+    "allowed",
+    "refused",
+    "failed",
+    "dropped",
+    "overloaded",
+];
 
 /// The queue and counters of a hook, which survive when it is restarted with other options.
 #[derive(Default)]
@@ -133,9 +139,13 @@ pub struct Running {
     pub definition: Definition,
     pub(super) state: Arc<State>,
     pub(super) stop: CancellationToken,
-    target: Target,
-    calls: Semaphore,
-    breaker: Mutex<Breaker>,
+    pub(super) target: Target,
+    /// One permit for each event that is being sent. No client waits for these, so the wait needs no limit.
+    pub(super) event_places: Semaphore,
+    /// Separate, so that no sender waits behind a backlog of events.
+    pub(super) filter_places: Line,
+    pub(super) clocks: Clocks,
+    pub(super) breaker: watch::Sender<Breaker>,
     /// Whether the last call failed.
     pub(super) is_failing: AtomicBool,
     /// The time of the last failure, in microseconds since 1970, and its cause.
@@ -151,13 +161,21 @@ impl Running {
         before: Option<&Running>,
     ) -> Arc<Running> {
         let stop = shared.stop.child_token();
+        let (name, places) = (&definition.hook.name, definition.hook.concurrent_calls);
         let running = Arc::new(Running {
             target: Target::start(shared, &definition, &stop),
+            event_places: Semaphore::new(places as usize),
+            filter_places: Line::new(
+                waiting::Queue::Hook,
+                name,
+                places as usize,
+                waiting::WAIT_MAX,
+            ),
+            clocks: Clocks::default(),
+            breaker: watch::Sender::new(Breaker::new(places)),
             definition,
             state: before.map(|old| old.state.clone()).unwrap_or_default(),
             stop,
-            calls: Semaphore::new(CALLS_MAX),
-            breaker: Mutex::default(),
             is_failing: AtomicBool::new(false),
             last_error: Mutex::default(),
         });
@@ -176,7 +194,7 @@ impl Running {
         running
     }
 
-    fn pause_reason(&self) -> Option<String> {
+    pub(super) fn pause_reason(&self) -> Option<String> {
         let lapse = self.definition.paused?;
         Some(format!("the hook is paused, because {lapse}"))
     }
@@ -188,52 +206,20 @@ impl Running {
                 return Err(problem);
             }
 
-            let call = async {
-                let _permit = self.calls.acquire().await;
-                self.target.call(event).await
-            };
-            let answer = tokio::time::timeout(self.timeout(), call).await;
-            answer.unwrap_or_else(|_| Err(self.no_answer()))
+            let clock = self.clocks.start();
+            match clock.time(self.timeout(), self.target.call(event)).await {
+                Some(Ok(answer)) => Ok(answer),
+                Some(Err(CallError::Failed(reason) | CallError::Busy(reason))) => Err(reason),
+                None => Err(self.no_answer()),
+            }
         })
     }
 
-    /// Like `call`, for a filter whose failure allows the request. It does not wait for one that hangs.
-    pub(super) async fn call_optional(
-        self: &Arc<Self>,
-        event: &HookEvent,
-    ) -> Result<Bytes, String> {
-        let call = self.breaker.lock().next_call(Instant::now());
-        match call {
-            Call::Normal => self.call_for_breaker(event).await,
-            Call::Trial(wait) => {
-                let running = self.clone();
-                let event = event.clone();
-                let trial = tokio::spawn(async move { running.call_for_breaker(&event).await });
-                match tokio::time::timeout(wait, trial).await {
-                    Ok(Ok(answer)) => answer,
-                    _ => Err(self.no_answer()),
-                }
-            }
-            Call::Skip => Err(self.no_answer()),
-        }
-    }
-
-    async fn call_for_breaker(&self, event: &HookEvent) -> Result<Bytes, String> {
-        let began = Instant::now();
-        let answer = self.call(event).await;
-        if answer.is_err() && began.elapsed() >= self.timeout() {
-            self.breaker.lock().on_timeout();
-        } else {
-            self.breaker.lock().on_answer();
-        }
-        answer
-    }
-
-    fn timeout(&self) -> Duration {
+    pub(super) fn timeout(&self) -> Duration {
         Duration::from_millis(self.definition.hook.timeout_ms.into())
     }
 
-    fn no_answer(&self) -> String {
+    pub(super) fn no_answer(&self) -> String {
         format!("no answer within {} ms", self.definition.hook.timeout_ms)
     }
 

@@ -19,18 +19,15 @@ use std::time::{Duration, Instant};
 
 use eider_base::retry;
 use eider_storage::{Error, HookCursor, HookEvent, HookEventHead};
-use tokio::sync::Semaphore;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::MissedTickBehavior;
 
 use super::retry_queues::{Batch, Schedule, Sent};
-use super::running::{CALLS_MAX, Outcome};
+use super::running::Outcome;
 use super::{Running, Shared};
 
 /// The most events that are listed at once.
 const PAGE_EVENTS: u32 = 1_024;
-/// The most subjects whose events are sent concurrently.
-const SUBJECTS_AT_ONCE: usize = 16;
 /// How often the keeper looks for events that it has not stored itself, and how often due retries are started.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The most events that wait in memory for one hook. Beyond this, the oldest are dropped.
@@ -127,8 +124,6 @@ struct Delivery {
     shared: Arc<Shared>,
     hook: Arc<Running>,
     queue: Queue,
-    /// One permit for each subject whose events are being sent.
-    senders: Semaphore,
 }
 
 /// The state of a delivery while this member is responsible for it. Work that a database error interrupts stays here.
@@ -167,16 +162,10 @@ impl Progress {
 
 /// Delivers the events of one queue until it is cancelled.
 pub(super) async fn run(shared: Arc<Shared>, hook: Arc<Running>, queue: Queue) {
-    // A bot may hold each request until it has answered the user.
-    let senders = match hook.definition.hook.account {
-        Some(_) => Semaphore::new(CALLS_MAX),
-        None => Semaphore::new(SUBJECTS_AT_ONCE),
-    };
     let delivery = Arc::new(Delivery {
         shared,
         hook: hook.clone(),
         queue,
-        senders,
     });
     let added = match queue {
         Queue::Memory => &hook.state.queued,
@@ -289,7 +278,7 @@ impl Delivery {
     async fn send(self: Arc<Self>, batch: Batch, events: Vec<Numbered>) -> Sent {
         let (mut accepted, mut failed) = (Vec::new(), None);
         for (number, event) in events {
-            let _permit = self.senders.acquire().await;
+            let _permit = self.hook.event_places.acquire().await;
             if !self.is_responsible() || self.hook.notify(&event).await.is_err() {
                 failed = Some(number);
                 break;

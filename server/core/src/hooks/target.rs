@@ -13,6 +13,22 @@ use super::{Definition, Shared};
 
 const BACKOFF_FIRST: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// A target is considered hung if an answer is this much later than the hook's timeout.
+pub(super) const HANG_MARGIN: Duration = Duration::from_secs(10);
+
+/// Why a call has no answer.
+pub(super) enum CallError {
+    /// The target has failed, or has stopped answering.
+    Failed(String),
+    /// The target works, but has no capacity for this call now.
+    Busy(String),
+}
+
+impl From<String> for CallError {
+    fn from(reason: String) -> CallError {
+        CallError::Failed(reason)
+    }
+}
 
 pub(super) enum Target {
     Url(Box<Webhook>),
@@ -46,12 +62,12 @@ impl Target {
     }
 
     /// Sends an event, and returns the answer if the target has accepted it. The caller sets the timeout.
-    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
+    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, CallError> {
         match self {
             Target::Url(webhook) => webhook.call(event).await,
             Target::Program(program) => program.call(event).await,
-            Target::Jid(copies) => copies.send(event).await.map(|()| Bytes::new()),
-            Target::Unusable(reason) => Err(reason.clone()),
+            Target::Jid(copies) => Ok(copies.send(event).await.map(|()| Bytes::new())?),
+            Target::Unusable(reason) => Err(reason.clone().into()),
         }
     }
 

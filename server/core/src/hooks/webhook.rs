@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use aws_lc_rs::hmac;
 use axum::http::request::Builder;
-use axum::http::{Request, Uri, header};
+use axum::http::{Request, StatusCode, Uri, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -21,8 +21,10 @@ use ipnet::IpNet;
 use rustls::RootCertStore;
 use tokio::net::{TcpStream, lookup_host};
 
-/// The client's own limit for a request. No hook has a longer timeout.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(61);
+use super::target::CallError;
+
+/// The client needs no limit of its own, because the caller times each call.
+const REQUEST_TIMEOUT: Duration = Duration::MAX;
 
 /// The public CAs and those of the system, which may include the operator's own.
 pub(crate) static ROOT_CERTIFICATES: LazyLock<RootCertStore> = LazyLock::new(|| {
@@ -58,20 +60,29 @@ impl Webhook {
     }
 
     /// Returns the body of a 2xx response. Any other status is a failure, including a redirect.
-    pub(super) fn call<'a>(&'a self, event: &'a HookEvent) -> BoxFuture<'a, Result<Bytes, String>> {
+    pub(super) fn call<'a>(
+        &'a self,
+        event: &'a HookEvent,
+    ) -> BoxFuture<'a, Result<Bytes, CallError>> {
         Box::pin(async move {
             let request = Request::post(self.url.clone()).header(header::USER_AGENT, "Eider");
             let request = sign(request, &self.key, &event.id, &event.body)
                 .body(Full::new(event.body.clone()));
             let request = request.map_err(|error| error.to_string())?;
             let response = self.client.ask(request).await?;
-            match response.status() {
-                status if status.is_success() => Ok(response.into_body()),
-                status if status.is_redirection() => Err(format!(
-                    "the response was {status}; redirects are not followed"
-                )),
-                status => Err(format!("the response was {status}")),
+            let status = response.status();
+            if status.is_success() {
+                return Ok(response.into_body());
             }
+
+            let reason = format!("the response was {status}");
+            Err(if status == StatusCode::TOO_MANY_REQUESTS {
+                CallError::Busy(reason)
+            } else if status.is_redirection() {
+                CallError::Failed(format!("{reason}; redirects are not followed"))
+            } else {
+                CallError::Failed(reason)
+            })
         })
     }
 }
