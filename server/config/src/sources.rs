@@ -37,7 +37,8 @@ section! {
         /// How long to wait for an answer. A timeout counts as an outage, never as a wrong password.
         #[option(range(100..=60_000))]
         pub timeout_ms: u32 = 5_000,
-        /// Maximum queries that each server sends to the source at the same time. Additional queries wait.
+        /// Maximum queries that each server sends to the source at the same time. Additional queries wait, and are refused
+        /// temporarily after `timeout_ms`, but no sooner than after 5 seconds and no later than after 15.
         #[option(counted_per_member, range(1..=1_000))]
         pub concurrent_queries: u32 = 16,
         /// Maximum queries per minute and server for recipients that have no account yet and that the source does not know.

@@ -15,7 +15,6 @@ use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::{Checked, Fault, Found, Person, Source, Steps};
@@ -26,8 +25,6 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Extauth {
     host: String,
     settings: CommandSettings,
-    /// One permit for each process that may run. A query holds it while it uses a process.
-    permits: Semaphore,
     idle: Mutex<Vec<Process>>,
 }
 
@@ -84,11 +81,9 @@ impl Process {
 
 impl Extauth {
     pub(crate) fn open(host: &Host) -> Extauth {
-        let settings = host.source.command.clone();
         Extauth {
             host: host.name.clone(),
-            permits: Semaphore::new(settings.processes as usize),
-            settings,
+            settings: host.source.command.clone(),
             idle: Mutex::default(),
         }
     }
@@ -103,7 +98,6 @@ impl Extauth {
         let [program, arguments @ ..] = self.settings.program.as_slice() else {
             return Err(Fault::new("no program is configured"));
         };
-        let _permit = self.permits.acquire().await.map_err(Fault::new)?;
         let mut idle = self.idle.lock().pop();
         idle.take_if(Process::is_unusable);
         loop {
@@ -159,5 +153,10 @@ impl Source for Extauth {
         } else {
             Found::Absent
         })
+    }
+
+    /// Each query in progress has a process, so this limits their number.
+    fn capacity(&self) -> u32 {
+        self.settings.processes
     }
 }

@@ -18,8 +18,10 @@ mod wrong_passwords;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
+use eider_base::waiting::{self, Overloaded};
 use eider_base::{https, random, text};
 use eider_config::Host;
 use eider_config::sources::SourceKind;
@@ -35,6 +37,8 @@ pub use wrong_passwords::Unchecked;
 const DISPLAY_NAME_CHARS: usize = 200;
 /// The longest permanent id.
 const ID_BYTES: usize = 255;
+/// The reason of the [`Fault`] for overload.
+const OVERLOAD: &str = "too many queries wait for the account source";
 
 /// Why a source gave no certain answer. The text goes to the log and to administrators, so it must not contain a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -45,6 +49,17 @@ impl Fault {
     /// A fault with this reason.
     pub fn new(reason: impl ToString) -> Fault {
         Fault(reason.to_string())
+    }
+
+    /// Whether too many queries were waiting. That is not an outage, and the caller must not act as if it were one.
+    pub fn is_overload(&self) -> bool {
+        self.0 == OVERLOAD
+    }
+}
+
+impl From<Overloaded> for Fault {
+    fn from(_: Overloaded) -> Fault {
+        Fault::new(OVERLOAD)
     }
 }
 
@@ -184,6 +199,16 @@ pub trait Source: Send + Sync {
         }
     }
 
+    /// The most queries that it can work on at once. No more are started, so that none spends its timeout waiting inside it.
+    fn capacity(&self) -> u32 {
+        u32::MAX
+    }
+
+    /// Whether it applies `timeout_ms` itself, because a part of each query is this server's work and not the source's.
+    fn has_own_timeout(&self) -> bool {
+        false
+    }
+
     /// Why none of the users that this instance has seen can log in, if that is so.
     fn unusable(&self) -> Option<Fault> {
         None
@@ -203,6 +228,21 @@ pub trait Source: Send + Sync {
     fn jwt(&self) -> Option<&jwt::Jwt> {
         None
     }
+}
+
+/// Runs a query with a timeout.
+async fn within<T>(
+    time: Duration,
+    query: impl Future<Output = Result<T, Fault>>,
+) -> Result<T, Fault> {
+    let answer = tokio::time::timeout(time, query).await;
+    answer.unwrap_or_else(|_| Err(Fault(format!("no answer within {} ms", time.as_millis()))))
+}
+
+/// How long a query may wait for a place. Some clients give up on a login after ten seconds, and their queries would be wasted.
+fn wait_max(host: &Host) -> Duration {
+    let timeout = Duration::from_millis(host.source.timeout_ms.into());
+    timeout.clamp(Duration::from_secs(5), waiting::WAIT_MAX)
 }
 
 /// The CAs in `ca_file`, or else the public ones and those of the system.

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use eider_base::metrics::Metrics;
+use eider_base::waiting::{Line, Queue};
 use eider_config::sources::{SourceKind, SourceSettings};
 use eider_config::{ConfigWatch, Host};
 use eider_xmpp::sasl::ScramHash;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 
 use crate::unknown_names::UnknownNames;
 use crate::wrong_passwords::WrongPasswords;
@@ -110,7 +110,7 @@ pub struct HostSource {
     pub unknown: UnknownNames,
     pub(crate) wrong_passwords: WrongPasswords,
     source: Result<Arc<dyn Source>, Fault>,
-    permits: Semaphore,
+    places: Line,
     /// Whether the last query ended in a fault.
     is_failing: AtomicBool,
     /// Whether the last query timed out.
@@ -126,12 +126,14 @@ impl HostSource {
     pub fn open(host: &Host) -> Option<HostSource> {
         let kind = host.source.kind?;
         let source = crate::open(host, kind);
+        let capacity = source.as_ref().map_or(u32::MAX, |source| source.capacity());
+        let places = host.source.concurrent_queries.min(capacity) as usize;
         Some(HostSource {
             host: host.name.clone(),
             kind,
             settings: host.source.clone(),
             unknown: UnknownNames::new(host.source.unknown_names_per_minute),
-            permits: Semaphore::new(host.source.concurrent_queries as usize),
+            places: Line::new(Queue::Source, &host.name, places, crate::wait_max(host)),
             is_failing: AtomicBool::new(source.is_err()),
             is_slow: AtomicBool::new(false),
             implausible: Mutex::default(),
@@ -237,7 +239,7 @@ impl HostSource {
         }
     }
 
-    /// Runs a query within `timeouts` times `timeout_ms`, including the time that it is queued, and records the outcome.
+    /// Waits for a place, runs a query within `timeouts` times `timeout_ms`, and records the outcome.
     pub async fn ask<T, F: Future<Output = Result<T, Fault>>>(
         &self,
         timeouts: u32,
@@ -255,22 +257,29 @@ impl HostSource {
         query: impl FnOnce(Arc<dyn Source>) -> F,
     ) -> Result<T, Fault> {
         let time = Duration::from_millis(self.settings.timeout_ms.into()) * timeouts;
-        let querying = async move {
-            let source = self.source.clone()?;
-            let _permit = self.permits.acquire().await.map_err(Fault::new)?;
-            query(source).await
-        };
+        let source = self.source.clone()?;
+        let _place = self.places.enter().await?;
+
         let began = tokio::time::Instant::now();
-        let answer = tokio::time::timeout(time, querying).await;
+        let answer = if source.has_own_timeout() {
+            query(source).await
+        } else {
+            crate::within(time, query(source)).await
+        };
         // A failure after half the time counts as a timeout too, because a source with several servers gives up on each of them
         // earlier.
-        let is_slow = !matches!(answer, Ok(Ok(_))) && began.elapsed() >= time / 2;
+        let has_failed = answer.as_ref().is_err_and(|fault| !fault.is_overload());
+        let is_slow = has_failed && began.elapsed() >= time / 2;
         self.is_slow.store(is_slow, Ordering::Relaxed);
-        answer.unwrap_or_else(|_| Err(Fault(format!("no answer within {} ms", time.as_millis()))))
+        answer
     }
 
-    /// Counts a query, and logs the start and the end of an outage.
+    /// Counts a query, and logs the start and the end of an outage. Overload says nothing about one.
     pub fn record(&self, fault: Option<&Fault>) {
+        if fault.is_some_and(Fault::is_overload) {
+            return;
+        }
+
         let count = fault.map_or(&self.answered, |_| &self.failed);
         count.fetch_add(1, Ordering::Relaxed);
         let was_failing = self.is_failing.swap(fault.is_some(), Ordering::Relaxed);

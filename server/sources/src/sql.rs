@@ -6,12 +6,14 @@ mod wordpress;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use eider_base::waiting::{Queue, wait_for};
 use eider_config::Host;
 use eider_config::sources::StoredScram;
 use eider_storage::{AccountRow, AccountTable};
 use eider_xmpp::sasl::ScramHash;
 use parking_lot::Mutex;
 use serde_json::Value;
+use tokio::sync::Semaphore;
 
 use self::hashes::Hash;
 use crate::usability::Usability;
@@ -20,9 +22,16 @@ use crate::{Checked, Fault, Found, Person, Source, Steps, permanent_id};
 /// The most connections to PostgreSQL. A query takes much less time than the hashing after it.
 const CONNECTIONS_MAX: u32 = 4;
 
+/// Limits the threads and the memory that all hosts together spend on hashing.
+static HASHING: Semaphore = Semaphore::const_new(4);
+
 pub(crate) struct Sql {
     host: String,
     table: AccountTable,
+    /// Whether the table is on PostgreSQL, whose connections are limited.
+    is_pooled: bool,
+    timeout: Duration,
+    wait_max: Duration,
     /// The hash for which the table has every user's SCRAM keys, if the configuration says so.
     scram: Option<StoredScram>,
     /// The last hash that was verified. Unknown names are checked against it, so that the time does not reveal them.
@@ -97,6 +106,9 @@ impl Sql {
         Ok(Sql {
             host: host.name.clone(),
             table,
+            is_pooled: settings.dsn.is_some(),
+            timeout,
+            wait_max: crate::wait_max(host),
             scram: settings.scram,
             decoy: Mutex::default(),
             usability: Usability::default(),
@@ -105,7 +117,8 @@ impl Sql {
 
     async fn row(&self, name: &str, steps: &Steps) -> Result<Option<Row>, Fault> {
         steps.note(|| format!("run the query with $1 = {name} and $2 = {}", self.host));
-        let mut rows = self.table.rows(name, &self.host).await.map_err(Fault)?;
+        let reading = async { self.table.rows(name, &self.host).await.map_err(Fault) };
+        let mut rows = crate::within(self.timeout, reading).await?;
         if rows.len() > 1 {
             return Err(Fault(format!("the query returns several rows for {name}")));
         }
@@ -123,6 +136,19 @@ impl Sql {
         });
         Ok(row)
     }
+
+    async fn verify(&self, hash: Hash, password: &str) -> Result<bool, Fault> {
+        let place = wait_for(Queue::Source, &self.host, self.wait_max, HASHING.acquire()).await?;
+        let password = password.to_owned();
+        let work = move || {
+            // The work cannot be cancelled, so it keeps its place even if the caller gives up.
+            let _place = place;
+            hash.verify(&password)
+        };
+        tokio::task::spawn_blocking(work)
+            .await
+            .map_err(Fault::new)?
+    }
 }
 
 #[async_trait]
@@ -135,14 +161,18 @@ impl Source for Sql {
         }) = self.row(name, steps).await?
         else {
             let decoy = self.decoy.lock().clone();
-            if let Some(decoy) = decoy {
-                let _ = decoy.verify(password).await;
+            // Overload must not reveal an unknown name either.
+            if let Some(decoy) = decoy
+                && let Err(fault) = self.verify(decoy, password).await
+                && fault.is_overload()
+            {
+                return Err(fault);
             }
             return Ok(Checked::Wrong);
         };
         let hash = hash?;
         *self.decoy.lock() = Some(hash.clone());
-        Ok(match (hash.verify(password).await?, is_disabled) {
+        Ok(match (self.verify(hash, password).await?, is_disabled) {
             (false, _) => Checked::Wrong,
             (true, true) => Checked::Disabled,
             (true, false) => Checked::Right(person),
@@ -155,6 +185,19 @@ impl Source for Sql {
             Some(row) if row.is_disabled => Found::Disabled(row.person),
             Some(row) => Found::Exists(row.person),
         })
+    }
+
+    fn capacity(&self) -> u32 {
+        if self.is_pooled {
+            CONNECTIONS_MAX
+        } else {
+            u32::MAX
+        }
+    }
+
+    /// The time for hashing says nothing about the database. The limits on a hash's cost bound it.
+    fn has_own_timeout(&self) -> bool {
+        true
     }
 
     fn unusable(&self) -> Option<Fault> {

@@ -20,6 +20,7 @@ mod suspension;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
+use eider_base::waiting::Overloaded;
 use eider_config::ConfigWatch;
 use eider_config::sources::SourceKind;
 use eider_net::stream::{NoAccount, SourceAccounts};
@@ -170,6 +171,9 @@ impl SourcedAccounts {
                 return Err(error.kind(ErrorType::Wait).text(text));
             }
             let found = self.discover(source, account).await;
+            if found.as_ref().is_err_and(Fault::is_overload) {
+                source.unknown.take_back(sender);
+            }
             if found.map_err(|_| temporary_error())? != Some(false) {
                 source.unknown.take_back(sender);
             }
@@ -305,11 +309,16 @@ impl SourceAccounts for SourcedAccounts {
         &'a self,
         account: &'a BareJid,
         login: &'a mut LoginRecord,
-    ) -> BoxFuture<'a, ()> {
+    ) -> BoxFuture<'a, Result<(), Overloaded>> {
         Box::pin(async move {
-            if let Err(fault) = self.check_at_login(account, login).await {
-                tracing::info!(%account, %fault, "cannot check an account with its source at a login");
+            match self.check_at_login(account, login).await {
+                Ok(()) => {}
+                Err(fault) if fault.is_overload() => return Err(Overloaded),
+                Err(fault) => {
+                    tracing::info!(%account, %fault, "cannot check an account with its source at a login");
+                }
             }
+            Ok(())
         })
     }
 

@@ -122,7 +122,7 @@ impl Negotiation<'_> {
                 // A `Person` comes from an external account source. `vouched` creates its account if necessary.
                 let login = match owner {
                     KeyOwner::Account(mut login) => {
-                        self.check(&account).confirm(&mut login).await;
+                        self.check(&account).confirm(&mut login).await?;
                         *login
                     }
                     KeyOwner::Person(person) => self.check(&account).vouched(&person).await?,
@@ -206,7 +206,7 @@ impl Negotiation<'_> {
         let login = self.check(&account).look_up().await?;
         match login {
             Some(mut login) => {
-                self.check(&account).confirm(&mut login).await;
+                self.check(&account).confirm(&mut login).await?;
                 self.admit(account, Mechanism::External, Some(login))
             }
             None => Err(Refusal::malformed(Failure::NotAuthorized)

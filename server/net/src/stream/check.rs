@@ -105,7 +105,7 @@ impl LoginCheck<'_> {
         }
         let device_password_id = self.device_password(login.as_ref(), &password).await?;
         if let Some(mut login) = login.take_if(|_| device_password_id.is_some()) {
-            self.confirm(&mut login).await;
+            self.confirm(&mut login).await?;
             return Ok((login, device_password_id));
         }
         // Never send a device password to the source, where a revoked one would count towards the account's lockout.

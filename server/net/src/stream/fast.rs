@@ -166,7 +166,7 @@ impl Negotiation<'_> {
         // The limit on logins per minute applies to tokens too. `confirm` checks that the account source, if there is one, still
         // accepts the account.
         self.check(&account).begin()?;
-        self.check(&account).confirm(&mut login).await;
+        self.check(&account).confirm(&mut login).await?;
         let mut verified = self.admit(account, mechanism, Some(login))?;
         verified.device_password = device;
         Ok((verified, UsedToken { client, expiry }, answer))

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use eider_base::metrics::LoginOutcome;
+use eider_base::waiting::Overloaded;
 use eider_config::Host;
 use eider_config::sources::{OfferScram, SourceKind};
 use eider_sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps, Unchecked};
@@ -17,6 +18,7 @@ use super::check::{LoginCheck, throttled};
 use super::connection::{NegotiationEnd, stream_error};
 use super::negotiation::Negotiation;
 use super::sasl::Refusal;
+use crate::access::overload;
 
 /// Manages the local accounts of users from an account source.
 pub trait SourceAccounts: Send + Sync {
@@ -32,8 +34,12 @@ pub trait SourceAccounts: Send + Sync {
     ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>>;
 
     /// Asks the source about an account that the periodic check may have skipped, and updates the account and `login` accordingly.
-    fn confirm<'a>(&'a self, account: &'a BareJid, login: &'a mut LoginRecord)
-    -> BoxFuture<'a, ()>;
+    /// Fails if the source is too busy, because a crowd must not let in somebody whom it has disabled.
+    fn confirm<'a>(
+        &'a self,
+        account: &'a BareJid,
+        login: &'a mut LoginRecord,
+    ) -> BoxFuture<'a, Result<(), Overloaded>>;
 }
 
 /// Why somebody whom the source knows gets no account.
@@ -153,7 +159,7 @@ impl LoginCheck<'_> {
 
     /// Checks with the source that the account is still valid, after a login in which the source had no part, such as one with a
     /// device password. Only an HTTP source needs this: it is polled only for accounts with a session or a push registration.
-    pub async fn confirm(&self, login: &mut LoginRecord) {
+    pub async fn confirm(&self, login: &mut LoginRecord) -> Result<(), Refusal> {
         let is_partly_polled = |host: &Host| {
             host.source.kind == Some(SourceKind::Http) && host.source.recheck_seconds > 0
         };
@@ -163,15 +169,22 @@ impl LoginCheck<'_> {
             .is_some_and(is_partly_polled)
             && !login.has_push
         {
-            self.parts.accounts.confirm(self.account, login).await;
+            let confirmed = self.parts.accounts.confirm(self.account, login).await;
+            confirmed.map_err(|overloaded| self.outage(&overloaded.into()))?;
         }
+        Ok(())
     }
 
     /// The refusal if the source cannot answer. The reason is only logged, because it may name internal addresses.
     pub fn outage(&self, fault: &Fault) -> Refusal {
-        tracing::info!(account = %self.account, %fault, "the account source gave no answer for a login");
+        let text = if fault.is_overload() {
+            overload::REFUSAL_TEXT
+        } else {
+            tracing::info!(account = %self.account, %fault, "the account source gave no answer for a login");
+            "the server cannot check passwords now, try again later"
+        };
         Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
-            .text("the server cannot check passwords now, try again later")
+            .text(text)
             .account(self.account)
     }
 

@@ -128,7 +128,7 @@ impl WebLogin<'_> {
         let (config, mut attempt) = (self.config()?, None);
         let check = self.check(&config, &mut attempt);
         let mut login = check.look_up().await?.ok_or(WebRefusal::Wrong)?;
-        check.confirm(&mut login).await;
+        check.confirm(&mut login).await?;
         check.allow(Mechanism::Plain, Some(&login))?;
         Ok(login)
     }

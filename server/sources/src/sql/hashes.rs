@@ -10,7 +10,6 @@ use base64::engine::general_purpose::STANDARD;
 use eider_xmpp::payload::vcard::hex;
 use eider_xmpp::sasl::{ScramHash, ScramKeys, prepare_password};
 use sha_crypt::ShaCrypt;
-use tokio::sync::Semaphore;
 
 use super::wordpress;
 use crate::Fault;
@@ -40,9 +39,6 @@ const LABELS: [&str; 11] = [
     "{ARGON2I}",
     "{ARGON2ID}",
 ];
-
-/// Limits the threads and the memory that all hosts together spend on hashing.
-static HASHING: Semaphore = Semaphore::const_new(4);
 
 #[derive(Clone)]
 pub(super) enum Hash {
@@ -119,20 +115,8 @@ impl Hash {
         }
     }
 
-    /// Whether the password matches. The hashing runs on a blocking thread.
-    pub(super) async fn verify(self, password: &str) -> Result<bool, Fault> {
-        let (permit, password) = (HASHING.acquire().await, password.to_owned());
-        let work = move || {
-            // The work cannot be cancelled, so it keeps its permit even if the caller gives up.
-            let _permit = permit;
-            self.verify_now(&password)
-        };
-        tokio::task::spawn_blocking(work)
-            .await
-            .map_err(Fault::new)?
-    }
-
-    fn verify_now(&self, password: &str) -> Result<bool, Fault> {
+    /// Whether the password matches. This blocks for up to seconds.
+    pub(super) fn verify(&self, password: &str) -> Result<bool, Fault> {
         let bytes = password.as_bytes();
         match self {
             _ if bytes.len() > PASSWORD_BYTES_MAX => Ok(false),
@@ -287,8 +271,8 @@ mod tests {
     fn hashes_of_other_programs_are_verified() {
         for text in HASHES {
             let hash = Hash::parse(text).unwrap();
-            assert_eq!(hash.verify_now("pencil"), Ok(true), "{text}");
-            assert_eq!(hash.verify_now("pencil "), Ok(false), "{text}");
+            assert_eq!(hash.verify("pencil"), Ok(true), "{text}");
+            assert_eq!(hash.verify("pencil "), Ok(false), "{text}");
         }
     }
 

@@ -179,8 +179,8 @@ impl SourcedAccounts {
                 // `discover` looks the name up in the source, and creates the account if the source knows it.
                 match self.discover(source, &account).await {
                     Ok(_) => login = self.read(&account).await.map_err(Fault::new)?,
-                    // The query has timed out, which is a problem of the whole source and not of this entry.
-                    Err(fault) if source.is_slow() => return Err(fault),
+                    // The query has timed out or found no place, which concerns the whole source and not this entry.
+                    Err(fault) if source.is_slow() || fault.is_overload() => return Err(fault),
                     // One bad entry, such as a duplicate name, must not hold up the others.
                     Err(fault) => {
                         tracing::info!(%account, %fault, "cannot create the account of a listed user")

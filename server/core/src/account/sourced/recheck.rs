@@ -218,7 +218,7 @@ impl SourcedAccounts {
         let seems_broken = !pass.source_works
             && pass.deferred_disables > 0
             && (pass.deferred_disables >= IMPLAUSIBLE_MISSING_ACCOUNTS
-                || !(is_provider || passes_test(source).await));
+                || !(is_provider || passes_test(source).await?));
         let suspected_fault = seems_broken.then(|| {
             Fault::new(if is_provider {
                 REFUSES_ALL
@@ -416,11 +416,14 @@ impl SourcedAccounts {
     }
 }
 
-/// Whether the source passes the test of `eider check`.
-async fn passes_test(source: &HostSource) -> bool {
+/// Whether the source passes the test of `eider check`. An error if it is too busy to be tested.
+async fn passes_test(source: &HostSource) -> Result<bool, Fault> {
     let probe = |source: Arc<dyn Source>| async move { source.probe(&Steps::default()).await };
     // The test may take three times `timeout_ms`.
-    source.ask(3, probe).await.is_ok()
+    match source.ask(3, probe).await {
+        Err(fault) if fault.is_overload() => Err(fault),
+        tested => Ok(tested.is_ok()),
+    }
 }
 
 fn checked_hosts(config: &Config) -> Vec<(String, SourceSettings)> {
