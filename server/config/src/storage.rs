@@ -46,7 +46,7 @@ section! {
         #[option(restart, counted_per_member, range(1..=1_000))]
         pub console_connections: u32 = 1,
         /// Timeout of a database request, in milliseconds, from 100 to 4,500. After it, the client gets `resource-constraint`.
-        /// On PostgreSQL, the wait for a free connection does not count.
+        /// The wait for a free connection does not count, except for writes to SQLite.
         // The maximum ensures that clients get an answer within 5 s, even if the database hangs.
         #[option(restart, range(100..=4_500))]
         pub deadline_ms: u32 = 4_000,

@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use rusqlite::{Connection, ErrorCode};
 use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::archive_commit::{WORDS_STEP_TEXTS, index_words};
 use super::damage::DamageRecord;
@@ -23,6 +24,9 @@ use crate::{Error, PoolState};
 const QUEUE_CALLS_MAX: usize = 4096;
 /// The maximum number of writes that share a transaction.
 const GROUP_WRITES_MAX: usize = 64;
+
+/// A write that begins late has at least this long. With the highest deadline, its caller still gets an answer within 5 s.
+const WRITE_TIME_MIN: Duration = Duration::from_millis(400);
 
 /// The process's exit code after an I/O error in a commit (`EX_IOERR` of sysexits).
 const EXIT_DISK_FAILED: i32 = 74;
@@ -42,16 +46,55 @@ pub(crate) struct WriterState {
     pub unindexed: u32,
 }
 
-/// The progress of a write, which determines the error if its caller times out.
+/// The progress of a read or a write, which determines the error if its caller times out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     Queued,
     Cancelled,
-    Running,
+    Running { since: Instant },
 }
 
-/// The stage of a write, shared between the writer thread and the caller.
+impl Stage {
+    /// Returns false if the caller has cancelled the work.
+    fn begin(&mut self) -> bool {
+        if *self == Stage::Queued {
+            *self = Stage::Running {
+                since: Instant::now(),
+            };
+        }
+        *self != Stage::Cancelled
+    }
+}
+
+/// The stage of a read or a write, shared between its thread and the caller.
 pub(crate) type StageCell = Arc<Mutex<Stage>>;
+
+/// Waits for an answer until `deadline`, or else cancels the work. Work that has begun by then gets `work_time` from its start:
+/// behind a long queue, all work begins just before its deadline, and would be done for nobody.
+async fn wait_for_answer(
+    mut answered: oneshot::Receiver<Result<Erased, Error>>,
+    stage: &StageCell,
+    deadline: Duration,
+    work_time: Duration,
+) -> Option<Result<Erased, Error>> {
+    let answer = match timeout(deadline, &mut answered).await {
+        Ok(answer) => answer,
+        Err(_) => timeout_at(cancel(stage)? + work_time, answered)
+            .await
+            .ok()?,
+    };
+    Some(answer.unwrap_or_else(|_| Err(Error::Unavailable("database is closed".into()))))
+}
+
+/// Cancels work that is still queued. Otherwise returns when it began.
+fn cancel(stage: &StageCell) -> Option<Instant> {
+    let mut stage = stage.lock();
+    if let Stage::Running { since } = *stage {
+        return Some(since);
+    }
+    *stage = Stage::Cancelled;
+    None
+}
 
 /// The future result of a read or a write.
 pub(crate) type Outcome<'a, T> = BoxFuture<'a, Result<T, Error>>;
@@ -95,11 +138,7 @@ where
     D: FnOnce(Result<T, Error>) + Send,
 {
     fn begin(&mut self) -> bool {
-        let mut stage = self.stage.lock();
-        if *stage == Stage::Queued {
-            *stage = Stage::Running;
-        }
-        *stage == Stage::Running
+        self.stage.lock().begin()
     }
 
     fn run(&mut self, connection: &Connection, state: &mut WriterState) -> bool {
@@ -231,11 +270,9 @@ impl Writer {
         let stage: StageCell = Arc::new(Mutex::new(Stage::Queued));
         let (answer, answered) = oneshot::channel();
         self.submit(stage.clone(), work, move |result| drop(answer.send(result)))?;
-        match tokio::time::timeout(self.0.deadline, answered).await {
-            Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(Error::Unavailable("database is closed".into())),
-            Err(_) => Err(cancel_write(&stage)),
-        }
+        let deadline = self.0.deadline;
+        let answer = wait_for_answer(answered, &stage, deadline, WRITE_TIME_MIN.min(deadline));
+        answer.await.unwrap_or_else(|| Err(cancel_write(&stage)))
     }
 
     pub(crate) fn waiting(&self) -> u32 {
@@ -249,12 +286,10 @@ impl Writer {
 
 /// Cancels a write unless it has begun, and returns the error for its caller.
 pub(crate) fn cancel_write(stage: &StageCell) -> Error {
-    let mut stage = stage.lock();
-    if *stage == Stage::Running {
-        return Error::Unknown("the disk is not responding".into());
+    match cancel(stage) {
+        Some(_) => Error::Unknown("the disk is not responding".into()),
+        None => Error::Unavailable("the database is busy".into()),
     }
-    *stage = Stage::Cancelled;
-    Error::Unavailable("the database is busy".into())
 }
 
 fn write_loop(
@@ -444,7 +479,7 @@ impl Readers {
         })
     }
 
-    /// Runs `work` on a snapshot; past the deadline it is interrupted.
+    /// Runs `work` on a snapshot. The deadline limits the wait for a connection, and then again the work.
     pub(crate) fn run<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
@@ -459,19 +494,18 @@ impl Readers {
         let deadline = self.threads.deadline;
         let turn_time = self.turn_time.clone();
         let damage = self.threads.damage.clone();
+        let stage: StageCell = Arc::new(Mutex::new(Stage::Queued));
+        let shared_stage = stage.clone();
         self.threads.send(Box::new(move |connection| {
-            if !answer.is_closed() {
+            if !answer.is_closed() && shared_stage.lock().begin() {
                 let began = std::time::Instant::now();
                 let result = interruptible(connection, deadline, work);
                 turn_time.record(began.elapsed());
                 drop(answer.send(result.inspect_err(|failure| damage.notice(failure))));
             }
         }))?;
-        match tokio::time::timeout(deadline, answered).await {
-            Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(Error::Unavailable("database is closed".into())),
-            Err(_) => Err(Error::Unavailable("the database is busy".into())),
-        }
+        let answer = wait_for_answer(answered, &stage, deadline, deadline).await;
+        answer.unwrap_or_else(|| Err(Error::Unavailable("the database is busy".into())))
     }
 
     pub(crate) fn state(&self, name: &'static str) -> PoolState {
@@ -513,4 +547,33 @@ fn interruptible(
         connection.execute_batch("COMMIT").map_err(error)?;
     }
     result
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    const DEADLINE: Duration = Duration::from_secs(4);
+
+    #[tokio::test(start_paused = true)]
+    async fn work_that_begins_late_has_its_own_time() {
+        for (queued, working, is_answered) in [(3, 3, true), (3, 5, false), (5, 0, false)] {
+            let stage: StageCell = Arc::new(Mutex::new(Stage::Queued));
+            let (answer, answered) = oneshot::channel();
+            let thread = async {
+                sleep(Duration::from_secs(queued)).await;
+                assert_eq!(stage.lock().begin(), queued < DEADLINE.as_secs());
+                sleep(Duration::from_secs(working)).await;
+                drop(answer.send(Ok(erase(()))));
+            };
+
+            let (found, ()) = tokio::join!(
+                wait_for_answer(answered, &stage, DEADLINE, DEADLINE),
+                thread
+            );
+            assert_eq!(found.is_some(), is_answered);
+        }
+    }
 }
