@@ -79,7 +79,7 @@ pub enum FailureKind {
     Forbidden,
     /// An HTTP request has no valid token or console session. Members never send this to each other.
     Unauthenticated,
-    /// Too many attempts from the caller's address have failed. Members never send this to each other.
+    /// Too many requests are running, or too many from the caller's address have failed. Members never send this to each other.
     Throttled,
     /// The member that ran the request stopped before it replied, so the request may or may not have taken effect. Members of
     /// the previous release are never sent this.

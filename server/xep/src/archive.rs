@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use eider_base::waiting::{Overloaded, Place, Queue, WAIT_MAX, wait_for};
 use eider_config::{ArchiveDefault as HostDefault, ArchiveForce, Config, Feature, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id, imported_time};
@@ -221,8 +222,20 @@ impl Archives {
         }
     }
 
+    /// Waits until the account has fewer than `archive.queries_per_account` queries in progress.
+    pub(crate) async fn turn(
+        &self,
+        config: &Config,
+        account: AccountId,
+        name: &str,
+    ) -> Result<Place, Overloaded> {
+        let limiter = self.limiter(account, config.archive.queries_per_account);
+        let turn = wait_for(Queue::Archive, name, WAIT_MAX, limiter.acquire_owned()).await?;
+        Ok(turn.expect("a limiter is never closed"))
+    }
+
     /// The semaphore that limits an account's concurrent queries.
-    pub(crate) fn limiter(&self, account: AccountId, at_once: u32) -> Arc<Semaphore> {
+    fn limiter(&self, account: AccountId, at_once: u32) -> Arc<Semaphore> {
         let mut limiters = self.limiters.lock();
         if let Some(limiter) = limiters.get(&account).and_then(Weak::upgrade) {
             return limiter;
@@ -273,8 +286,9 @@ impl Archives {
             .max(request.hidden_up_to)
             .max(deleted.up_to(with));
         let requester = request.session.account.unwrap_or(request.owner);
-        let limiter = self.limiter(requester, request.config.archive.queries_per_account);
-        let _turn = limiter.acquire().await;
+        let _turn = self
+            .turn(request.config, requester, request.archive.as_str())
+            .await?;
         if readers::is_requested(request, &query) {
             let found = readers::query(self, request, &filter, page).await;
             let (found, readers) = found.map_err(|error| storage_error(&error))?;

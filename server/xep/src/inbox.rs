@@ -282,9 +282,10 @@ impl Inbox {
         let id = request.stanza.id().unwrap_or_default();
         let query_id = query.has_messages.then_some(&*id);
 
-        let at_once = request.config.archive.queries_per_account;
-        let limiter = self.archives.limiter(account.id, at_once);
-        let _turn = limiter.acquire().await;
+        let turn = self
+            .archives
+            .turn(&request.config, account.id, request.to.as_str());
+        let _turn = turn.await?;
         let listed = self.list(&request, &account, query.has_all_groups).await?;
         let mut list = listed.items;
         let mut fin = totals(&list);

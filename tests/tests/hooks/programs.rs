@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};
+use futures_util::future::select_all;
 use serde_json::{Value, json};
 
 use super::{fails, until};
@@ -89,6 +90,19 @@ timeout_seconds = 1
 name = 'flood'
 command = ['sh', '-c', 'yes | head -c 1000000']
 "#;
+
+#[tokio::test]
+async fn a_custom_command_without_a_place_is_refused_temporarily() -> Result<()> {
+    let config = "[[commands]]\nname = 'wait'\ncommand = ['sleep', '60']\ntimeout_seconds = 60";
+    let server = Server::start(Kind::Eider, config)?;
+    let token = server.token("app --scope all").await?;
+
+    let call = |_| Box::pin(server.api(&token, "command-run", json!({ "name": "wait" })));
+    let (first, _, _) = select_all((0..9).map(call)).await;
+    assert_eq!(first?.status, 429);
+    // This ends the programs.
+    server.terminate().map(drop)
+}
 
 #[tokio::test]
 async fn custom_commands_run_within_their_limits() -> Result<()> {

@@ -156,9 +156,10 @@ impl Operation for CommandRun {
         let failed =
             |what: String| Failure::new(FailureKind::Failed, format!("the command {name} {what}"));
         let busy = |_| {
-            failed(format!(
-                "was not started, because {RUNNING_MAX} commands are running"
-            ))
+            let what = format!(
+                "the command {name} was not started, because {RUNNING_MAX} commands are running"
+            );
+            Failure::new(FailureKind::Throttled, what).before_running()
         };
         let _permit = RUNNING.try_acquire().map_err(busy)?;
         let seconds = command.timeout_seconds;

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
+use eider_base::waiting::Overloaded;
 use eider_config::ConfigWatch;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -111,7 +112,7 @@ impl RemoteDomains {
         request: impl FnOnce(&str) -> Stanza + Send,
     ) -> Result<Option<Element>, StanzaError> {
         let permit = timeout(REQUEST_TIMEOUT, self.request_permits.acquire()).await;
-        let _permit = permit.map_err(|_| StanzaError::new(StanzaCondition::RemoteServerTimeout))?;
+        let _permit = permit.map_err(|_| Overloaded)?;
         self.ask_now(request).await
     }
 

@@ -30,6 +30,8 @@ use crate::conversations::{self, Conversation, is_local_room, is_message};
 
 /// After this time, a notification is sent without what is still being read from the database.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for the wait before the read of a conversation list begins.
+const READ_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The longest that an alert waits for its badge. It is not zero, because browsers and offline phones get no separate badge.
 const BADGE_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -196,8 +198,8 @@ impl Push {
         account: &Arc<CachedAccount>,
         permits: &Semaphore,
     ) -> Option<Vec<Conversation>> {
+        let _permit = timeout(READ_WAIT_MAX, permits.acquire()).await.ok()?;
         let reading = async {
-            let _permit = permits.acquire().await;
             let tally = self
                 .sees_events(account)
                 .then(|| self.tallies.of(account.id));

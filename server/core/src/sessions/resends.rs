@@ -50,8 +50,11 @@ pub(crate) const RESEND_MAX_AGE: Duration = Duration::from_secs(7_200);
 const CHECK_PERIOD: Duration = Duration::from_secs(300);
 /// Longer than one attempt to read from the database.
 const ATTEMPT_TIME: Duration = Duration::from_secs(90);
-/// Several pages may each wait long for a connection. The attempt must still end before the period of checking does.
-const READ_TIMEOUT: Duration = Duration::from_secs(60);
+/// The longest wait for a turn to read.
+const TURN_WAIT_MAX: Duration = Duration::from_secs(60);
+/// The time that is left for reading after the longest wait. Several pages may each wait long for a connection, but the attempt
+/// must still end before the period of checking does.
+const READ_TIME_MIN: Duration = Duration::from_secs(25);
 /// Senders can wait in their inboxes. If all waited in the pool, the check on a recipient's member would time out behind them, and
 /// its message would bounce.
 const LOADS_MAX: usize = 16;
@@ -398,13 +401,13 @@ impl Resends {
         let keys =
             self.storage
                 .archive_resend_keys(account, REMEMBERED_MESSAGES as u32, Timestamp(0));
-        let reading = async {
-            let _turn = self.loading.acquire().await;
-            futures_util::future::try_join(self.read_archived(account, &suspicion), keys).await
-        };
+        let reading = futures_util::future::try_join(self.read_archived(account, &suspicion), keys);
         let timed_out =
             |_| eider_storage::Error::Unavailable("reading the recent messages timed out".into());
-        let (mut sent, keys) = tokio::time::timeout(READ_TIMEOUT, reading)
+        let deadline = Instant::now() + TURN_WAIT_MAX + READ_TIME_MIN;
+        let turn = tokio::time::timeout(TURN_WAIT_MAX, self.loading.acquire()).await;
+        let _turn = turn.map_err(timed_out)?;
+        let (mut sent, keys) = tokio::time::timeout_at(deadline, reading)
             .await
             .map_err(timed_out)??;
 

@@ -79,9 +79,10 @@ impl Inbox {
         account: &CachedAccount,
         chat: &BareJid,
     ) -> Result<Conversation, StanzaError> {
-        let at_once = request.config.archive.queries_per_account;
-        let limiter = self.archives.limiter(account.id, at_once);
-        let _turn = limiter.acquire().await;
+        let turn = self
+            .archives
+            .turn(&request.config, account.id, request.to.as_str());
+        let _turn = turn.await?;
         let service = &self.conversations;
         let listing = if groups::is_requested(&request.payload) {
             service.list_with_groups(&request.config, account, account.states())

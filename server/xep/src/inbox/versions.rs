@@ -102,9 +102,10 @@ impl Inbox {
             buckets.entry(sum.bucket).or_default().client_sum = sum.hash;
         }
 
-        let at_once = request.config.archive.queries_per_account;
-        let limiter = self.archives.limiter(account.id, at_once);
-        let _turn = limiter.acquire().await;
+        let turn = self
+            .archives
+            .turn(&request.config, account.id, request.to.as_str());
+        let _turn = turn.await?;
         let has_all_groups = groups::is_requested(&request.payload);
         let listed = self.list(&request, &account, has_all_groups).await?;
         let versions = self.versions(&account, &listed.items).await?;

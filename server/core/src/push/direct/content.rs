@@ -29,6 +29,8 @@ use crate::push::summary::{FIELD_BYTES_MAX, RING_SECONDS, Silent, Summary, descr
 const TTL_SECONDS: i64 = 7 * 86_400;
 /// After this time, a notification is sent without the details that are still being read from the database.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for the wait before that read begins.
+const LOOKUP_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The most notifications of a service for which the database is read at once. Logins use the same connections.
 const LOOKUPS_MAX: usize = 4;
 const CACHED_ROOMS_MAX: usize = 1_024;
@@ -210,11 +212,10 @@ impl Lookups {
 
     /// Runs a lookup in its turn. Returns `None` if that takes too long.
     async fn run<T>(&self, lookup: impl Future<Output = Option<T>>) -> Option<T> {
-        let in_turn = async {
-            let _permit = self.permits.acquire().await;
-            lookup.await
-        };
-        timeout(LOOKUP_TIMEOUT, in_turn).await.ok().flatten()
+        let _permit = timeout(LOOKUP_WAIT_MAX, self.permits.acquire())
+            .await
+            .ok()?;
+        timeout(LOOKUP_TIMEOUT, lookup).await.ok().flatten()
     }
 }
 
