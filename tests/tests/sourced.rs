@@ -114,7 +114,7 @@ async fn failure(server: &Server, user: &str, password: &str) -> Result<String> 
 }
 
 /// Logs anna in with SASL2. Returns her resumable session, and the initial response for a login with her token.
-async fn with_token(server: &Server) -> Result<(Client, String)> {
+pub async fn with_token(server: &Server) -> Result<(Client, String)> {
     let plain = BASE64.encode(format!("\0anna\0{PASSWORD}"));
     let request = format!("<request-token xmlns='{FAST}' mechanism='HT-SHA-256-NONE'/>");
     let (client, success) = one_round_trip(server, "PLAIN", &plain, &request).await?;
