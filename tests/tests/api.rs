@@ -6,6 +6,7 @@ mod front_ends;
 mod idempotency;
 mod presence;
 mod remote;
+mod request_ids;
 mod requests;
 
 use std::io::Write as _;

@@ -5,6 +5,7 @@ mod arguments;
 mod call;
 mod components;
 mod endpoint;
+mod exchange;
 mod idempotency;
 mod openapi;
 mod pages;
@@ -25,6 +26,7 @@ use utoipa::ToSchema;
 
 pub use self::arguments::{Arguments, url};
 pub use self::endpoint::{Endpoint, PAGE_MAX};
+pub use self::exchange::Exchange;
 pub use self::idempotency::sweep_keys;
 pub use self::pages::position;
 pub use self::problem::{Problem, problem};

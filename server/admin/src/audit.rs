@@ -40,6 +40,49 @@ const REFUSALS_WINDOW: Duration = Duration::from_hours(24);
 /// The number of refusals by the caller's name.
 static REFUSALS: LazyLock<Mutex<Windows<String>>> = LazyLock::new(Mutex::default);
 
+/// The length of an entry's own id: 14 hexadecimal digits of the time, and 8 random ones.
+const ID_DIGITS: usize = 22;
+
+/// Identifies an API request in its response, the server's log and the audit log.
+///
+/// It has the form of an entry's id. The ids of the request's entries begin with it and are longer, so they still sort by time,
+/// the primary key finds them, and the table needs no column for it.
+#[derive(Debug, Clone)]
+pub struct RequestId(String);
+
+impl RequestId {
+    pub fn generate() -> Self {
+        Self(with_random_digits(&AuditEntry::id_prefix(
+            clock::timestamp(),
+        )))
+    }
+
+    /// Returns `None` if the text does not have the form of a request id.
+    pub fn parse(text: &str) -> Option<Self> {
+        let is_valid = text.len() == ID_DIGITS && text.chars().all(|c| c.is_ascii_hexdigit());
+        is_valid.then(|| Self(text.to_ascii_lowercase()))
+    }
+
+    /// The API request that has caused an entry, if any.
+    pub fn of(entry: &AuditEntry) -> Option<Self> {
+        let (request, rest) = entry.id.split_at_checked(ID_DIGITS)?;
+        (!rest.is_empty()).then(|| Self(request.to_owned()))
+    }
+
+    /// Makes a new entry one of this request.
+    pub fn mark(&self, entry: &mut AuditEntry) {
+        entry.id = with_random_digits(&self.0);
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+fn with_random_digits(prefix: &str) -> String {
+    format!("{prefix}{:08x}", u32::from_ne_bytes(random::bytes()))
+}
+
 /// The entries that could not be stored yet.
 #[derive(Default)]
 pub struct Backlog(Mutex<VecDeque<AuditEntry>>);
@@ -154,11 +197,7 @@ pub fn entry(
     }
     let at = clock::timestamp();
     AuditEntry {
-        id: format!(
-            "{}{:08x}",
-            AuditEntry::id_prefix(at),
-            u32::from_ne_bytes(random::bytes())
-        ),
+        id: with_random_digits(&AuditEntry::id_prefix(at)),
         at,
         host: None,
         caller,
@@ -224,10 +263,12 @@ fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry 
             .find(|host| caller.hosts.allows(host))
             .or(own.first().map(String::as_str)),
     };
-    AuditEntry {
-        host: host.map(str::to_owned),
-        ..entry(caller.name(), front_end, caller.peer, name, arguments)
+    let mut entry = entry(caller.name(), front_end, caller.peer, name, arguments);
+    entry.host = host.map(str::to_owned);
+    if let Some(request) = &caller.request_id {
+        request.mark(&mut entry);
     }
+    entry
 }
 
 /// Counts a forbidden request against its caller. Beyond `REFUSALS_MAX`, returns the refusal, which is then sent without an audit

@@ -82,6 +82,7 @@ impl Grant {
                 Limit::Only(self.hosts)
             },
             peer: None,
+            request_id: None,
         }
     }
 }

@@ -14,6 +14,9 @@ pub struct Audit {
     /// List only the entries of this host
     #[arg(long)]
     host: Option<String>,
+    /// List only the entries of the API request that had this X-Request-Id
+    #[arg(long, value_name = "ID")]
+    request_id: Option<String>,
     /// Continue after the entry with this id
     #[arg(long, value_name = "ID")]
     after: Option<String>,
@@ -26,11 +29,13 @@ pub struct Audit {
 ///
 /// # Errors
 /// If the arguments are wrong, or the database fails.
-pub async fn run(global: &Global, Audit { host, after, limit }: Audit) -> Result<(), Failure> {
+pub async fn run(global: &Global, arguments: Audit) -> Result<(), Failure> {
+    let limit = arguments.limit;
     // Request one entry more than the limit, to find out whether the list continues.
     let request = AuditList {
-        host,
-        after,
+        host: arguments.host,
+        request_id: arguments.request_id,
+        after: arguments.after,
         limit: Some(limit + 1),
     };
     let mut entries = ask(global, request).await?;
@@ -61,6 +66,7 @@ fn row(entry: AuditInfo) -> Vec<String> {
     let arguments = arguments.map(|(name, value)| format!("{name}={value}"));
     let details: Vec<_> = arguments
         .chain(entry.detail.map(|detail| format!("({detail})")))
+        .chain(entry.request_id.map(|id| format!("[request {id}]")))
         .collect();
     // A caller chose these texts, which must not control the terminal or reorder the line.
     let escape = |c: char| match c {

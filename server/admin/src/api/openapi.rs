@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use utoipa::PartialSchema;
 
 use super::components::{Components, type_name};
+use super::exchange::REQUEST_ID_HEADER;
 use super::idempotency::KEY_BYTES;
 use super::problem::PROBLEM_JSON;
 use super::schema::{fields, type_of};
@@ -52,7 +53,7 @@ fn build(named: &mut Components) -> Value {
         let content = json!({ PROBLEM_JSON: { "schema": problem } });
         (
             status.to_string(),
-            json!({ "description": description, "content": content }),
+            json!({ "description": description, "headers": headers(), "content": content }),
         )
     };
     json!({
@@ -70,6 +71,12 @@ fn build(named: &mut Components) -> Value {
             "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } },
         },
     })
+}
+
+/// The headers of every response.
+fn headers() -> Value {
+    let description = "The id of this request in the server's log and in the audit log.";
+    json!({ REQUEST_ID_HEADER: { "description": description, "schema": { "type": "string" } } })
 }
 
 fn paths(named: &mut Components) -> Map<String, Value> {
@@ -93,7 +100,7 @@ fn operation(endpoint: &Endpoint, named: &mut Components) -> Value {
         "summary": endpoint.entry.summary.trim(),
         "tags": [declaration.area],
         "security": [{ "token": [declaration.scope()] }],
-        "responses": { "200": { "description": "Success.", "content": content } },
+        "responses": { "200": { "description": "Success.", "headers": headers(), "content": content } },
     });
     for (status, _) in ERRORS {
         operation["responses"][*status] =

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::{Context, Declaration, Entry, Limit, Needs, Operation, Paging};
 use crate::accounts::date;
+use crate::audit::RequestId;
 use crate::protocol::{Failure, FailureKind};
 
 const DEFAULT_ENTRIES: u32 = 100;
@@ -20,6 +21,8 @@ inputs! {
     pub struct AuditList {
         /// Only the entries of this host, which may have been removed; by default, all.
         pub host: Option<String>,
+        /// Only the entries of the API request that had this `X-Request-Id`.
+        pub request_id: Option<String>,
         /// Continues after the entry with this id.
         pub after: Option<String>,
         /// The maximum number to list: 100 by default, and at most 1,001.
@@ -50,11 +53,15 @@ pub struct AuditInfo {
     pub outcome: String,
     /// The reason for a refusal, or the kind of a failure.
     pub detail: Option<String>,
+    /// The `X-Request-Id` of its API request; null for other front ends.
+    #[serde(default)]
+    pub request_id: Option<String>,
 }
 
 impl From<AuditEntry> for AuditInfo {
     fn from(entry: AuditEntry) -> Self {
         Self {
+            request_id: RequestId::of(&entry).map(|id| id.as_str().to_owned()),
             id: entry.id,
             at: date(entry.at),
             caller: entry.caller,
@@ -101,13 +108,21 @@ impl Operation for AuditList {
                 "`after` is not the id of an audit entry",
             ));
         }
-        // Without `after`, start at the newest entry: ids are hexadecimal, so all of them sort before "g".
-        let before = self.after.as_deref().unwrap_or("g");
+        let parse = |text: &str| {
+            RequestId::parse(text)
+                .ok_or_else(|| Failure::usage(format!("{text:?} is not a request id")))
+        };
+        let request = self.request_id.as_deref().map(parse).transpose()?;
+        let prefix = request.as_ref().map_or("", RequestId::as_str);
+        // Without `after`, start at the newest entry with that prefix: ids are hexadecimal, so all digits sort before "g".
+        let end = format!("{prefix}g");
+        let before = self.after.as_deref().unwrap_or(&end).min(&end);
         let limit = self.limit.unwrap_or(DEFAULT_ENTRIES).min(ENTRIES_MAX);
         let mut entries = context
             .storage()
             .audit_list(host.as_deref(), before, limit)
             .await?;
+        entries.retain(|entry| entry.id.starts_with(prefix));
         // If the host was erased and added again, its new administrators must not see the previous owner's entries.
         if context.caller.hosts != Limit::All
             && let Some(host) = &host

@@ -10,6 +10,7 @@ use eider_xmpp::jid::Jid;
 use serde_json::Value;
 
 use super::{Declaration, FrontEnd};
+use crate::audit::RequestId;
 use crate::protocol::{Failure, FailureKind};
 
 /// Grants every scope except [`ARCHIVE_SCOPE`].
@@ -74,6 +75,8 @@ pub struct Caller {
     pub hosts: Limit,
     /// The client's address, if the request came over the network.
     pub peer: Option<IpAddr>,
+    /// The id of its request, if that came through the API.
+    pub request_id: Option<RequestId>,
 }
 
 impl Caller {
@@ -89,6 +92,7 @@ impl Caller {
             scopes: Limit::All,
             hosts: Limit::All,
             peer: None,
+            request_id: None,
         }
     }
 
@@ -107,6 +111,7 @@ impl Caller {
             scopes: Limit::All,
             hosts: Limit::Only(Vec::from_iter(is_admin.then(|| host.to_owned()))),
             peer: session.peer(),
+            request_id: None,
         }
     }
 

@@ -15,6 +15,7 @@ use axum::http::header;
 use axum::middleware::Next;
 use axum::response::Response;
 use eider_admin::accounts::date;
+use eider_admin::audit::RequestId;
 use eider_admin::grant::{Grant, hash};
 use eider_admin::operations::{Caller, Identity};
 use eider_admin::protocol::{Failure, FailureKind};
@@ -30,6 +31,7 @@ use super::{Internal, Peer, check_address, unauthenticated};
 pub(super) async fn require(
     State(internal): State<Arc<Internal>>,
     Extension(peer): Extension<Peer>,
+    Extension(request_id): Extension<RequestId>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -37,7 +39,7 @@ pub(super) async fn require(
         let failure = unauthenticated("this request needs the header Authorization: Bearer TOKEN");
         return api::problem(&failure.hint("create a token with `eider token add`"));
     };
-    let caller = match authenticate(&internal, &id, peer).await {
+    let caller = match authenticate(&internal, &id, peer, &request_id).await {
         Ok(caller) => caller,
         Err(failure) => return api::problem(&failure),
     };
@@ -45,8 +47,12 @@ pub(super) async fn require(
     // stream when it returns false.
     let checker = internal.clone();
     let is_valid = move || {
-        let (internal, id) = (checker.clone(), id.clone());
-        async move { authenticate(&internal, &id, peer).await.is_ok() }
+        let (internal, id, request_id) = (checker.clone(), id.clone(), request_id.clone());
+        async move {
+            authenticate(&internal, &id, peer, &request_id)
+                .await
+                .is_ok()
+        }
     };
     let response = internal.run_handler(caller, request, next, is_valid).await;
     response.unwrap_or_else(|failure| api::problem(&failure))
@@ -67,7 +73,12 @@ fn token_id(request: &Request) -> Option<String> {
 
 /// Looks a token up, and returns the caller with its rights. A refused token counts against the limit of the peer's address, and
 /// is recorded in the audit log. A database failure does not count.
-async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Caller, Failure> {
+async fn authenticate(
+    internal: &Internal,
+    id: &str,
+    peer: Peer,
+    request_id: &RequestId,
+) -> Result<Caller, Failure> {
     let parts = internal.parts()?;
     if !internal.failures.was_valid(id) {
         internal.check_failures(peer)?;
@@ -108,16 +119,21 @@ async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Calle
         None => internal.failures.set_invalid(id),
     }
     if let Err(failure) = &caller {
-        let entry = audit::entry(
+        let mut entry = audit::entry(
             name,
             "api",
             Some(peer.address.ip()),
             "api-login",
             Value::Null,
         );
+        request_id.mark(&mut entry);
         internal.count_failure(&parts, peer, entry, failure).await;
     }
-    caller
+    let request_id = Some(request_id.clone());
+    caller.map(|caller| Caller {
+        request_id,
+        ..caller
+    })
 }
 
 /// Checks that the access rules allow administration from the peer's address, and that the token exists and has not expired.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
+use eider_admin::api::Exchange;
 use eider_base::metrics::Metrics;
 use eider_base::tasks;
 use eider_config::ProxyHeader;
@@ -80,6 +81,7 @@ struct Service {
     internal: Arc<Internal>,
     probes: Router,
     guarded: Router,
+    metrics: Arc<Metrics>,
 }
 
 /// Serves the internal listener until `Lifecycle::hard_stop` is cancelled, at the end of a shutdown.
@@ -91,9 +93,10 @@ pub fn serve(
     Box::pin(async move {
         let (stop, counts) = (internal.lifecycle.hard_stop().clone(), Counts::default());
         let service = Arc::new(Service {
-            probes: probes::internal(metrics, internal.lifecycle.clone()),
+            probes: probes::internal(metrics.clone(), internal.lifecycle.clone()),
             guarded: internal.routes(),
             internal,
+            metrics,
         });
         while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
             let (socket, address) = match accepted {
@@ -174,6 +177,10 @@ impl Service {
             let Ok(response) = self.probes.clone().oneshot(request).await;
             return response;
         }
+        let exchange = Exchange::begin(request.uri().path(), address.ip(), &self.metrics);
+        if let Some(exchange) = &exchange {
+            request.extensions_mut().insert(exchange.id().clone());
+        }
         let verdict = if in_the_clear && !address.ip().is_loopback() {
             Err("the proxy received this request without TLS; use https://")
         } else {
@@ -188,6 +195,9 @@ impl Service {
             Err(reason) => guard::refusal(request.uri().path(), reason),
         };
         guard::add_headers(response.headers_mut());
+        if let Some(exchange) = exchange {
+            exchange.finish(&mut response);
+        }
         response
     }
 }

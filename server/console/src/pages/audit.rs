@@ -13,6 +13,7 @@ const RECENT: u32 = 8;
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let list = AuditList {
         host: visit.host_or_all(),
+        request_id: visit.query.get("request_id").map(|id| id.trim().to_owned()),
         after: visit.query.owned("after"),
         limit: Some(LIMIT),
     };
@@ -21,12 +22,14 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let summary = "Who changed what, from where, and with what result. Secrets and message texts are not recorded.";
     Ok(Page::new("Audit log", summary)
         .filter(visit.host_filter(true))
+        .filter(Some(visit.filter("request_id", "Request id")))
         .section(Section::new("", table(entries).pages(pages))))
 }
 
 pub async fn recent(visit: &Visit) -> Option<Section> {
     let list = AuditList {
         host: visit.host_or_all(),
+        request_id: None,
         after: None,
         limit: Some(RECENT),
     };
@@ -41,7 +44,10 @@ fn table(entries: Vec<AuditInfo>) -> Table {
             "unknown" => Tone::Warn,
             _ => Tone::Bad,
         };
-        let source = format!("{} {}", one.front_end, one.address.unwrap_or_default());
+        let mut source = format!("{} {}", one.front_end, one.address.unwrap_or_default());
+        if let Some(id) = one.request_id {
+            source += &format!(", request {id}");
+        }
         [
             text(one.operation).note(result::plain(&one.arguments)),
             cell::badge(tone, &one.outcome).note(one.detail.unwrap_or_default()),
