@@ -222,6 +222,33 @@ async fn recent_messages_need_no_archive_database() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_status_of_a_message_names_what_was_not_searched() -> Result<()> {
+    // The ids of the old messages are the MD5 of their number, four times.
+    const FIRST: &str = "c4ca4238a0b923820dcc509a6f75849b";
+    const LAST: &str = "a8c6dd982010fce8701ce1aef8a2d40a";
+    let mut service = Service::start(&["fsync=off"], 0, 6_000).await?;
+    send_message(&mut service.log_in().await?).await?;
+    service.add(1).await?;
+    service.until_moved().await?;
+
+    let expect = |id: &str, state: &str, not_searched: &str| {
+        let command = ["message", "status", "anna@localhost", &id.repeat(4)];
+        let report = service.server.json_rows(&command)?.remove(0);
+        let places = report["not_searched"].to_string();
+        ensure!(
+            report["state"] == state && places.contains(not_searched),
+            "{report}"
+        );
+        Ok(())
+    };
+    expect(LAST, "stored", "[]")?;
+    expect(FIRST, "unknown", "a stanza-id finds those")?;
+    service.archives.server.kill();
+    service.until_up(0).await?;
+    expect(LAST, "unknown", "archive database is unavailable")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removal_waits_for_the_grace_time_but_an_erasure_does_not() -> Result<()> {
     let service = Service::start(&["fsync=off"], 0, 30).await?;
     // This archive database is on the main database's server.

@@ -2,6 +2,7 @@
 //! operation runs on the account's home.
 
 use eider_base::errors::may_have_taken_effect;
+use eider_core::messages::refusals::Reason;
 use eider_storage::Timestamp;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaCondition;
@@ -100,8 +101,12 @@ pub async fn send_again(
         let what = format!("the stanza would be larger than limits.stanza_bytes, which is {limit}");
         return Err(Failure::new(FailureKind::Usage, what));
     }
-    let sent = context.live()?.actor.act(sender, &stanza, repeated).await;
+    let live = context.live()?;
+    let sent = live.actor.act(sender, &stanza, repeated).await;
     sent.map_err(|error| {
+        let refusals = &live.accounts.cache.refusals;
+        refusals.record(sender.as_str(), &stanza, Some(&error), Reason::Unstated);
+
         let kind = match error.condition {
             StanzaCondition::ItemNotFound => FailureKind::NotFound,
             _ if may_have_taken_effect(&error) => FailureKind::OutcomeUnknown,

@@ -12,13 +12,14 @@ const ARGUMENTS: [&str; 16] = [
     "owner", "remove", "room", "sender", "service", "to",
 ];
 /// Operations with an address in another place, and the JSON pointer to it.
-const OTHER_PLACES: [(&str, &str); 7] = [
+const OTHER_PLACES: [(&str, &str); 8] = [
     ("archive-messages", "/with"),
     ("cluster-homes", "/names"),
     ("cluster-pin", "/name"),
     ("component-add", "/component/name"),
     ("component-add", "/component/further_names"),
     ("component-remove", "/name"),
+    ("message-status", "/with"),
     ("user-rebind", "/target"),
 ];
 

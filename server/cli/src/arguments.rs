@@ -58,6 +58,9 @@ enum Command {
     Vcard(crate::vcard::Vcard),
     /// Send a message to a user or a room
     Send(crate::send::Message),
+    /// Find out what has become of a message
+    #[command(subcommand)]
+    Message(crate::message::Message),
     /// Read the archived messages of an account; needs `archive.admin_access` and is audited
     #[command(subcommand)]
     Archive(crate::archive::Archive),
@@ -253,6 +256,7 @@ fn dispatch(global: &Global, command: Command) -> LocalBoxFuture<'_, Result<(), 
         Command::Roster(command) => Box::pin(crate::roster::run(global, command)),
         Command::Vcard(command) => Box::pin(crate::vcard::run(global, command)),
         Command::Send(command) => Box::pin(crate::send::run(global, command)),
+        Command::Message(command) => Box::pin(crate::message::run(global, command)),
         Command::Archive(command) => Box::pin(crate::archive::run(global, command)),
         Command::ArchiveDb(command) => Box::pin(crate::archive_db::run(global, command)),
         Command::Push(command) => Box::pin(crate::push::run(global, command)),

@@ -30,6 +30,7 @@ mod locate;
 mod log;
 mod manual;
 mod member;
+mod message;
 mod metric;
 mod output;
 mod page;

@@ -11,6 +11,7 @@ mod hooks;
 mod host_overview;
 mod hosts;
 mod members;
+mod message_status;
 mod monitoring;
 mod operations;
 mod overview;
@@ -53,6 +54,7 @@ pub const MENU: &[(&str, &[MenuItem])] = &[
         ("/console/accounts", "Accounts", ops::users::UserList::NAME),
         ("/console/groups", "Groups", ops::groups::GroupList::NAME),
         ("/console/sessions", "Sessions", ops::sessions::SessionList::NAME),
+        (message_status::PATH, "Message status", ops::messages::MessageStatus::NAME),
         ("/console/invitations", "Invitations", ops::invitations::InvitationList::NAME),
         ("/console/reports", "Abuse reports", ops::reports::ReportList::NAME),
         ("/console/announcements", "Announcements", ops::notices::NoticeShow::NAME),
@@ -103,6 +105,7 @@ pub fn routes() -> Router {
         .route("/console/hosts/show", page(hosts::show))
         .route("/console/invitations", page(users::invitations))
         .route("/console/members", page(members::list))
+        .route(message_status::PATH, page(message_status::show))
         .route("/console/operations", page(operations::list))
         .route("/console/pubsub", page(rooms::nodes))
         .route("/console/pubsub/show", page(rooms::node))

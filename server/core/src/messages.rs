@@ -9,6 +9,7 @@ pub mod notices;
 pub mod origin_ids;
 pub mod pipeline;
 pub mod recent;
+pub mod refusals;
 pub mod retraction;
 pub mod selection;
 pub mod stanza_ids;

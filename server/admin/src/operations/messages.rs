@@ -1,7 +1,9 @@
-//! Operations that send messages. `acting` sends a stanza on behalf of an account or a host, as a client would.
+//! Operations that send a message, and find out where one is. `acting` sends a stanza on behalf of an account or a host, as a
+//! client would.
 
 mod content;
 mod once;
+mod status;
 
 use std::collections::BTreeMap;
 
@@ -20,11 +22,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::once::KeyedAttempt;
+pub use self::status::{MessageReport, MessageState};
 use super::{Context, Declaration, Entry, Operation, Placement, rooms};
 use crate::acting;
 use crate::protocol::{Failure, FailureKind};
 
-pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<MessageSend>()];
+pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<MessageSend>(), Entry::of::<MessageStatus>()];
 
 inputs! {
     /// Sends a message to a user or a room. It is archived and delivered like any other.
@@ -68,6 +71,27 @@ inputs! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schema(ignore)]
         pub attempt: Option<KeyedAttempt>,
+    }
+
+    /// Shows whether a message is stored, waiting, delivered or refused, without its text.
+    pub struct MessageStatus {
+        /// The account that has sent or should get the message, or a room.
+        pub account: String,
+        /// The message's `id`, origin-id or stanza-id.
+        pub id: String,
+        /// The other account, or the room that the message was sent to. With it, the search reaches further back.
+        pub with: Option<String>,
+    }
+}
+
+impl Operation for MessageStatus {
+    type Output = MessageReport;
+    const DECLARATION: Declaration = Declaration::reads("messages", "message-status").audited();
+    concerns!(account);
+    audit!(account, id, with);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        status::report(self, context).await
     }
 }
 

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use eider_base::errors::unconfirmed;
 use eider_core::messages::message::Message;
+use eider_core::messages::refusals::Reason;
 use eider_core::messages::writer::Writer;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::resends::federation::Seen;
@@ -149,7 +150,7 @@ impl Router {
         decision: BoxFuture<'static, Result<(), StanzaError>>,
     ) -> BoxFuture<'static, StepOutcome> {
         let (resends, writer) = (self.resends.clone(), self.writer.clone());
-        let (from, stanza) = (from.clone(), stanza.clone());
+        let (cache, from, stanza) = (self.cache.clone(), from.clone(), stanza.clone());
         Box::pin(async move {
             let Err(mut error) = decision.await else {
                 return StepOutcome::Reroute;
@@ -166,6 +167,8 @@ impl Router {
                     error = unconfirmed();
                 }
             }
+            let why = Reason::Sender("it did not pass a filter, a spam limit or a contact policy");
+            (cache.refusals).record(from.bare.as_str(), &stanza, Some(&error), why);
             answer(&from, refusal(&stanza, &error));
             StepOutcome::Done
         })

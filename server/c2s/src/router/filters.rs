@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use eider_base::errors::separated;
 use eider_core::destination::Destination;
+use eider_core::messages::refusals::Reason;
 use eider_core::sessions::SessionHandle;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
@@ -122,6 +123,9 @@ impl Router {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
+        let why = Reason::Recipient("a filter or a limit stopped it on arrival");
+        (self.cache.refusals).record(from.bare_str(), stanza, Some(error), why);
+
         // A remote room removes an occupant who answers with an error. An account therefore sends no error for the kinds of
         // stanza that a room may have sent.
         let may_be_from_room = match stanza.kind() {

@@ -22,6 +22,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use eider_base::retry;
+use eider_core::messages::refusals::Reason;
 use eider_core::sessions::control::Control;
 use eider_core::sessions::ledger::Holders;
 use eider_core::sessions::mailbox::{Delivery, Origin, Queued};
@@ -289,6 +290,7 @@ impl Session {
         });
         // Withdrawn and expired messages, and those that the default list now denies, are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
+        expired.iter().for_each(|owed| self.record_discarded(owed));
         self.drain_mailbox();
         // The client has already been sent these messages as results of its archive queries, so they are not sent again. Its
         // acknowledgement of those results pays them.
@@ -305,6 +307,17 @@ impl Session {
             });
         }
         self.request_acknowledgement();
+    }
+
+    /// Records that a message was paid without being delivered, which its row does not show.
+    fn record_discarded(&self, owed: &Owed) {
+        let why = Reason::Recipient(
+            "it had expired, was withdrawn, or was denied by a privacy list when the recipient came online",
+        );
+        if let Some(from) = owed.stanza.from() {
+            let refusals = &self.parts.accounts.refusals;
+            refusals.record(from.bare_str(), &owed.stanza, None, why);
+        }
     }
 
     /// Moves stanzas that arrived before the page was claimed from the mailbox to `behind_catch_up`. In the mailbox, they could

@@ -28,6 +28,7 @@ use crate::account::groups::exempt_server_admin;
 use crate::account::privacy::CachedLists;
 use crate::ban_lists::BanLists;
 use crate::conversations::{NO_STATES, States};
+use crate::messages::refusals::Refusals;
 use crate::peers::{Peers, messages};
 use crate::push::{Devices, Registered};
 use crate::spam::Correspondents;
@@ -277,6 +278,8 @@ pub struct AccountCache {
     pub ban_lists: Arc<BanLists>,
     /// The addresses that have written to accounts that are subject to spam limits.
     pub correspondents: Correspondents,
+    /// The recently refused messages from and to accounts.
+    pub refusals: Refusals,
 }
 
 impl AccountCache {
@@ -293,6 +296,7 @@ impl AccountCache {
             peers,
             registered: Registered::default(),
             correspondents: Correspondents::new(entries),
+            refusals: Refusals::default(),
             ban_lists: Arc::default(),
             barriers: Arc::default(),
         }

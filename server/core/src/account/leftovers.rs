@@ -16,6 +16,7 @@ const SWEEP_STEPS: usize = 100;
 
 /// Deletes the account's abandoned rooms and nodes, and hands over the rooms of which it is the last owner. This must run before
 /// the account is removed, which deletes its affiliations. Returns the hook events for leaving its other rooms.
+/// The refusals in memory that name the account are deleted too.
 ///
 /// # Errors
 /// If storage fails. Running it again continues with what is left.
@@ -25,6 +26,9 @@ pub(super) async fn delete(
     config: &Config,
     account: &str,
 ) -> Result<Vec<HookEvent>, Error> {
+    let (refusals, peers) = (&changes.cache.refusals, &changes.sessions.peers);
+    refusals.forget(peers, account).await;
+
     for host in &config.hosts {
         let service = host.rooms_domain();
         let rooms = storage.room_list_sole(&service, account).await?;

@@ -17,27 +17,30 @@
 mod amp;
 mod outgoing;
 mod privacy;
+mod refusing;
 
 use std::sync::Arc;
 
 use eider_config::{ArchiveDefault, ArchiveForce, Config, Feature, Host};
 use eider_storage::ArchiveDefault as Preference;
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::StanzaCondition;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::amp::can_expire;
 use eider_xmpp::payload::carbons::Copies;
-use eider_xmpp::payload::{hints, offline, visible};
+use eider_xmpp::payload::{hints, offline};
 use eider_xmpp::stanza::{MessageType, Stanza, error_reply};
 use smallvec::SmallVec;
 use tokio::time::Instant;
 
 use self::outgoing::Outgoing;
+use self::privacy::sender_reason;
 use crate::account::cache::{AccountCache, CachedAccount, Counted, MaybeAccount, OfflineLimit};
 use crate::destination::Destination;
 use crate::messages::delivery::{Recipients, Verdict, message_verdict};
 use crate::messages::federation::RemoteDomains;
 use crate::messages::message::{Message, RemoteDelivery, Row};
+use crate::messages::refusals::Reason;
 use crate::push::Wake;
 use crate::roster::Rosters;
 use crate::sessions::Sessions;
@@ -127,7 +130,12 @@ impl Pipeline {
             .and_then(|()| outgoing.apply_sender_rules(stanza))
         {
             Ok(stanza) => stanza,
-            Err(error) => return Next::End(error_reply(&stanza.addressed(from, to), &error)),
+            Err(error) => {
+                let (stanza, refusals) = (stanza.addressed(from, to), &self.cache.refusals);
+                let why = Reason::Sender(sender_reason(&error));
+                refusals.record(from.bare_str(), &stanza, Some(&error), why);
+                return Next::End(error_reply(&stanza, &error));
+            }
         };
         if let Destination::Component(Component::Rooms, host) = destination {
             return self.to_room(host, &outgoing, stanza);
@@ -207,10 +215,12 @@ impl Pipeline {
     fn to_remote_domain(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let sender = Destination::of(out.config, out.from).host();
         let Some(host) = sender else {
-            return refuse(&stanza, StanzaCondition::RemoteServerNotFound);
+            let why = Reason::Sender("its sender is not on this server");
+            return self.refuse(out, &stanza, StanzaCondition::RemoteServerNotFound, why);
         };
         if let Some(condition) = self.remote_domains.forbids(out.from, out.to) {
-            return refuse(&stanza, condition);
+            let why = Reason::Sender("federation is disabled, or not allowed with that domain");
+            return self.refuse(out, &stanza, condition, why);
         }
 
         let rows = match self.rows(host, out, None, &stanza, false) {
@@ -304,13 +314,13 @@ impl Pipeline {
         let kind = stanza.message_type();
         let is_anonymous = to.is_none() && self.sessions.with(out.to.bare_str(), |e| e.is_some());
         if to.is_none() && !is_anonymous {
-            return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+            return self.unavailable(out, &stanza, "the recipient does not exist");
         }
 
         let recipient = to.as_deref();
         if let Some(cached) = recipient {
-            if self.refuses(out, cached, &stanza) {
-                return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+            if let Some(reason) = self.recipient_refusal(out, cached, &stanza) {
+                return self.unavailable(out, &stanza, reason);
             }
             // An account that is under the spam limits remembers who has written to it, so that it may reply.
             self.cache.correspondents.note(cached, out.from, &stanza);
@@ -324,7 +334,7 @@ impl Pipeline {
         let (verdict, reachable) = self.verdict(out.to, kind, store_offline || is_bot);
         let recipients = match verdict {
             Verdict::Deliver(recipients) => recipients,
-            Verdict::Refuse => return refuse_or_wake(host, &self.sessions, out, recipient, stanza),
+            Verdict::Refuse => return self.refuse_or_wake(host, out, recipient, stanza),
             Verdict::Drop => return Next::End(None),
         };
 
@@ -498,15 +508,6 @@ fn within_offline_limits(
     cached.owed.has_room(bytes, &limit, Instant::now())
 }
 
-/// Refuses a message. A headline is always dropped silently, as it is if its addressee is offline (RFC 6121 §8.5.2.2.1).
-/// Otherwise the errors would reveal who has an account and who is blocked.
-fn refuse(stanza: &Stanza, condition: StanzaCondition) -> Next {
-    if stanza.message_type() == MessageType::Headline {
-        return Next::End(None);
-    }
-    Next::End(error_reply(stanza, &StanzaError::new(condition)))
-}
-
 /// The recipient, if it has registered for push notifications and the host has them enabled.
 fn with_push<'a>(host: &Host, recipient: Option<&'a CachedAccount>) -> Option<&'a CachedAccount> {
     recipient.filter(|account| account.push.is_some() && host.has(Feature::Push))
@@ -519,34 +520,6 @@ fn is_local_mention(out: &Outgoing<'_>, stanza: &Stanza) -> bool {
     matches!(sender, Destination::Component(Component::Rooms, _))
         && out.from.is_bare()
         && stanza.has("mentions", ns::MENTIONS)
-}
-
-/// Refuses a message that no resource can get. The exception is a group chat message that a room sends to an offline user whose
-/// device wants push notifications for that room. It is accepted, and only causes the notification.
-fn refuse_or_wake(
-    host: &Host,
-    sessions: &Sessions,
-    out: &Outgoing<'_>,
-    recipient: Option<&CachedAccount>,
-    stanza: Stanza,
-) -> Next {
-    // A backend, which writes from a local bare JID, cannot know who is online. Its typing is accepted, and goes to nobody.
-    let is_from_backend = out.from.is_bare() && out.config.host(out.from.domain()).is_some();
-    if is_from_backend && visible::is_transient(&stanza) {
-        return Next::Deliver(Message::new(stanza, out.from.clone(), out.to.clone()));
-    }
-
-    let is_from_room = out.to.is_bare() && stanza.message_type() == MessageType::Groupchat;
-    let recipient = with_push(host, recipient)
-        .filter(|account| is_from_room && Wake::is_room_named(account, out.from));
-    let Some(account) = recipient else {
-        return refuse(&stanza, StanzaCondition::ServiceUnavailable);
-    };
-    let wakes = Vec::from_iter(Wake::for_absent_member(account, sessions, &stanza));
-    Next::Deliver(Message {
-        wakes,
-        ..Message::new(stanza, out.from.clone(), out.to.clone())
-    })
 }
 
 /// Which messages with one peer an account archives.

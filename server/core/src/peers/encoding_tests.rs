@@ -68,7 +68,7 @@ fn pinned() -> Vec<String> {
 fn messages_and_replies_keep_their_bytes_and_routes() {
     let mut lines = Lines::default();
     for add in [
-        stanzas, presence, rooms, accounts, clients, federation, sessions,
+        stanzas, presence, rooms, accounts, clients, federation, sessions, refusals,
     ] {
         add(&mut lines);
     }
@@ -538,6 +538,14 @@ fn sessions(lines: &mut Lines) {
         }],
     );
     lines.add(messages::RecentMetrics { keys, period }, [reply]);
+}
+
+fn refusals(lines: &mut Lines) {
+    let (address, id) = (bare("a@h"), "1".into());
+    let reply = vec![RefusedMessage::default()];
+    lines.add(messages::RecentRefusals { address, id }, [reply]);
+    let account = bare("a@h");
+    lines.acked(messages::ForgetRefusals { account });
 }
 
 /// Printable ASCII as it is, and every other byte as `\xNN`.

@@ -471,6 +471,12 @@ protocol::messages! {
 
     /// The sender has finished all its writes and is about to exit. It has sent every notification of a change before this one.
     83 => CleanExit {} -> ();
+
+    /// Lists a run's recent refusals of messages from or to `address` with this id. It needs `FeatureLevel::V0_7`.
+    84 => RecentRefusals { address: BareJid, id: String } -> Json<Vec<payload::RefusedMessage>>;
+
+    /// An account has been removed, so no record of a refusal may name it. It needs `FeatureLevel::V0_7`.
+    85 => ForgetRefusals { account: BareJid } -> ();
 }
 
 /// Encodes a message or a reply with postcard.

@@ -308,3 +308,24 @@ impl HostRates {
         self.bytes += other.bytes;
     }
 }
+
+/// A message that was refused or discarded, without its content.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusedMessage {
+    /// In microseconds since 1970.
+    pub at: i64,
+    /// The bare JIDs of its sender and its recipient.
+    pub from: String,
+    pub to: String,
+    pub id: Option<String>,
+    pub origin_id: Option<String>,
+    /// The condition and the text of the error that its sender has got, if any.
+    pub condition: Option<String>,
+    pub text: Option<String>,
+    /// Whether that error leaves open if the message was stored.
+    pub may_have_arrived: bool,
+    /// The rule that has refused it, which only the side that has decided may learn.
+    pub reason: Option<String>,
+    /// Whether the recipient's side has decided.
+    pub is_by_recipient: bool,
+}

@@ -11,10 +11,11 @@ pub struct FeatureLevel(pub u32);
 impl FeatureLevel {
     pub const V0_5: Self = Self(5);
     pub const V0_6: Self = Self(6);
+    pub const V0_7: Self = Self(7);
     /// The oldest version that can run beside this one: the previous release.
     pub const OLDEST: Self = Self::V0_5;
     /// The level of this binary. It rises only with a new message or format.
-    pub const CURRENT: Self = Self::V0_6;
+    pub const CURRENT: Self = Self::V0_7;
 }
 
 impl Peers {

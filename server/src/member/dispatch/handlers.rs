@@ -499,6 +499,21 @@ impl Handle<Dispatcher> for messages::Federation {
     }
 }
 
+impl Handle<Dispatcher> for messages::RecentRefusals {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let refusals = &dispatcher.cache.refusals;
+        receipt.answer(refusals.find(self.address.as_str(), &self.id));
+    }
+}
+
+impl Handle<Dispatcher> for messages::ForgetRefusals {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let refusals = &dispatcher.cache.refusals;
+        refusals.forget_locally(self.account.as_str());
+        receipt.done();
+    }
+}
+
 impl Handle<Dispatcher> for messages::Talkers {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         receipt.answer(dispatcher.parts.sessions.peers.top_talkers());

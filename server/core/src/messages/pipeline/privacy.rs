@@ -42,6 +42,17 @@ fn is_exempt(out: &Outgoing<'_>, stanza: &Stanza, refusal: &Refusal) -> bool {
         })
 }
 
+/// Describes an error of the sender's own rules.
+pub(super) fn sender_reason(error: &StanzaError) -> &'static str {
+    if *error == Refusal::BlockList.own_error() {
+        "the sender has blocked the recipient"
+    } else if *error == Refusal::PrivacyList.own_error() {
+        "the sender's privacy list denies the recipient"
+    } else {
+        "the sender may not write to this address"
+    }
+}
+
 /// Whether a recipient appears offline to the sender only because sessions hide their presence.
 pub(super) struct SeemsOffline {
     /// The addressed resource does.
@@ -71,27 +82,30 @@ impl Pipeline {
             .try_for_each(check)
     }
 
-    /// Whether the recipient refuses the message's sender, or an inviter for whom a room forwards it. A disabled bot refuses
-    /// everybody: its hook must get nothing, and it has no offline delivery.
-    pub(super) fn refuses(
+    /// The reason if the recipient refuses the message's sender, or an inviter for whom a room forwards it. A disabled bot
+    /// refuses everybody: its hook must get nothing, and it has no offline delivery.
+    pub(super) fn recipient_refusal(
         &self,
         out: &Outgoing<'_>,
         account: &CachedAccount,
         stanza: &Stanza,
-    ) -> bool {
+    ) -> Option<&'static str> {
         if account.disabled && out.config.is_bot(out.to.bare_str()) {
-            return true;
+            return Some("the recipient is a disabled bot");
         }
         let list = PrivacyList::At(&self.sessions, out.to, Traffic::Message);
-        let refuses = |sender: &Jid| {
-            account
-                .check(sender, list)
-                .is_err_and(|refusal| !is_exempt(out, stanza, &refusal))
+        let refusal = |sender: &Jid| {
+            let refusal = account.check(sender, list).err();
+            refusal.filter(|refusal| !is_exempt(out, stanza, refusal))
         };
-        refuses(out.from)
-            || invitation_parties(account, stanza, "from")
-                .iter()
-                .any(refuses)
+        let inviters = || invitation_parties(account, stanza, "from");
+        let refusal = refusal(out.from).or_else(|| inviters().iter().find_map(refusal))?;
+        Some(match refusal {
+            Refusal::ContactPolicy => "the recipient's contact policy excludes the sender",
+            Refusal::Barrier => "the recipient's host does not allow messages from the sender",
+            Refusal::BlockList => "the recipient has blocked the sender",
+            Refusal::PrivacyList => "the recipient's privacy list denies the sender",
+        })
     }
 
     pub(super) fn seems_offline(&self, out: &Outgoing<'_>) -> SeemsOffline {
