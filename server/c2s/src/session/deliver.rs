@@ -124,11 +124,8 @@ impl Session {
         if let Some(since) = delivery.held_since.filter(|since| self.is_late(*since)) {
             delivery.stanza = with_delay(delivery.stanza, since, self.handle.bare.domain());
         }
-        if delivery.stanza.is_error()
-            && self.parts.config.borrow().compatibility.legacy_error_codes
-            && let Some(with_code) = error_codes::with_code(&delivery.stanza)
-        {
-            delivery.stanza = with_code;
+        if delivery.stanza.is_error() {
+            self.prepare_error(&mut delivery);
         }
         self.handle
             .about
@@ -158,6 +155,18 @@ impl Session {
             (None, None) => {}
         }
         self.note_progress();
+    }
+
+    /// Records the error for a message as a refusal, and adds the code that old clients need to any error.
+    fn prepare_error(&self, delivery: &mut Delivery) {
+        let (refusals, account) = (&self.parts.accounts.refusals, self.handle.bare.as_str());
+        refusals.record_reply(account, &delivery.stanza, delivery.origin == Origin::Answer);
+
+        if self.parts.config.borrow().compatibility.legacy_error_codes
+            && let Some(with_code) = error_codes::with_code(&delivery.stanza)
+        {
+            delivery.stanza = with_code;
+        }
     }
 
     /// Whether a stanza that has been held back since this time needs a `<delay/>`: it predates the last resumption, or has
