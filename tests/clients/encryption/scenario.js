@@ -113,6 +113,17 @@ async function downloaded(pattern) {
   return `${env.HOME}/${await until("the file is saved", saved)}`;
 }
 
+async function callBriefly(from, to) {
+  const { client } = await person(from.split("@")[0]);
+  const call = { xmlns: "urn:xmpp:jingle-message:0", id: `call-${from}` };
+  const audio = xml("description", { xmlns: "urn:xmpp:jingle:apps:rtp:1", media: "audio" });
+  for (const element of [xml("propose", call, audio), xml("retract", call)]) {
+    const store = xml("store", { xmlns: "urn:xmpp:hints" });
+    await client.send(xml("message", { to, type: "chat" }, element, store));
+  }
+  await client.stop();
+}
+
 const app = startApp();
 const photo = `${env.HOME}/Secret name.png`;
 writeFileSync(photo, PICTURE);
@@ -319,10 +330,17 @@ await step("a logout warns, and removes the browser's keys from the server", asy
   assert.deepEqual(await fingerprints(anna, "Bert"), [fingerprint]);
 });
 await step("an untrusted browser has no keys, and asks before it writes in the clear", async () => {
+  // A call is never encrypted, so it says nothing about the chat.
+  await callBriefly(BERT, ANNA);
+  await callBriefly(ANNA, BERT);
   await bert.press("This is a trusted device");
   await bert.logIn(BERT);
   await bert.open("Anna");
   await bert.reads("log in with “This is a trusted device”");
+  await bert.reads("Voice call", "Missed");
+  await bert.press("Search this chat");
+  await bert.sees("small", "The server does not see your words");
+  await bert.press("Close");
   await bert.say("Secret that he keeps");
   await bert.press("Cancel");
   await bert.say("Public choice");

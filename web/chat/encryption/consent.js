@@ -53,6 +53,10 @@ const askUnencrypted = (reason) =>
 /** @param {string} address */
 export const chatName = (address) => nameOf(address, summaryOf(address).name);
 
+/** Calls and invitations are sent in the clear in every chat. @param {Message} message */
+const isNeverEncrypted = (message) =>
+    isEvent(message) || message.unsupported === 'call' || Boolean(message.invitesTo);
+
 /**
  * Whether somebody's newest message is encrypted. A browser that never had keys has no other sign of an encrypted chat.
  * @param {string} address
@@ -61,7 +65,7 @@ export const chatName = (address) => nameOf(address, summaryOf(address).name);
 export function othersEncrypt(address, messages) {
     const { latest } = summaryOf(address);
     const written = [...messages, ...(latest ? [latest] : [])].filter(
-        (message) => !isEvent(message) && !message.retracted,
+        (message) => !isNeverEncrypted(message) && !message.retracted,
     );
     const newest = new Map(written.map((message) => [message.isOwn || message.nickname, message]));
     // The stored list can have a preview that an earlier visit has decrypted.
