@@ -164,6 +164,15 @@ impl Postgres {
         Ok(postgres)
     }
 
+    /// Like [`Self::start`], for a server that will be [upgraded](Self::upgrade). `pg_upgrade` needs the original `template1`.
+    pub fn start_upgradable(settings: &[&str]) -> io::Result<Postgres> {
+        let postgres = Self::start(settings)?;
+        postgres
+            .has_unused_template1
+            .store(false, Ordering::Relaxed);
+        Ok(postgres)
+    }
+
     /// A server that does not run yet, with an empty data directory.
     fn empty(
         installation: Installation,

@@ -32,8 +32,10 @@ pub(crate) const POOLED: &str = "the database is behind a connection pooler in t
 pub(crate) const RIGHTS_ADVICE: &str = ": the connecting role must own Eider's tables, and be allowed to create more \
      (GRANT USAGE, CREATE ON SCHEMA … TO …); `eider check` tests each right";
 
-/// How often a connection is asked for its backend to detect a pooler.
-const POOLER_PROBES: usize = 3;
+/// The order in which two connections are asked for their backends to detect a pooler. One that prefers the last backend gives it
+/// away at a change of the connection. One that takes turns among its backends (PgBouncer: `server_round_robin`) changes the
+/// backend at a repetition. Other clients can hide only single steps.
+const POOLER_PROBES: [usize; 8] = [0, 1, 1, 0, 0, 1, 1, 0];
 
 /// Part of each error for a connection that PostgreSQL or a pooler has no room for.
 pub(super) const NO_FREE_CONNECTION: &str = "no free connection";
@@ -190,17 +192,16 @@ impl Setup {
         Ok(())
     }
 
-    /// Fails if a pooler lets several connections share one backend, which would make session locks useless. `backend` served
-    /// another connection that is idle now. Such a pooler either gives that backend to a new connection too, or takes turns among
-    /// its backends (PgBouncer: `server_round_robin`).
-    pub(super) async fn check_not_pooled(&self, backend: i32) -> Result<(), Error> {
+    /// Fails unless `idle` and a new connection each keep a backend of their own. Otherwise session locks, settings and prepared
+    /// statements would not work.
+    pub(super) async fn check_not_pooled(&self, idle: &mut PgConnection) -> Result<(), Error> {
         let (mut other, primary_watch) = self.connect().await?;
-        let mut first = None;
-        for _ in 0..POOLER_PROBES {
-            let seen = primary_watch
-                .setup_step(Box::pin(backend_id(&mut other)))
-                .await?;
-            if seen == backend || seen != *first.get_or_insert(seen) {
+        let connections = [idle, &mut other];
+        let mut backends = [None; 2];
+        for index in POOLER_PROBES {
+            let asked = Box::pin(backend_id(&mut *connections[index]));
+            let seen = primary_watch.setup_step(asked).await?;
+            if seen != *backends[index].get_or_insert(seen) || backends[0] == backends[1] {
                 return Err(Error::Other(POOLED.into()));
             }
         }

@@ -103,17 +103,19 @@ pub(super) async fn describe(
     Ok(description)
 }
 
+pub(super) const POOLED_REMEDY: &str =
+    "connect directly, or use session mode (PgBouncer: `pool_mode = session`)";
+
 /// Reports a pooler in transaction mode, or else the rights that the role lacks. It needs no tables, and changes nothing.
 pub(crate) async fn start_findings(config: &PostgresConfig) -> Result<Vec<Finding>, Error> {
     let pool = Postgres::console_pool(config)?;
     let mut pooled = pool.acquire().await?;
-    let backend = pooled.backend_id();
-    match pool.setup.check_not_pooled(backend).await {
+    match pool.setup.check_not_pooled(pooled.connection()).await {
         Err(Error::Other(text)) if text == POOLED => {
             return Ok(vec![finding(
                 "the database is behind a connection pooler in transaction mode".into(),
                 "Eider does not start, because its database locks would not work",
-                "connect directly, or use session mode (PgBouncer: `pool_mode = session`)",
+                POOLED_REMEDY,
             )]);
         }
         checked => checked?,

@@ -10,8 +10,9 @@ use sqlx::AssertSqlSafe;
 use super::accounts::remove_step;
 use super::archive_databases::MOVER_CONNECTIONS;
 use super::archive_databases::snapshot::MovedRows;
+use super::connection::POOLED;
 use super::damage::{REPAIR, count_rows};
-use super::describe::{describe, pooler_finding};
+use super::describe::{POOLED_REMEDY, describe, pooler_finding};
 use super::pool::PooledConnection;
 use super::pubsub_changes::remove_node_step;
 use super::statement::month_of;
@@ -57,6 +58,14 @@ impl Postgres {
         // The writer and a backup need one each. A member also has the pool of `Members`, and its maintenance lock.
         config.login_connections + archive + config.console_connections + 2 + members + mover
     }
+}
+
+fn archive_remedy(problem: &str) -> &'static str {
+    if problem.contains(POOLED) {
+        return POOLED_REMEDY;
+    }
+    "check its dsn in storage.archives, start it, free disk space, or restore its newest backup; to replace it, run \
+     `eider archive-db drain`; if the messages are lost for good, run `eider archive-db accept-loss`"
 }
 
 #[async_trait]
@@ -130,11 +139,17 @@ impl Maintenance for Postgres {
             description.replica_problem = replica.check().await?;
         }
         for database in self.databases.check().await? {
-            description.findings.extend(database.problem.map(|problem| Finding {
-                problem: format!("the archive database {} is unusable: {problem}", database.name),
-                effect: "older messages cannot be read from it or moved to it, and backups can fail".into(),
-                remedy: "check its dsn in storage.archives, start it, free disk space, or restore its newest backup; to replace it, \
-                         run `eider archive-db drain`; if the messages are lost for good, run `eider archive-db accept-loss`".into(),
+            description.findings.extend(database.problem.map(|problem| {
+                Finding {
+                    problem: format!(
+                        "the archive database {} is unusable: {problem}",
+                        database.name
+                    ),
+                    effect:
+                        "older messages cannot be read from it or moved to it, and backups can fail"
+                            .into(),
+                    remedy: archive_remedy(&problem).into(),
+                }
             }));
         }
         if let Some(reason) = self.recorded_damage().await? {

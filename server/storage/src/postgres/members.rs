@@ -16,7 +16,7 @@ use futures_util::future::BoxFuture;
 use sqlx::postgres::PgRow;
 use tokio::time::Instant;
 
-use super::connection::{Setup, backend_id};
+use super::connection::Setup;
 use super::failover::Hosts;
 use super::fence::{self, Membership};
 use super::maintenance::CONSOLE_DEADLINE;
@@ -81,8 +81,7 @@ impl Members {
             let pool = Pool::new("members", setup.clone(), CONNECTIONS, config.deadline);
             // A connection pooler that lets connections share a backend would make the locks useless, so it is refused.
             let mut pooled = pool.acquire().await?;
-            let backend = backend_id(pooled.connection()).await?;
-            setup.check_not_pooled(backend).await?;
+            setup.check_not_pooled(pooled.connection()).await?;
             drop(pooled);
             Ok(Members {
                 pool,

@@ -190,6 +190,11 @@ impl Pool {
         *self.failure.lock() = Some((Instant::now(), failure.clone()));
     }
 
+    /// Makes the pool use none of its current connections again.
+    pub(super) fn replace_connections(&self) {
+        self.generation.fetch_add(1, Ordering::Relaxed);
+    }
+
     pub(super) fn forget_failure(&self) {
         *self.failure.lock() = None;
     }

@@ -442,8 +442,11 @@ impl Task {
         }
         // A pooler such as PgBouncer would make the session's lock useless. For a member, `Members::open` has already checked
         // this; repeating the check would delay the member's first slots.
-        if !self.claimed && !self.setup.is_member() {
-            self.setup.check_not_pooled(self.backend).await?;
+        if !self.claimed
+            && !self.setup.is_member()
+            && let Some(connection) = &mut self.connection
+        {
+            self.setup.check_not_pooled(connection).await?;
         }
         self.claimed = true;
         Ok(())

@@ -18,14 +18,15 @@ const PGBOUNCER: &str = "/usr/sbin/pgbouncer";
 const GUARD: &str = r#""$@" & read -r end; kill $!; wait"#;
 
 /// A running PgBouncer. Dropping it stops the process and removes its directory.
-struct Bouncer {
+pub struct Bouncer {
     child: Child,
     directory: PathBuf,
-    url: String,
+    pub url: String,
 }
 
 impl Bouncer {
-    fn start(server: &Postgres, pool_mode: &str) -> Bouncer {
+    /// It serves the database `eider`.
+    pub fn start(server: &Postgres, pool_mode: &str) -> Bouncer {
         Self::start_with(server, &format!("auth_type = any\npool_mode = {pool_mode}"))
     }
 
@@ -41,7 +42,7 @@ impl Bouncer {
         std::fs::write(&users, "\"postgres\" \"pencil\"\n").expect("writes");
         let settings = format!(
             "[databases]\neider = host=127.0.0.1 port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
-             listen_port = {port}\nunix_socket_dir =\nauth_file = {}\n{settings}\n",
+             listen_port = {port}\nunix_socket_dir =\nadmin_users = postgres\nauth_file = {}\n{settings}\n",
             server.port,
             users.display()
         );
@@ -62,6 +63,23 @@ impl Bouncer {
             directory,
             url: format!("postgres://postgres@127.0.0.1:{port}/eider"),
         }
+    }
+}
+
+impl Bouncer {
+    /// Changes the mode, and keeps the clients' connections.
+    pub async fn switch_to_session_mode(&self) {
+        let console = self.url.replace("/eider", "/pgbouncer");
+        let options: PgConnectOptions = console.parse().expect("is valid");
+        let mut console = options
+            .extra_float_digits(None)
+            .connect()
+            .await
+            .expect("connects");
+        sqlx::raw_sql("SET pool_mode = 'session'")
+            .execute(&mut console)
+            .await
+            .expect("changes");
     }
 }
 

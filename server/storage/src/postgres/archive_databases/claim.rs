@@ -15,7 +15,9 @@ use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 
 use super::ArchiveDatabases;
-use super::database::{Database, has_tables, identify, is_read_only, reason, unusable};
+use super::database::{
+    Database, begin_creating, has_tables, identify, is_read_only, reason, unusable,
+};
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, get, location, scalar};
 use crate::{Error, Location};
@@ -45,7 +47,7 @@ pub(super) struct Claim {
     /// The key with which this process last held the claim. When a restart or failover of the main database changes the key, the
     /// process may replace this one with the new one, without waiting for the claim to expire.
     key: Option<String>,
-    /// The location with which this process last renewed the claim. It follows its main database to a new one, as after
+    /// The location with which this process last held the claim. It follows its main database to a new one, as after
     /// `pg_upgrade`.
     location: Option<Location>,
     /// The claim's `renewed_at` when this process was last refused. If it differs at the next refusal, the holder is alive.
@@ -125,6 +127,9 @@ impl ArchiveDatabases {
                 record_holder(archive, &here).await?;
             }
             held_as = Some(here);
+        } else if held_as.is_none() || own_claim.key.as_ref() != Some(&key) {
+            // Another member renews the claim. This one must be able to follow the main database without it.
+            held_as = Some(self.main_location().await?);
         }
         let mut claim = database.claim.lock();
         if is_held {
@@ -226,9 +231,11 @@ async fn extend_tables(archive: &mut PooledConnection) -> Result<bool, Error> {
         return Ok(false);
     }
 
-    for (column, script) in [(1, include_str!("additions.sql")), (2, HOLDER_TABLE)] {
-        if get::<bool>(&row, column)? {
-            archive.begin().await?;
+    for (column, table, script) in [
+        (1, "archive_claim", include_str!("additions.sql")),
+        (2, "archive_holder", HOLDER_TABLE),
+    ] {
+        if get::<bool>(&row, column)? && begin_creating(archive, table).await? {
             let added = archive.script(AssertSqlSafe(script.to_owned())).await;
             archive.end(added).await?;
         }

@@ -13,12 +13,14 @@ use super::blocks::damage::DamageLog;
 use super::claim::Claim;
 use super::formats::{ArchiveConnection, ArchiveFormat};
 use super::{MOVER_CONNECTIONS, Registration};
-use crate::postgres::connection::Setup;
+use crate::postgres::connection::{POOLED, Setup};
 use crate::postgres::get;
 use crate::postgres::pool::{Pool, PooledConnection};
 use crate::{AccountId, Error, PostgresConfig};
 
 const MOVER_DEADLINE: Duration = Duration::from_secs(60);
+/// How often a database is tested for a pooler in transaction mode. A pooler's mode can change while Eider runs.
+const POOLER_TEST_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) const NOT_CONFIGURED: &str = "it holds messages, but is not in storage.archives";
 pub(super) const LACKS_MESSAGES: &str = "it lacks messages that were moved to it, so it or the main database was probably restored \
@@ -44,6 +46,10 @@ pub(super) fn reason(error: Error) -> String {
         Error::Unavailable(text) | Error::Other(text) => text,
         other => other.to_string(),
     }
+}
+
+fn is_pooled(tested: &Result<(), Error>) -> bool {
+    matches!(tested, Err(Error::Other(text)) if text == POOLED)
 }
 
 /// The settings for an archive database, which must not be sent the main database's password.
@@ -92,7 +98,9 @@ async fn create(
         format = ArchiveFormat::Rows;
     }
 
-    pooled.begin().await?;
+    if !begin_creating(pooled, "archive_identity").await? {
+        return Ok(());
+    }
     pooled.script(AssertSqlSafe(format.schema())).await?;
     let insert = sqlx::query("INSERT INTO archive_identity (id) VALUES ($1)");
     let inserted = pooled.execute(insert.bind(format.stored_id(id))).await;
@@ -104,6 +112,28 @@ pub(super) async fn begin(archive: &mut PooledConnection) -> Result<(), Error> {
     archive.begin().await?;
     let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
     archive.execute(timeout).await.map(drop)
+}
+
+/// Begins the transaction that creates a table. Returns false, without a transaction, if another connection was first. Members
+/// that start together take turns, because even `IF NOT EXISTS` fails beside a concurrent creation.
+pub(super) async fn begin_creating(
+    archive: &mut PooledConnection,
+    table: &str,
+) -> Result<bool, Error> {
+    begin(archive).await?;
+    let lock = sqlx::query("SELECT pg_advisory_xact_lock(hashtextextended('archive_tables', 3))");
+    archive.execute(lock).await?;
+
+    // `to_regclass` could answer from a cache that is older than the lock.
+    let sql = "SELECT 1 FROM pg_class WHERE relname = $1::text::name AND pg_table_is_visible(oid)";
+    if archive
+        .optional(sqlx::query(sql).bind(table))
+        .await?
+        .is_some()
+    {
+        return archive.end(Ok(false)).await;
+    }
+    Ok(true)
 }
 
 /// Like `begin`, and locks the owner's copy.
@@ -132,6 +162,14 @@ pub(super) async fn has_tables(pooled: &mut PooledConnection) -> Result<bool, Er
     }
 }
 
+/// The outcome of the last test for a pooler in transaction mode.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pooling {
+    Unknown,
+    Found,
+    AbsentAt(Instant),
+}
+
 pub(super) struct Database {
     pub name: String,
     pub url: String,
@@ -144,6 +182,7 @@ pub(super) struct Database {
     pub failed_reads: AtomicU32,
     /// Why the last check failed.
     failure: Mutex<Option<String>>,
+    pooling: Mutex<Pooling>,
     damage: DamageLog,
 }
 
@@ -171,6 +210,7 @@ impl Database {
             claim: Mutex::default(),
             failed_reads: AtomicU32::new(0),
             failure: Mutex::default(),
+            pooling: Mutex::new(Pooling::Unknown),
             damage: DamageLog {
                 database: name.to_owned(),
                 main: main_pool,
@@ -211,13 +251,42 @@ impl Database {
         self.identified(pooled, id).await
     }
 
+    /// Takes a connection of the mover, after the test for a pooler if that is due. Also returns the outcome of the test. Behind
+    /// a pooler in transaction mode, statements fail only now and then, so their success proves nothing.
+    async fn tested_connection(&self) -> Result<(PooledConnection, Result<(), Error>), Error> {
+        let mut pooled = self.mover.acquire().await?;
+        let before = *self.pooling.lock();
+        if matches!(before, Pooling::AbsentAt(at) if at.elapsed() < POOLER_TEST_INTERVAL) {
+            return Ok((pooled, Ok(())));
+        }
+
+        let mut tested = self.mover.setup.check_not_pooled(pooled.connection()).await;
+        drop(pooled);
+        if is_pooled(&tested) {
+            *self.pooling.lock() = Pooling::Found;
+        } else if tested.is_ok() || matches!(before, Pooling::AbsentAt(_)) {
+            // The test needs one more connection, and a lack of it must not stop a database that has passed before.
+            tested = Ok(());
+            *self.pooling.lock() = Pooling::AbsentAt(Instant::now());
+        }
+        if before == Pooling::Found && tested.is_ok() {
+            // These connections have left their settings and prepared statements on other backends.
+            self.reads.replace_connections();
+            self.mover.replace_connections();
+            self.reads.forget_failure();
+            self.mover.forget_failure();
+        }
+        Ok((self.mover.acquire().await?, tested))
+    }
+
     /// Checks the database's id. If it is empty and `new_format` is set, creates its tables first.
     pub(super) async fn prepare(
         &self,
         id: &str,
         new_format: Option<ArchiveFormat>,
     ) -> Result<Identity, Error> {
-        let mut pooled = self.mover.acquire().await?;
+        let (mut pooled, tested) = self.tested_connection().await?;
+        tested.map_err(|error| unusable(&self.name, &reason(error)))?;
         if let Some(format) = new_format
             && !has_tables(&mut pooled).await?
         {
@@ -228,20 +297,29 @@ impl Database {
         Ok(identity)
     }
 
-    async fn probe(&self, registration: &Registration) -> Result<(), Error> {
-        let mut pooled = self.mover.acquire().await?;
+    /// Returns whether the database is behind a pooler in transaction mode. Reads from it are still tried then.
+    async fn probe(&self, registration: &Registration) -> Result<bool, Error> {
+        let (mut pooled, tested) = self.tested_connection().await?;
+        if is_pooled(&tested) {
+            return Ok(true);
+        }
         if has_tables(&mut pooled).await? {
             identify(&mut pooled, &registration.id).await?;
         } else if registration.is_used {
             return Err(Error::Other(EMPTY.into()));
         }
-        Ok(())
+        Ok(false)
     }
 
     /// Checks the database, and returns its problem, if any. A failure is cached for `check_not_failed`.
     pub(super) async fn check(&self, registration: &Registration) -> Option<String> {
-        let failure = self.probe(registration).await.err().map(reason);
+        let probed = self.probe(registration).await;
+        let has_pooler = probed == Ok(true);
+        let failure = probed.err().map(reason);
         self.failure.lock().clone_from(&failure);
+        if has_pooler {
+            return Some(POOLED.to_owned());
+        }
         if failure.is_some() {
             // The pools' own recent failures have the same cause, and would still be reported after the probe succeeds again.
             self.reads.forget_failure();

@@ -57,11 +57,6 @@ impl PooledConnection {
         &mut self.backend().connection
     }
 
-    /// The process id of the backend that served this connection when it was opened.
-    pub(crate) fn backend_id(&mut self) -> i32 {
-        self.backend().process_id
-    }
-
     /// Whether another server can become the primary of this connection's database.
     pub(crate) fn may_fail_over(&self) -> bool {
         self.pool.setup.may_fail_over()

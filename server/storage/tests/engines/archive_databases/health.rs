@@ -4,12 +4,18 @@
 //! sets up three accounts, the first with 700 rows. `run_mover` takes the minimum age of rows in days, the grace time, and a
 //! limit of steps.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use eider_storage::{ArchiveFilter, ArchiveMover, Config, Direction, PostgresConfig};
+use eider_storage::{
+    ArchiveFilter, ArchiveMover, Config, Direction, PostgresConfig, Storage, Timestamp,
+};
 
-use super::twins::{Twins, days_ago, page};
+use super::twins::{Twins, create_row_tables, days_ago, page};
 use super::{GRACE, UNMOVED_ROWS, problem};
+use crate::bouncer::Bouncer;
+use crate::server::Postgres;
+use crate::waiting::{TIMEOUT, until};
 
 /// Runs the mover without a grace time until it has only work left that fails.
 pub async fn try_to_move(twins: &Twins) {
@@ -133,4 +139,92 @@ async fn only_repeated_timeouts_make_a_database_unusable() {
         let problem = problem(&twins).await;
         assert_eq!(!problem.is_empty(), is_reported, "{problem}");
     }
+}
+
+/// With one connection at a time, PgBouncer always uses the same backend, and no statement fails.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_moves_through_pgbouncer_in_transaction_mode() {
+    let twins = Twins::start().await;
+    twins.server.database("eider").unwrap();
+    let bouncer = Bouncer::start(&twins.server, "transaction");
+    twins
+        .databases()
+        .configure(&[("a".to_owned(), bouncer.url.clone())])
+        .unwrap();
+
+    let mut mover = ArchiveMover::new(twins.databases());
+    let step = mover.step(days_ago(10), Duration::ZERO).await.unwrap();
+    assert_eq!(twins.count("main", "archive_placement"), 0);
+    assert_eq!(
+        twins.count("eider", "pg_tables WHERE schemaname = 'public'"),
+        0
+    );
+    assert!(
+        step.failure
+            .unwrap()
+            .to_string()
+            .contains("in transaction mode")
+    );
+    let findings = twins.postgres.storage.describe().await.unwrap().findings;
+    let is_named = findings.iter().any(|one| {
+        one.problem.contains("in transaction mode") && one.remedy.contains("pool_mode = session")
+    });
+    assert!(is_named, "{findings:?}");
+
+    bouncer.switch_to_session_mode().await;
+    assert_eq!(problem(&twins).await, "");
+    twins.move_old_rows().await;
+    assert_eq!(twins.count("main", "archive"), UNMOVED_ROWS);
+    twins.assert_reads_agree().await;
+}
+
+/// Two processes on a new main database, with the empty archive database `a`.
+async fn two_members(server: &Postgres) -> [Arc<dyn Storage>; 2] {
+    let mut config = PostgresConfig::new(server.database("main").unwrap());
+    config.archives = vec![("a".to_owned(), server.database("a").unwrap())];
+    config.deadline = TIMEOUT;
+    let config = Config::Postgres(config);
+    [
+        eider_storage::open(&config).await.unwrap(),
+        eider_storage::open(&config).await.unwrap(),
+    ]
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_that_start_together_create_the_tables_once() {
+    let server = Postgres::start(&["fsync=off"]).unwrap();
+    let members = two_members(&server).await;
+    let slow = "CREATE FUNCTION slow() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.1); END';
+                CREATE EVENT TRIGGER slow ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION slow()";
+    server.sql("a", slow).unwrap();
+
+    let databases = members
+        .each_ref()
+        .map(|member| member.archive_databases().unwrap());
+    let mut movers = databases.map(ArchiveMover::new);
+    let steps = movers
+        .iter_mut()
+        .map(|mover| mover.step(Timestamp(0), GRACE));
+    for step in futures_util::future::join_all(steps).await {
+        assert_eq!(step.unwrap().failure, None);
+    }
+    assert_eq!(databases[0].check().await.unwrap()[0].problem, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_never_renewed_the_claim_follows_an_upgrade() {
+    let mut server = Postgres::start_upgradable(&["fsync=off"]).unwrap();
+    let [keeper, other] = two_members(&server).await;
+    create_row_tables(keeper.archive_databases().unwrap()).await;
+    let databases = other.archive_databases().unwrap();
+    assert_eq!(databases.check().await.unwrap()[0].problem, None);
+
+    server.upgrade(None).unwrap();
+    until("the archive database is usable", async || {
+        databases
+            .check()
+            .await
+            .is_ok_and(|checked| checked[0].problem.is_none())
+    })
+    .await;
 }
