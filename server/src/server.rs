@@ -422,8 +422,18 @@ pub(crate) fn start_maintenance(
     tasks::spawn(stop.clone().run_until_cancelled_owned(measuring));
     // Make inviters and invitees contacts if a crash or an outage has prevented that.
     let invitations = core.extensions.invitations.clone();
-    let finishing = async move { invitations.finish_pending().await };
+    let peers = &core.parts.sessions.peers;
+    let takeovers = peers.takeovers();
+    let finishing = async move { invitations.finish_pending(takeovers).await };
     tasks::spawn(stop.clone().run_until_cancelled_owned(finishing));
+    if let Some(files) = files {
+        let publishing = maintenance::interrupted_uploads::run(
+            storage.clone(),
+            files.clone(),
+            peers.takeovers(),
+        );
+        tasks::spawn(stop.clone().run_until_cancelled_owned(publishing));
+    }
     let eraser = erasure::Eraser {
         storage: storage.clone(),
         changes: core.extensions.changes.clone(),
@@ -466,6 +476,7 @@ fn start_paced(
         reloader.watch(),
         pace.clone(),
         eider_base::clock::timestamp(),
+        core.parts.sessions.peers.takeovers(),
     );
     tasks::spawn(stop.clone().run_until_cancelled_owned(transfers));
     // Remove accounts that have awaited approval for too long.

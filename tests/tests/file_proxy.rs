@@ -17,6 +17,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::commands::{refused, run};
+use crate::waiting::until;
 
 const PEER: &str = "peer@far.example/x";
 
@@ -303,5 +304,42 @@ async fn any_member_activates_and_all_share_the_quotas() -> Result<()> {
     expect_usage_record(&mut hook, 50, "quota").await?;
     fails(anna.open("more").await, "file_proxy_monthly_bytes")?;
     ensure!(cluster.members[2].json_rows(&["transfer", "list"])?.len() == 3);
-    Ok(())
+
+    a_takeover_ends_only_the_dead_members_transfer(&cluster, [anna, bert]).await
+}
+
+/// Ending a record returns its reservation.
+async fn a_takeover_ends_only_the_dead_members_transfer(
+    cluster: &Cluster,
+    mut users: [User; 2],
+) -> Result<()> {
+    cluster.wait_until_fault_tolerant()?;
+    for member in &cluster.members {
+        reconfigure(member, "hosts = [{ name = 'localhost' }]").await?;
+    }
+    let keeper = &cluster.members[cluster.await_keeper()?];
+    users.sort_by_key(|user| user.proxy.ip() == keeper.address);
+    let [unlucky, lucky] = &mut users;
+    let _lost = unlucky.open("lost").await?;
+    let mut running = lucky.open("running").await?;
+
+    let crashing = cluster
+        .members
+        .iter()
+        .find(|member| unlucky.proxy.ip() == member.address);
+    crashing.context("no member has the proxy")?.kill();
+    // The list starts with the newest transfer.
+    let outcome = |index: usize| {
+        anyhow::Ok(keeper.json_rows(&["transfer", "list"])?[index]["outcome"].clone())
+    };
+    until("the record is ended", async || {
+        Ok(outcome(1)? == "interrupted")
+    })
+    .await?;
+    ensure!(send(&mut running, &[1; 100]).await?.len() == 100);
+    drop(running);
+    until("the other transfer ends", async || {
+        Ok(outcome(0)? == "closed")
+    })
+    .await
 }

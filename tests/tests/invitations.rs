@@ -338,5 +338,32 @@ async fn links_work_across_three_members() -> Result<()> {
         assert_eq!(register(&mut client, &users[0], &password).await?, DONE);
         log_in(member(turn + 2), &users[0], &password).await?;
     }
-    Ok(())
+
+    a_takeover_finishes_the_invitation(&cluster, &users[1]).await
+}
+
+/// The keeper stays, because a new one finishes all invitations when it starts.
+async fn a_takeover_finishes_the_invitation(cluster: &Cluster, inviter: &str) -> Result<()> {
+    let keeper = cluster.await_keeper()?;
+    let (staying, crashing) = (
+        &cluster.members[keeper],
+        &cluster.members[cluster.other_than(keeper)],
+    );
+    cluster.wait_until_fault_tolerant()?;
+    crashing.terminate()?;
+    crashing.kill_at("invitation-redeemed:1");
+    crashing.run()?;
+    cluster.wait_until_fault_tolerant()?;
+    cluster.await_balanced()?;
+
+    let link = create(
+        staying,
+        &["invite", "--from", &format!("{inviter}@localhost")],
+    )?;
+    let mut client = admitted(crashing, &link).await?;
+    let answer = register(&mut client, "late", PASSWORD).await;
+    ensure!(answer.is_err(), "the member has not crashed: {answer:?}");
+    crashing.await_exit()?;
+    cluster.await_balanced()?;
+    until_told(staying, inviter, "late").await
 }

@@ -3,12 +3,15 @@
 //! `EIDER_NEW_POSTGRES` names the `bin` directory of the new version. Without it, `pg_upgrade` goes to the installed version.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Kind, Server};
+use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::scripts::client::{Client, Transport};
+
+use crate::waiting::until;
 
 const ANNA: (&str, &str) = ("anna", "long-enough");
 
@@ -66,4 +69,40 @@ async fn sessions_and_archives_survive_pg_upgrade() -> Result<()> {
         "{archive:?}"
     );
     Ok(())
+}
+
+async fn holds_the_upload_store(cluster: &Cluster) -> Result<bool> {
+    for member in cluster.running() {
+        // A member can be restarting.
+        let metrics = cluster.members[member].metrics().await.unwrap_or_default();
+        if metrics
+            .lines()
+            .any(|line| line == "eider_upload_store_held 1")
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cluster_keeps_its_upload_store_if_the_keeper_fails_meanwhile() -> Result<()> {
+    let database = Postgres::start_upgradable(&["fsync=off"])?;
+    let mut cluster = Cluster::start_on(Arc::new(database), 3, "")?;
+    cluster.wait_until_fault_tolerant()?;
+    until("the store is held", async || {
+        holds_the_upload_store(&cluster).await
+    })
+    .await?;
+
+    // A frozen keeper is not replaced before the database has stopped.
+    let keeper = cluster.await_keeper()?;
+    cluster.members[keeper].freeze(true)?;
+    let database = Arc::get_mut(&mut cluster.database).context("the database is shared")?;
+    database.upgrade(std::env::var_os("EIDER_NEW_POSTGRES").map(PathBuf::from))?;
+    cluster.members[keeper].kill();
+    until("the next keeper holds the store", async || {
+        holds_the_upload_store(&cluster).await
+    })
+    .await
 }

@@ -22,6 +22,7 @@ mod reply;
 mod slot_changes;
 mod slot_queues;
 mod successors;
+mod takeovers;
 #[cfg(test)]
 mod tests;
 mod traffic;
@@ -59,6 +60,7 @@ use reply::Reply;
 pub use reply::{ReplyKind, Verdict};
 use slot_queues::{GateOutput, Gates, Waiter, Waiting};
 pub use successors::{MirrorUrgency, Successor};
+pub use takeovers::Takeovers;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;

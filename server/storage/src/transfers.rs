@@ -9,7 +9,8 @@
 
 use async_trait::async_trait;
 
-use crate::sql::{Row, Sql, Transaction, statement};
+use crate::sql::{Dialect, Row, Sql, Transaction, statement};
+use crate::tables::{Cell, row_digest};
 use crate::{Cause, Error, HookEvent, Timestamp, UNLIMITED_BYTES};
 
 /// A reservation takes at most half of what is left of a quota, so that other transfers can run too. If half is less than this,
@@ -19,7 +20,7 @@ const LAST_RESERVATION_BYTES: u64 = 64 * 1024;
 /// The usage record of one transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Transfer {
-    /// Unique, and chosen by the caller.
+    /// Unique; see [`Transfers::transfer_id`].
     pub id: String,
     pub host: String,
     /// The bare JID of the local account that is charged.
@@ -90,6 +91,11 @@ pub struct TransferFilter {
 
 #[async_trait]
 pub trait Transfers: Sql {
+    /// The id for a transfer that this process relays. On a cluster member, its first half identifies the run.
+    fn transfer_id(&self, random: u128) -> String {
+        format!("{random:032x}")
+    }
+
     /// Stores a record with `events`, and reserves bytes for it. A record with an outcome returns its unused bytes instead.
     /// The call can be repeated if its result is unknown.
     async fn transfer_store(
@@ -139,10 +145,24 @@ pub trait Transfers: Sql {
         Ok(size(spent.unwrap_or(0)))
     }
 
-    /// At most `limit` records without an outcome that were last updated before this time.
+    /// At most `limit` records without an outcome that were last updated before this time, or whose run is fenced.
     async fn transfer_stale(&self, before: Timestamp, limit: u32) -> Result<Vec<Transfer>, Error> {
-        let sql = format!("{SELECT} WHERE outcome IS NULL AND updated_at < $1 LIMIT $2");
-        let rows = self.select(statement!(sql, before, limit)).await?;
+        let prefixes: Vec<String> = match self.dialect() {
+            Dialect::Sqlite => Vec::new(),
+            Dialect::Postgres => {
+                let sql = "SELECT cluster, run FROM member_fence WHERE dead";
+                let fenced = self.select(statement!(sql)).await?;
+                fenced.all(|row| Ok(id_prefix(row.get(0)?, row.get(1)?)))?
+            }
+        };
+
+        let is_fenced = self.dialect().is_among("$2");
+        let sql = format!(
+            "{SELECT} WHERE outcome IS NULL AND (updated_at < $1 OR substr(id, 1, 16) {is_fenced}) LIMIT $3"
+        );
+        let rows = self
+            .select(statement!(sql, before, prefixes[..], limit))
+            .await?;
         rows.all(read_transfer)
     }
 
@@ -165,6 +185,14 @@ pub trait Transfers: Sql {
         ]);
         self.transact(transaction.for_maintenance()).await
     }
+}
+
+/// The first 16 characters of the ids of a run's transfers.
+pub(crate) fn id_prefix(cluster: Vec<u8>, run: i64) -> String {
+    format!(
+        "{:016x}",
+        row_digest(&[Cell::Bytes(cluster), Cell::Integer(run)])
+    )
 }
 
 const SELECT: &str =

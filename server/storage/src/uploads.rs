@@ -203,6 +203,15 @@ pub trait Uploads: Sql {
         limit: u32,
     ) -> Result<Vec<(String, Timestamp)>, Error>;
 
+    /// The ids and sizes of the files that were stored last, and are not deleted.
+    async fn upload_newest(&self, limit: u32) -> Result<Vec<(String, u64)>, Error> {
+        let sql = "SELECT id, size FROM upload WHERE stored_at IS NOT NULL AND expires_at > 0 ORDER BY stored_at DESC LIMIT $1";
+        let rows = self
+            .select_as(Workload::FullScan, statement!(sql, limit))
+            .await?;
+        rows.all(|row| Ok((row.get(0)?, row.get::<i64>(1)?.unsigned_abs())))
+    }
+
     /// Records that these files were deleted. Their rows still count towards the daily limit.
     async fn upload_removed(&self, ids: &[String], cause: Cause) -> Result<(), Error>;
 

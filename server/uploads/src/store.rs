@@ -121,6 +121,7 @@ pub struct Files {
     disk: Mutex<Option<Disk>>,
     /// The data directory, if the database is in it.
     sqlite_directory: Option<PathBuf>,
+    is_in_cluster: bool,
 }
 
 impl Files {
@@ -140,6 +141,7 @@ impl Files {
             disk: Mutex::new(None),
             sqlite_directory: (config.storage.engine == Engine::Sqlite)
                 .then(|| config.data_directory.clone()),
+            is_in_cluster: config.cluster.is_on(),
         })
     }
 
@@ -250,8 +252,15 @@ impl Files {
 
     /// Checks the store periodically, because a network file system can disappear and return.
     pub async fn watch(self: Arc<Self>, storage: Arc<dyn Storage>, stop: CancellationToken) {
+        let mut witness = holder::Witness::default();
         loop {
             self.check(&*storage).await;
+            if self.is_in_cluster
+                && let Some(store) = self.store()
+                && let Err(error) = witness.observe(store, &*storage).await
+            {
+                tracing::debug!(%error, "cannot check who holds the upload store");
+            }
             tokio::select! {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
                 () = stop.cancelled() => return,

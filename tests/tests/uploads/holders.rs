@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Bucket, Kind, Server};
 
-use crate::commands::{refused, run};
+use crate::commands::{logged, refused, run};
 use crate::uploads::bench::{Bench, Browser, FileLocation, log_in, slot};
 use crate::waiting::until;
 
@@ -15,7 +15,8 @@ fn has_finding(server: &Server, id: &str) -> Result<bool> {
 }
 
 async fn until_held(server: &Server, value: u8) -> Result<()> {
-    let line = format!("eider_upload_store_held {value}");
+    // The metric's help text begins with a 1 too.
+    let line = format!("\neider_upload_store_held {value}");
     until(&line, async || Ok(server.metrics().await?.contains(&line))).await
 }
 
@@ -125,7 +126,18 @@ async fn the_store_of_another_installation_is_taken_only_by_a_command() -> Resul
     ensure!(file.exists());
     run(&second, "upload prune --unknown", "").await?;
     ensure!(!file.exists());
-    Ok(())
+
+    // The database lacks the claim's newest token, as after the promotion of a lagging standby.
+    second.terminate()?;
+    for entry in std::fs::read_dir(uploads.join("ma"))? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|end| end == "holder") {
+            let note = std::fs::read_to_string(&path)?;
+            std::fs::write(path, format!("newer-{note}"))?;
+        }
+    }
+    second.run()?;
+    logged(&second, "the wait ends by itself", 1).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -141,6 +153,14 @@ async fn a_missing_file_is_reported_and_served_when_it_returns() -> Result<()> {
     let said = verify.args(["storage", "verify"]).output()?.stderr;
     ensure!(String::from_utf8(said)?.contains("lacks files that the database lists: 1"));
     std::fs::write(&file, "abc")?;
+    ensure!(browser.get(&slot.get, "").await?.body == b"abc");
+
+    // A crash has left the recorded file under its temporary name, beside an incomplete attempt.
+    bench.server.kill();
+    std::fs::write(file.with_extension("0.part"), "a")?;
+    std::fs::rename(&file, file.with_extension("1.part"))?;
+    bench.server.run()?;
+    until("the upload is finished", async || Ok(file.exists())).await?;
     ensure!(browser.get(&slot.get, "").await?.body == b"abc");
 
     std::fs::remove_file(&file)?;

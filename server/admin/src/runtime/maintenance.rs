@@ -2,6 +2,7 @@
 //! next weeks, and finishes interrupted removals. It works in small steps, so that it does not delay other queries.
 
 pub mod files;
+pub mod interrupted_uploads;
 pub mod pace;
 pub(crate) mod retention;
 pub(crate) mod waiting;

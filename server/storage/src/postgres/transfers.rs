@@ -3,10 +3,10 @@
 use async_trait::async_trait;
 
 use super::pool::PooledConnection;
-use super::{Postgres, get, hooks};
+use super::{Postgres, fence, get, hooks};
 use crate::transfers::{
     ADD_USAGE, OwnTerms, READ_OWN_TERMS, READ_RECORD, READ_RESERVED, READ_USAGE, SPEND_CREDIT,
-    Stored, StoredRecord, WRITE_RECORD,
+    Stored, StoredRecord, WRITE_RECORD, id_prefix,
 };
 use crate::{Allowance, Error, HookEvent, Reservation, Transfer, Transfers};
 
@@ -85,6 +85,14 @@ async fn store(
 
 #[async_trait]
 impl Transfers for Postgres {
+    fn transfer_id(&self, random: u128) -> String {
+        let Some(run) = self.config.run else {
+            return format!("{random:032x}");
+        };
+        let prefix = id_prefix(run.cluster.to_vec(), fence::number(run));
+        format!("{prefix}{:016x}", random as u64)
+    }
+
     async fn transfer_store(
         &self,
         transfer: &Transfer,

@@ -100,6 +100,33 @@ impl Folder {
         })
     }
 
+    /// Gives a file its final name if it is complete under a temporary one, and returns whether it has done that. The database
+    /// must list the file as stored.
+    ///
+    /// # Errors
+    /// If disk I/O fails.
+    pub async fn publish_interrupted(&self, id: &str, size: u64) -> io::Result<bool> {
+        if self.has(id).await? {
+            return Ok(false);
+        }
+        let names = self.list(id).await?.into_iter().map(|(name, _)| name);
+        let parts: Vec<PathBuf> = names
+            .filter(|name| Folder::is_partial(name))
+            .map(|name| self.file(&name))
+            .collect();
+
+        let target = self.file(id);
+        blocking(move || {
+            for part in parts {
+                if if_found(part.metadata())?.is_some_and(|metadata| metadata.len() == size) {
+                    return publish(&part, &target).map(|()| true);
+                }
+            }
+            Ok(false)
+        })
+        .await
+    }
+
     /// A range of a file's bytes, or `None` if the file does not exist.
     pub async fn read(&self, id: &str, range: Range<u64>) -> io::Result<Option<Content>> {
         let path = self.file(id);
@@ -188,6 +215,14 @@ impl Folder {
             None => Ok(()),
         }
     }
+}
+
+/// Durably renames a complete file. Its writer and [`Folder::publish_interrupted`] may both try that.
+fn publish(part: &Path, target: &Path) -> io::Result<()> {
+    if if_found(std::fs::rename(part, target))?.is_none() {
+        File::open(target)?;
+    }
+    File::open(target.parent().unwrap_or(Path::new(".")))?.sync_all()
 }
 
 /// Runs disk I/O on a blocking thread.
@@ -342,11 +377,7 @@ impl Part {
             return Ok(());
         };
         let target = self.target.clone();
-        blocking(move || {
-            std::fs::rename(part, &target)?;
-            File::open(target.parent().unwrap_or(Path::new(".")))?.sync_all()
-        })
-        .await?;
+        blocking(move || publish(&part, &target)).await?;
         self.path = None;
         Ok(())
     }

@@ -15,7 +15,7 @@ use super::{BlobStore, Error, new_id, owner};
 
 /// The database entry with the store's token before and after the last renewal, on one line each.
 const TOKENS_KEY: &str = "uploads_claim";
-/// The database entry with the location from which `eider storage copy` has filled this database, until the first renewal.
+/// The database entry with the location from which this database was copied or has moved, until the next renewal.
 const PREDECESSOR_KEY: &str = "uploads_predecessor";
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 /// A claim has expired if its token has not changed for this long.
@@ -142,6 +142,41 @@ pub(super) async fn adopt(store: &dyn BlobStore, storage: &dyn Storage) -> Resul
 /// If the database cannot be written.
 pub async fn succeed(copy: &dyn Storage, source: &Location) -> Result<(), eider_storage::Error> {
     copy.meta_set(PREDECESSOR_KEY, source.0.as_bytes()).await
+}
+
+/// Lets every cluster member follow its database to a new location, as after `pg_upgrade`, so that the keeper may change
+/// meanwhile.
+#[derive(Default)]
+pub(super) struct Witness {
+    /// Whether this process has seen its database hold the store, and no foreign token since.
+    was_held: bool,
+}
+
+impl Witness {
+    /// If the database has moved under this process, records that it succeeds its former location.
+    pub(super) async fn observe(
+        &mut self,
+        store: &dyn BlobStore,
+        storage: &dyn Storage,
+    ) -> Result<(), Error> {
+        let evidence = Evidence::read(store, storage).await?;
+        if let Some(former) = self.former_location(&evidence) {
+            succeed(storage, former).await?;
+        }
+        Ok(())
+    }
+
+    fn former_location<'a>(&mut self, evidence: &'a Evidence) -> Option<&'a Location> {
+        let Some(Record { location, .. }) = &evidence.record else {
+            self.was_held = true;
+            return None;
+        };
+        let is_here = evidence.here.matches(location);
+        self.was_held = evidence.has_token && (is_here || self.was_held);
+
+        let is_recorded = is_here || evidence.predecessor.as_ref() == Some(location);
+        (self.was_held && !is_recorded).then_some(location)
+    }
 }
 
 /// What the one process that renews the claim remembers. In a cluster, that is the keeper.
@@ -279,6 +314,19 @@ mod tests {
         };
         let evidence = recorded("own", THERE);
         assert_eq!(claim.decide(&evidence, false, Instant::now()), Ok(()));
+    }
+
+    #[test]
+    fn only_a_member_that_has_seen_the_store_held_vouches_for_a_new_location() {
+        let moved = recorded("own", THERE);
+        let mut witness = Witness::default();
+        assert_eq!(witness.former_location(&moved), None);
+
+        assert_eq!(witness.former_location(&recorded("own", HERE)), None);
+        assert_eq!(witness.former_location(&moved), Some(&at(THERE)));
+
+        assert_eq!(witness.former_location(&recorded("newer", THERE)), None);
+        assert_eq!(witness.former_location(&moved), None);
     }
 
     #[test]

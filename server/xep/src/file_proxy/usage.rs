@@ -9,13 +9,14 @@ use eider_config::{Config, ConfigWatch};
 use eider_core::automatic;
 use eider_core::automatic::{Pace, PaceWatch, RECORD_DAYS};
 use eider_core::hooks;
+use eider_core::peers::Takeovers;
 use eider_core::peers::payload::{Activation, Bytestream};
 use eider_storage::{
     Allowance, Cause, Error, Reservation, Storage, Timestamp, Transfer, TransferQuota,
     TransferQuotas,
 };
 use time::OffsetDateTime;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::FileProxy;
 
@@ -27,7 +28,7 @@ const MAX_RESERVATION_BYTES: u64 = 64 << 20;
 /// How long a transfer waits for a database that fails.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// A running transfer whose record is not updated for this long has died with its server.
+/// A running transfer whose record is not updated for this long has died with its server, even if nobody has fenced that one.
 const STALE_SECONDS: u64 = 600;
 /// The time between two rounds of maintenance if the proxy is off, and only old records can be left.
 const DISABLED_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
@@ -102,7 +103,9 @@ impl Meter {
         let mut meter = Meter {
             proxy: proxy.clone(),
             record: Transfer {
-                id: format!("{:032x}", u128::from_be_bytes(random::bytes())),
+                id: proxy
+                    .storage
+                    .transfer_id(u128::from_be_bytes(random::bytes())),
                 host: stream.host.clone(),
                 account: stream.account.clone(),
                 peer: stream.peer.clone(),
@@ -231,6 +234,7 @@ pub async fn maintain(
     watch: ConfigWatch,
     pace: PaceWatch,
     started: Timestamp,
+    mut takeovers: Takeovers,
 ) {
     loop {
         let config = watch.borrow().clone();
@@ -245,24 +249,34 @@ pub async fn maintain(
             // The health check reports a database outage.
             tracing::debug!("cannot clean up the records of transfers: {error}");
         }
-        if config.file_proxy.enabled {
-            sleep(UPDATE_INTERVAL).await;
+        let pause = if config.file_proxy.enabled {
+            UPDATE_INTERVAL
         } else {
-            sleep(DISABLED_INTERVAL).await;
-        }
+            DISABLED_INTERVAL
+        };
+        let _ = timeout(pause, takeovers.completed()).await;
     }
 }
 
-/// Ends the running transfers whose records were last updated before `stale`, and deletes old records and quota counters.
+/// Ends the transfers of fenced members, and those whose records were last updated before `stale`. Then deletes old records and
+/// quota counters.
 async fn clean_up(
     storage: &dyn Storage,
     config: &Config,
     pace: &Pace,
     stale: Timestamp,
 ) -> Result<(), Error> {
-    for mut record in storage.transfer_stale(stale, ROWS_PER_STEP).await? {
-        end(storage, config, &mut record, Outcome::Interrupted).await?;
+    loop {
+        let records = storage.transfer_stale(stale, ROWS_PER_STEP).await?;
+        let is_last_step = records.len() < ROWS_PER_STEP as usize;
+        for mut record in records {
+            end(storage, config, &mut record, Outcome::Interrupted).await?;
+        }
+        if is_last_step {
+            break;
+        }
     }
+
     let (Some(now), Some(before)) = (pace.now, pace.cutoff(RECORD_DAYS)) else {
         return Ok(());
     };

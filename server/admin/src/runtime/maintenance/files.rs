@@ -18,7 +18,7 @@ use eider_storage::{Cause, Storage, Timestamp};
 use eider_uploads::store;
 use eider_uploads::store::direct_uploads::Slot;
 use eider_uploads::store::{
-    Backend, BlobStore, Bucket, Claim, Files, Folder, Permit, direct_uploads,
+    Backend, BlobStore, Bucket, Claim, Files, Folder, Permit, Refusal, direct_uploads,
 };
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
@@ -227,8 +227,8 @@ impl State {
             Err(store::Error::NotHolder(why)) => {
                 if self.is_held.lock().replace(false) != Some(false) {
                     tracing::warn!(
-                        "no uploaded files are deleted, because {why}; if this database replaces that one, run \
-                         `eider storage adopt`"
+                        "no uploaded files are deleted, because {why}; {}",
+                        advice(&why)
                     );
                 }
                 None
@@ -284,6 +284,16 @@ impl State {
             }
         }
         Ok(removed)
+    }
+}
+
+fn advice(refusal: &Refusal) -> &'static str {
+    match refusal {
+        Refusal::Elsewhere(_) => "if this database replaces that one, run `eider storage adopt`",
+        Refusal::Claimed => {
+            "after a failover or a restore, the wait ends by itself: that claim expires in three minutes, \
+             unless another server renews it"
+        }
     }
 }
 

@@ -12,11 +12,15 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
+use tokio::time::timeout;
 
 use super::Invitations;
 use crate::names;
+use crate::peers::Takeovers;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// The time that the requests on the other members get after a takeover, to finish their own invitations.
+const TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of invitations in one retry.
 const RETRY_BATCH: u32 = 500;
 
@@ -49,9 +53,10 @@ impl Invitations {
     }
 
     /// Finishes the invitations that a crash or an outage has left pending. It runs until it is dropped.
-    pub async fn finish_pending(&self) {
+    pub async fn finish_pending(&self, mut takeovers: Takeovers) {
         // Except at the start, an invitation that is new to this loop is probably being finished by its own request.
         let mut earlier: Option<Vec<PendingContact>> = None;
+        let mut is_after_takeover = false;
         loop {
             match self.storage.invitation_pending(RETRY_BATCH).await {
                 Ok(invitations) => {
@@ -64,7 +69,13 @@ impl Invitations {
                 }
                 Err(error) => tracing::debug!(%error, "cannot read the used invitations"),
             }
-            tokio::time::sleep(RETRY_INTERVAL).await;
+
+            let pause = if is_after_takeover {
+                TAKEOVER_INTERVAL
+            } else {
+                RETRY_INTERVAL
+            };
+            is_after_takeover = timeout(pause, takeovers.completed()).await.is_ok();
         }
     }
 

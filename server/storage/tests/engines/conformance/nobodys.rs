@@ -93,6 +93,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("upload_evict", "administrators only"),
     ("upload_ended", "internal"),
     ("upload_unfinished", "internal"),
+    ("upload_newest", "maintenance"),
     ("upload_removed", "internal"),
     ("upload_delete_old", "internal"),
     ("upload_ids", "internal"),
