@@ -17,7 +17,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use eider_core::peers::messages::PaidPositions;
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::joined_rooms::Seats;
+use eider_core::sessions::joined_rooms::{Departures, Seats};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::mailbox::{Gap, Origin};
 use eider_core::sessions::privacy::Privacy;
@@ -80,6 +80,8 @@ pub struct Saved {
     /// The rooms that the session has joined, each with the last message received from it.
     #[serde(default)]
     pub(crate) seats: Seats,
+    #[serde(default, skip_serializing_if = "Departures::is_empty")]
+    departures: Departures,
     /// Set if the session is restored after a failover: the archive position up to which the account had acknowledged everything,
     /// and the acknowledged ranges above it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -257,6 +259,7 @@ impl Saved {
             left: Vec::new(),
             queue: Vec::new(),
             seats: handle.with_seats(|seats| seats.clone()),
+            departures: handle.with_departures(|departures| departures.clone()),
             mirrored: None,
             is_unsure: false,
             expects_no_resends: false,
@@ -391,6 +394,7 @@ fn handle(
         handle.add_directed(jid.parse().ok()?, usize::MAX);
     }
     handle.with_seats(|seats| *seats = state.seats.clone());
+    handle.with_departures(|departures| departures.clone_from(&state.departures));
     if let Some(presence) = &state.presence {
         handle.set_presence(Some((stanza(&presence.stanza)?, presence.priority)));
         // A session's presence is accepted only after its privacy list has been loaded. The saved list is therefore complete, and

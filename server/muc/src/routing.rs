@@ -119,6 +119,14 @@ impl RoomPresence for WeakRooms {
             let left = (seat.as_ref()).filter(|_| delivery::is_unavailable_presence(&stanza));
             let is_seat_change =
                 left.is_some() || seat.as_ref().is_some_and(|seat| seat.address != *to);
+            if let Some(seat) = left {
+                from.with_departures(|departures| departures.add(&seat.address));
+                from.changed();
+            } else if is_join && from.with_departures(|departures| departures.forget(to.bare_str()))
+            {
+                from.changed();
+            }
+
             match sessions.peers.enter(to) {
                 Ok(slot_guard) => {
                     let answer = rooms.presence_locally(from, stanza).await;

@@ -20,7 +20,7 @@ use eider_base::byte_stream::Interrupted;
 use eider_base::slots::{NOBODY, Run, Slot, View};
 use eider_c2s::bind;
 use eider_cluster::{Link, RelayEnd, WireEnd};
-use eider_core::peers::{BindingGuard, FeatureLevel};
+use eider_core::peers::{BindingGuard, FeatureLevel, messages};
 use eider_core::sessions::control::StreamForwarder;
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Authenticated, Home, Transport, handover_after_failure, split_handover};
@@ -93,6 +93,7 @@ enum ClientHandling {
 /// The data that was sent to the home of a relayed stream. If that home fails, the next one needs it.
 struct Sent {
     home: Run,
+    slot: Slot,
     state: Box<[u8]>,
 }
 
@@ -150,8 +151,8 @@ impl Member {
                 // The slot table revision, in 8 bytes, comes before the stream's state.
                 RelayEnd::GivenBack(mut state) => state.try_get_u64().ok().map(|at| (at, state)),
                 // Any revision will do, because a home without a link is never chosen.
-                RelayEnd::Interrupted(stream) => self
-                    .state_for_next_home(&sent, stream)
+                RelayEnd::Interrupted(stream) => Box::pin(self.state_for_next_home(&sent, stream))
+                    .await
                     .map(|state| (0, state)),
                 RelayEnd::Over => None,
             };
@@ -163,13 +164,37 @@ impl Member {
     }
 
     /// The state with which a stream follows its session after the link to its home was lost. `None` if it cannot.
-    fn state_for_next_home(&self, sent: &Sent, stream: Interrupted) -> Option<Bytes> {
-        // In a partition the home keeps its slots, and the client reaches it sooner through another member.
-        let is_partition = self.election.get()?.is_partitioned_from(sent.home);
-        if is_partition || !self.peers.all_support(FeatureLevel::V0_6) {
+    async fn state_for_next_home(&self, sent: &Sent, stream: Interrupted) -> Option<Bytes> {
+        if !self.peers.all_support(FeatureLevel::V0_6) {
             return None;
         }
-        handover_after_failure(&sent.state, stream, ARRIVAL_TIMEOUT)
+        let state = handover_after_failure(&sent.state, stream, ARRIVAL_TIMEOUT)?;
+
+        // In a partition the home keeps its slots, and the client reaches it sooner through another member.
+        let is_unreachable = self.election.get()?.is_partitioned_from(sent.home);
+        if is_unreachable && self.is_still_alive(sent).await {
+            return None;
+        }
+        Some(state)
+    }
+
+    /// Whether a home whose link was given up is alive. Its lease can outlast the link, so this waits until the home answers
+    /// through the Raft leader, or is declared dead.
+    async fn is_still_alive(&self, sent: &Sent) -> bool {
+        let is_gone = |view: &View| !view.runs.contains(&sent.home);
+        // This request changes nothing, and is answered from memory.
+        let request = messages::LoginState {
+            account: String::new(),
+        };
+        let answer = self.peers.ask(sent.slot, &request).get();
+        tokio::select! {
+            () = self.peers.until(is_gone) => {}
+            _ = timeout(ARRIVAL_TIMEOUT, answer) => {}
+            () = self.relays.until_closed() => return true,
+        }
+        self.peers
+            .views()
+            .is_some_and(|views| !is_gone(&views.borrow()))
     }
 
     /// Like `timeout`, but the time starts again while the database is unavailable. No home can open a slot then, and a client
@@ -298,6 +323,7 @@ impl Member {
             shed_from,
             sent: Sent {
                 home: link.peer.0,
+                slot,
                 state: Box::from(&state[..]),
             },
         }

@@ -7,10 +7,13 @@ use eider_base::metrics::Values;
 use eider_tests::harness::Cluster;
 use eider_tests::scripts::client::{Client, SM, Transport};
 use eider_tests::scripts::run::PASSWORD;
+use sqlx::{Connection as _, PgConnection};
 use tokio::task::block_in_place;
 
-use super::homes::{expect_chats, pin, send_chats, until_cut, users_at};
+use super::homes::{expect_chats, pin, send_chats, until_cut, until_taken_over, users_at};
 use super::log_in;
+use super::partitions::leader;
+use crate::waiting::until;
 
 pub const HOME: usize = 0;
 /// The member that has the sockets.
@@ -145,4 +148,96 @@ async fn a_stream_follows_after_a_planned_move() -> Result<()> {
     cluster.members[next_home].kill();
     send_chats(&mut other, &jid, 0..1, "hi").await?;
     expect_chats(&mut client, 0..1).await
+}
+
+/// The election and the long timeout together outlast the link to the home.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stream_waits_until_a_silent_leader_is_declared_dead() -> Result<()> {
+    let cluster = Cluster::start(3, "cluster.failure_timeout_seconds = 6")?;
+    block_in_place(|| cluster.wait_until_fault_tolerant())?;
+    let home = leader(&cluster).await?;
+    let users = users_at(&cluster, home, 1).await?;
+    let edge = &cluster.members[cluster.other_than(home)];
+    edge.add_accounts(&users, PASSWORD).await?;
+    let mut client = log_in(edge, &users[0], PASSWORD).await?;
+    client.enable_sm(true, true).await?;
+    client.barrier().await?;
+
+    cluster.members[home].freeze(true)?;
+    until("the home is gone", async || {
+        Ok(edge.log_of_run().contains("a member is gone"))
+    })
+    .await?;
+    cluster.members[home].kill();
+    until_taken_over(&cluster, &format!("{}@localhost", users[0])).await?;
+    client.barrier().await
+}
+
+/// The room's home stores two departures, and fails before it answers. It is also the home of the first user.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_departure_during_a_crash_is_not_answered_like_a_removal() -> Result<()> {
+    const ROOM: &str = "hall@conference.localhost";
+    let (cluster, mut users) = start(1).await?;
+    pin(&cluster, ROOM, HOME).await?;
+    users.extend(users_at(&cluster, EDGE, 1).await?);
+    cluster.members[EDGE]
+        .add_accounts(&users[1..], PASSWORD)
+        .await?;
+    let creation = format!("room create {ROOM} --owner {}@localhost", users[0]);
+    super::command(&cluster.members[EDGE], &creation, "").await?;
+    super::command(
+        &cluster.members[EDGE],
+        &format!("room set {ROOM} membersonly=0"),
+        "",
+    )
+    .await?;
+    let mut clients = Vec::new();
+    for user in &users {
+        let mut client = forwarded(&cluster, user, Transport::Starttls, true).await?;
+        let join = format!(
+            "<presence to='{ROOM}/{user}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        );
+        client.send(join.as_bytes()).await?;
+        client.until(|node| node.name == "message").await?;
+        clients.push(client);
+    }
+    let departure = |user: &str| format!("<presence to='{ROOM}/{user}' type='unavailable'/>");
+
+    let mut database = PgConnection::connect(&cluster.dsn).await?;
+    sqlx::raw_sql("BEGIN; LOCK TABLE room_occupant")
+        .execute(&mut database)
+        .await?;
+    clients[0].send(departure(&users[0]).as_bytes()).await?;
+    let waiting =
+        "SELECT 1 FROM pg_locks WHERE relation = 'room_occupant'::regclass AND NOT granted";
+    until("the room stores the departure", async || {
+        Ok(sqlx::query(waiting)
+            .fetch_optional(&mut database)
+            .await?
+            .is_some())
+    })
+    .await?;
+    cluster.members[HOME].freeze(true)?;
+    clients[1].send(departure(&users[1]).as_bytes()).await?;
+    sqlx::raw_sql("DELETE FROM room_occupant; COMMIT")
+        .execute(&mut database)
+        .await?;
+    // The second user's home has read her departure once it answers this.
+    clients[1]
+        .ask("get", "roster", "<query xmlns='jabber:iq:roster'/>")
+        .await?;
+    cluster.members[HOME].kill();
+
+    for (client, user) in clients.iter_mut().zip(&users) {
+        let address = format!("{ROOM}/{user}");
+        let answer = client
+            .until(|node| {
+                node.attr("from") == Some(&address) && node.attr("type") == Some("unavailable")
+            })
+            .await?
+            .to_string();
+        let codes = ["110", "307", "333"].map(|code| answer.contains(&format!("code='{code}'")));
+        ensure!(codes == [true, false, false], "{answer}");
+    }
+    Ok(())
 }

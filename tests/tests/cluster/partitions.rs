@@ -4,11 +4,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, network, require_root};
+use eider_tests::scripts::client::{Client, Transport};
 use eider_tests::scripts::run::PASSWORD;
 use serde_json::Value;
 use tokio::task::block_in_place;
 
-use super::homes::users_at;
+use super::homes::{until_cut, users_at};
 use super::{command, log_in};
 
 /// Generous, for loaded machines. `loss --partitions` checks the 30 s in which service must return.
@@ -27,7 +28,7 @@ async fn until(cluster: &Cluster, at: usize, holds: impl Fn(&[Value]) -> bool) -
     }
 }
 
-async fn leader(cluster: &Cluster) -> Result<usize> {
+pub async fn leader(cluster: &Cluster) -> Result<usize> {
     let began = Instant::now();
     loop {
         for member in 0..cluster.members.len() {
@@ -62,6 +63,9 @@ fn users_write_across_a_broken_link_and_stay_connected_as_root() -> Result<()> {
         }
 
         let [one, other] = sides.map(|side| &cluster.members[side]);
+        let phone = (users[1].as_str(), PASSWORD);
+        let mut forwarded = Client::log_in(Transport::Starttls, one, phone, "forwarded").await?;
+        forwarded.enable_sm(true, true).await?;
         network.cut(&[(one.address, other.address), (other.address, one.address)])?;
         for (client, to) in clients.iter_mut().zip(users.iter().rev()) {
             let message = format!(
@@ -69,6 +73,8 @@ fn users_write_across_a_broken_link_and_stay_connected_as_root() -> Result<()> {
             );
             client.send(message.as_bytes()).await?;
         }
+        // Its home is alive, so this client is better off at another member.
+        until_cut(&mut forwarded).await?;
         until(&cluster, leader, |all| {
             all.iter().any(|one| one["slots"] == eider_base::slots::SLOTS)
         })

@@ -17,7 +17,7 @@ use eider_net::stream::client_stream::{ClientStream, WRITE_HIGH_BYTES};
 use eider_storage::{Position, Timestamp};
 use eider_xep::error_codes;
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::sub;
+use eider_xmpp::payload::muc::{sub, user};
 use eider_xmpp::stanza::{Kind, Stanza};
 use tokio::time::{Instant, timeout};
 
@@ -31,6 +31,18 @@ const REQUEST_AFTER: Duration = Duration::from_secs(2);
 const SHORT_VISIT: Duration = Duration::from_secs(10);
 /// A stanza that was held back for this long gets a `<delay/>`, even if its client stayed connected.
 pub(super) const LATE_SECONDS: u64 = 10;
+
+/// The answer to a client's departure, if `stanza` reports that departure as a removal.
+fn as_requested_departure(session: &SessionHandle, stanza: &Stanza) -> Option<Stanza> {
+    if stanza.kind() != Kind::Presence {
+        return None;
+    }
+    let from = stanza.from()?;
+    if !session.with_departures(|departures| departures.has(from)) {
+        return None;
+    }
+    user::without_removal_by_error(stanza)
+}
 
 impl Session {
     /// Whether so much output is pending that new stanzas must stay in their queues.
@@ -120,6 +132,9 @@ impl Session {
             && delivery.origin != Origin::Answer
         {
             return;
+        }
+        if let Some(departure) = as_requested_departure(&self.handle, &delivery.stanza) {
+            delivery.stanza = departure;
         }
         if let Some(since) = delivery.held_since.filter(|since| self.is_late(*since)) {
             delivery.stanza = with_delay(delivery.stanza, since, self.handle.bare.domain());

@@ -130,3 +130,39 @@ impl Seats {
         is_new
     }
 }
+
+/// How many departures a session remembers: as many as it can have in progress.
+const DEPARTURES_MAX: usize = 16;
+
+/// The addresses under which a client has last asked to leave rooms, unless it has asked to join them since.
+///
+/// If a member fails before the room's answer arrives, the session reports a seat that the room no longer has. The room answers
+/// as after an error, and a client might then join again.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Departures(Vec<Jid>);
+
+impl Departures {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn has(&self, address: &Jid) -> bool {
+        self.0.contains(address)
+    }
+
+    pub fn add(&mut self, address: &Jid) {
+        self.forget(address.bare_str());
+        if self.0.len() >= DEPARTURES_MAX {
+            self.0.remove(0);
+        }
+        self.0.reserve_exact(1);
+        self.0.push(address.clone());
+    }
+
+    /// Returns whether there was a departure from this room.
+    pub fn forget(&mut self, room: &str) -> bool {
+        let count = self.0.len();
+        self.0.retain(|address| address.bare_str() != room);
+        self.0.len() < count
+    }
+}

@@ -4,7 +4,7 @@ use crate::element::{Element, write_attr};
 use crate::jid::Jid;
 use crate::ns;
 use crate::payload::muc::{Affiliation, Role};
-use crate::stanza::Fragment;
+use crate::stanza::{Child, Fragment, Stanza};
 use crate::xml::text::escape_text;
 
 /// Describes an occupant, or an account that is not in the room.
@@ -106,6 +106,32 @@ pub fn x(item: Option<&Item<'_>>, codes: &[u16], destroy: Option<&Destroy>) -> F
     }
     xml.push_str("</x>");
     Fragment::written("x", ns::MUC_USER, xml)
+}
+
+/// Turns the presence that removes its recipient because of an error (§11.1) into the answer to a departure (§7.14). `None` for
+/// any other presence.
+pub fn without_removal_by_error(presence: &Stanza) -> Option<Stanza> {
+    let old = presence.child("x", ns::MUC_USER)?;
+    let has_status = |code: &str| {
+        old.children()
+            .any(|child| child.name() == "status" && child.attr("code") == Some(code))
+    };
+    if !(has_status("110") && has_status("333")) {
+        return None;
+    }
+
+    let affiliation = old.child("item", ns::MUC_USER)?.attr("affiliation")?;
+    let item = Item {
+        affiliation: Affiliation::from_name(affiliation)?,
+        role: Role::None,
+        jid: None,
+        nick: None,
+        actor: None,
+        reason: None,
+    };
+    let new = x(Some(&item), &[110], None);
+    let is_old = |child: &Child<'_>| (child.ns.as_ref(), child.name) == (ns::MUC_USER, "x");
+    Some(presence.rewrite().strip(&is_old).append(&new).build())
 }
 
 /// The content of an `<invite/>` or a `<decline/>`.
