@@ -42,6 +42,8 @@ pub struct MissedPage {
     pub(crate) rows: Vec<ArchivedRow>,
     /// Messages up to this position may have been deleted. A client that is before it cannot catch up.
     pub(crate) floor: Position,
+    /// If the page is empty: the position up to which a restore has skipped, without any message.
+    skipped_to: Position,
 }
 
 /// The outcome of sending a client what it had missed.
@@ -80,7 +82,16 @@ pub(crate) async fn read(
         // Read after the rows, so that it covers everything that was deleted before they were read.
         storage.archive_floor(room).await?
     };
-    Ok(MissedPage { rows, floor })
+    let skipped_to = if rows.is_empty() {
+        storage.archive_watermark(room).await?.acked_up_to
+    } else {
+        Position::default()
+    };
+    Ok(MissedPage {
+        rows,
+        floor,
+        skipped_to,
+    })
 }
 
 impl Task {
@@ -354,6 +365,7 @@ impl Task {
             return self.apply(Event::Lost(to.clone()));
         }
         let (mut refused, announced) = (None, room.live_position().position);
+        read_position.position = start_position.max(missed.skipped_to.0.min(announced));
         for row in missed.rows.iter().filter(|row| row.pos.0 > start_position) {
             if row.pos.0 > announced {
                 read_position.position = read_position.position.max(announced);

@@ -286,8 +286,11 @@ impl Task {
             .filter(|handle| handle.mailbox.home().is_some());
         let local = sessions.find(&full).filter(|handle| {
             // `sessions_to_readmit` is empty unless this task is reloading the room. On a first load, a session that has a seat
-            // rejoins by itself, for example after the room has moved here, so it gets a placeholder like a remote one.
-            let will_report = self.sessions_to_readmit.is_empty() && handle.is_seated(room);
+            // rejoins by itself, for example after the room has moved here, so it gets a placeholder like a remote one. On a
+            // single server, a seat comes from a cluster's backup, and is not reported.
+            let will_report = sessions.peers.is_member()
+                && self.sessions_to_readmit.is_empty()
+                && handle.is_seated(room);
             (handle.has_directed(room) || leaver == Some(handle.key)) && !will_report
         });
         // Only in a cluster can a session rejoin. An entry without presence is not meant to be readmitted.

@@ -95,20 +95,29 @@ pub async fn restore(
         Config::Sqlite(_) => "(unixepoch() * 1000000)",
         Config::Postgres(_) => NOW_US,
     };
-    // New positions start above `pos_floor`. A client whose roster version is below `roster_floor` gets the whole roster.
-    let advance_counters = [
-        format!(
-            "UPDATE archive_owner SET pos_floor = {RESTORE_ADVANCE} + CASE WHEN pos_floor > acked_up_to THEN pos_floor ELSE acked_up_to END"
-        ),
-        format!(
-            "UPDATE account SET roster_version = roster_version + {RESTORE_ADVANCE}, roster_floor = roster_version + {RESTORE_ADVANCE}"
-        ),
+    // A client whose roster version is below `roster_floor` gets the whole roster.
+    let mut advance_counters = vec![format!(
+        "UPDATE account SET roster_version = roster_version + {RESTORE_ADVANCE}, roster_floor = roster_version + {RESTORE_ADVANCE}"
+    )];
+
+    // New positions start above both columns. An account's watermark must stay, or its undelivered messages would count as
+    // delivered. A room has none, and its floor must stay, or its occupants would seem to have missed deleted messages.
+    let is_room = "EXISTS (SELECT 1 FROM room WHERE room.id = archive_owner.owner)";
+    for (column, owners) in [
+        ("pos_floor", format!("NOT {is_room}")),
+        ("acked_up_to", is_room.to_owned()),
+    ] {
+        advance_counters.push(format!(
+            "UPDATE archive_owner SET {column} = {RESTORE_ADVANCE}
+             + CASE WHEN pos_floor > acked_up_to THEN pos_floor ELSE acked_up_to END WHERE {owners}"
+        ));
         // Positions continue at the current time. One that was later even before the advance came from a clock that was ahead,
         // and keeps its advanced value.
-        format!(
-            "UPDATE archive_owner SET pos_floor = {now} WHERE pos_floor < {now} + {RESTORE_ADVANCE}"
-        ),
-    ];
+        advance_counters.push(format!(
+            "UPDATE archive_owner SET {column} = {now} WHERE {column} < {now} + {RESTORE_ADVANCE} AND {owners}"
+        ));
+    }
+
     let from = Config::Sqlite(SqliteConfig::new(backup));
     copy_and_finish(&from, to, progress, &advance_counters).await
 }

@@ -1,4 +1,4 @@
-//! An occupant stays in its room when the room's move to another member goes wrong.
+//! An occupant stays in its room when the room's move to another member goes wrong, and after a restore.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use eider_tests::scripts::client::{Client, TIMEOUT};
 use eider_tests::scripts::run::PASSWORD;
 use sqlx::{Connection as _, PgConnection};
 
-use super::homes::{pin, users_at};
+use super::homes::{pin, resume_session, users_at};
 use super::{authenticated, command, log_in};
 
 const ROOM: &str = "hall@conference.localhost";
@@ -132,4 +132,54 @@ async fn an_occupant_can_write_as_soon_as_the_new_home_can_load_the_room() -> Re
         .await?;
     room.send("after").await?;
     room.expect_reply("after", "groupchat").await
+}
+
+/// One room has a message, and the other has an empty archive.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_removes_nobody_from_a_room() -> Result<()> {
+    let rooms = [ROOM, "quiet@conference.localhost"];
+    let message = |room: &str, id: &str| {
+        format!("<message to='{room}' type='groupchat' id='{id}'><body>hi</body></message>")
+    };
+    let cluster = Cluster::start(1, "")?;
+    let server = &cluster.members[0];
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let mut anna = log_in(server, "anna", PASSWORD).await?;
+    anna.enable_sm(true, true).await?;
+    for room in rooms {
+        command(
+            server,
+            &format!("room create {room} --owner anna@localhost"),
+            "",
+        )
+        .await?;
+        let join = format!(
+            "<presence to='{room}/t'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        );
+        anna.send(join.as_bytes()).await?;
+        anna.until(|node| node.name == "message").await?;
+    }
+    anna.send(message(ROOM, "before").as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("before")).await?;
+
+    server.terminate()?;
+    let backup = server.directory.join("backup");
+    command(server, &format!("backup {}", backup.display()), "").await?;
+    let dsn = cluster.database.database("restored")?;
+    server.change_config(&format!("storage.dsn = '{dsn}'"))?;
+    command(server, &format!("restore --adopt {}", backup.display()), "").await?;
+    server.run()?;
+
+    let (mut anna, _) = resume_session(server, "anna", &anna).await?;
+    // A client that has caught up gets its own presence, and so does one that is removed.
+    for _ in rooms {
+        let own = anna.until(|node| node.name == "presence").await?;
+        ensure!(own.attr("type").is_none(), "{own}");
+    }
+    for room in rooms {
+        anna.send(message(room, room).as_bytes()).await?;
+        let echo = anna.until(|node| node.attr("id") == Some(room)).await?;
+        ensure!(echo.attr("type") == Some("groupchat"), "{echo}");
+    }
+    Ok(())
 }

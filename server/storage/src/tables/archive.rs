@@ -59,7 +59,7 @@ pub(super) const IMPORTED_MARK: Table = Table {
 
 /// The state of each archive. New positions are above `pos_floor`, so that those of deleted rows are not reused. `acked_up_to` is
 /// the watermark: the position up to which the account's clients have acknowledged everything. `acked_above` has the acknowledged
-/// ranges above it.
+/// ranges above it. A room has no debts, so a restore raises its watermark to skip the positions that may have been used since.
 pub(super) const OWNER: Table = Table {
     name: "archive_owner",
     key: 1,
