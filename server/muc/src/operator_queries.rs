@@ -42,7 +42,7 @@ pub fn fields_of(settings: &RoomSettings) -> Vec<Field> {
 
 impl Rooms {
     /// Calls `read` in the room's task. Returns `None` if the room does not exist, cannot be loaded, or runs on another member.
-    async fn inspect<T: Send + 'static>(
+    pub(crate) async fn inspect<T: Send + 'static>(
         &self,
         room: &BareJid,
         read: impl FnOnce(&Room) -> T + Send + Sync + 'static,

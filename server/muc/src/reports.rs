@@ -2,6 +2,8 @@
 //!
 //! This reads the database, so it works on the reporter's cluster member, wherever the room runs.
 
+use std::sync::Arc;
+
 use eider_base::clock;
 use eider_core::account::assigned_names::holders;
 use eider_core::messages::stanza_ids::StanzaIds;
@@ -18,6 +20,7 @@ use crate::access::{Access, History, is_of_same_host};
 use crate::affiliation::Affiliations;
 use crate::config::RoomConfig;
 use crate::nick;
+use crate::room::Room;
 use crate::service::{Rooms, Shared};
 
 /// The room of a reported message, and the reporter's rights in it.
@@ -48,8 +51,18 @@ impl ReportedRoom {
 }
 
 impl Shared {
+    /// Whether a session is in a room. Only a cluster records that in the session, so a single server asks the room.
+    async fn is_occupant(self: &Arc<Self>, session: &SessionHandle, room: &BareJid) -> bool {
+        if self.sessions.peers.is_member() {
+            return session.is_seated(room.as_str());
+        }
+        let (rooms, key) = (Rooms(self.clone()), session.key);
+        let has_joined = move |room: &Room| room.occupants().of(key).is_some();
+        self.is_loaded(room) && rooms.inspect(room, has_joined).await == Some(true)
+    }
+
     async fn reported_room(
-        &self,
+        self: &Arc<Self>,
         reporter: &SessionHandle,
         jid: &BareJid,
     ) -> Result<Option<ReportedRoom>, Error> {
@@ -66,8 +79,8 @@ impl Shared {
         };
         let affiliations = Affiliations::new(&rows);
         let user = &reporter.bare;
-        let is_inside =
-            reporter.is_seated(jid.as_str()) || affiliations.subscribers.contains(user.as_str());
+        let is_inside = affiliations.subscribers.contains(user.as_str())
+            || self.is_occupant(reporter, jid).await;
         let access = Access {
             jid,
             config: &config,
@@ -117,7 +130,11 @@ impl Shared {
     /// Removes from a report the room messages that the reporter may not report. If the report names a nickname, and the reporter
     /// may know the one person who wrote its messages, `report.jid` becomes that person's real JID. Returns whether the address
     /// that was originally reported should still be blocked.
-    async fn examine(&self, reporter: &SessionHandle, report: &mut Report) -> Result<bool, Error> {
+    async fn examine(
+        self: &Arc<Self>,
+        reporter: &SessionHandle,
+        report: &mut Report,
+    ) -> Result<bool, Error> {
         let ids = &self.ids.messages;
         // `None` until a room has been looked up, and `Some(None)` if it was not found.
         let mut room = None;
