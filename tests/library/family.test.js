@@ -210,7 +210,7 @@ describe("a family", { concurrency: 4 }, () => {
   test("answering a direct invitation reads it", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     const group = "party@conference.localhost";
-    await server.command("room", "create", group, "--owner", anna.address);
+    await server.command("room", "create", group, "membersonly=0", "--owner", anna.address);
     for (const [guest, answer] of [
       [bert, "join"],
       [carla, "leave"],
@@ -288,7 +288,7 @@ describe("a family", { concurrency: 4 }, () => {
   test("an owner who leaves a public group that she never chose to join has no unread messages there", async (t) => {
     const [bert] = await people(t, server, "bert");
     const [address, group] = [await server.addUser("founder"), "square@conference.localhost"];
-    await server.command("room", "create", group, "--owner", address);
+    await server.command("room", "create", group, "membersonly=0", "--owner", address);
     await bert.chat.groups.join(group);
     await bert.say(group, "hello");
     const anna = await deviceOf(t, { server, address });

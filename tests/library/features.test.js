@@ -482,7 +482,15 @@ describe("the API", { concurrency: 3 }, () => {
   test("an open, anonymous group without an archive, and a private message in it", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const group = "open@conference.localhost";
-    await server.command("room", "create", group, "enablearchiving=0", "--owner", anna.address);
+    await server.command(
+      "room",
+      "create",
+      group,
+      "enablearchiving=0",
+      "membersonly=0",
+      "--owner",
+      anna.address,
+    );
     for (const { chat } of [anna, bert]) await chat.groups.join(group, { nickname: "Same" });
     await anna.with(group).edit(await anna.say(group, "typo"), "fixed");
     await equals(
@@ -881,7 +889,7 @@ describe("the API", { concurrency: 3 }, () => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const group = "forum@conference.localhost";
     const nickname = "Bért #1";
-    await server.command("room", "create", group, "--owner", anna.address);
+    await server.command("room", "create", group, "membersonly=0", "--owner", anna.address);
     await anna.chat.groups.join(group);
     await bert.chat.groups.join(group, { nickname });
     const mentions = [{ address: bert.address, nickname, start: 3, end: 8 }];
@@ -928,7 +936,7 @@ describe("the API", { concurrency: 3 }, () => {
       assert.equal(await nicknameIn(await anna.chat.groups.create({ name: "Family" })), nickname);
     }
     const open = "market@conference.localhost";
-    await server.command("room", "create", open, "--owner", anna.address);
+    await server.command("room", "create", open, "membersonly=0", "--owner", anna.address);
     await anna.chat.groups.join(open);
     assert.equal(await nicknameIn(open), user);
   });
@@ -1005,12 +1013,12 @@ describe("the API", { concurrency: 3 }, () => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const { invitationLimits, invitationLink } = anna.chat.people;
     const group = await anna.chat.groups.create({ name: "Class" });
-    assert.deepEqual(await invitationLimits(), { people: 20, hours: 168 });
+    assert.deepEqual(await invitationLimits(), { people: 50, hours: 168 });
     for (const options of [{ people: 2 }, { group, people: 0 }, { group, hours: 1.5 }])
       await assert.rejects(invitationLink(options), { code: "invalid" });
-    await assert.rejects(invitationLink({ group, people: 21 }), { code: "resource-constraint" });
+    await assert.rejects(invitationLink({ group, people: 51 }), { code: "resource-constraint" });
     const link = await invitationLink({ group, people: 3, hours: 1 });
-    assert.equal((await invitationLimits()).people, 17);
+    assert.equal((await invitationLimits()).people, 47);
 
     await assert.rejects(bert.chat.people.acceptInvitation(link), { code: "invalid" });
     const uri = `xmpp:${anna.address}?roster;preauth=${link.split("/").at(-1)};ibr=y`;

@@ -124,6 +124,7 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
       "room",
       "create",
       group,
+      "membersonly=0",
       "duration=1",
       "enablearchiving=0",
       "--owner",

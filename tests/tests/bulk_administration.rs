@@ -111,7 +111,7 @@ async fn in_a_room(servers: [&Server; 3]) -> Result<()> {
     let mut owner = log_in(servers[0], "teacher", "desk").await?;
     let mut helper = log_in(servers[1], "helper", "desk").await?;
     let mut spammer = log_in(servers[2], "spammer", "desk").await?;
-    let create = format!("room create {ROOM} --owner teacher@localhost");
+    let create = format!("room create {ROOM} membersonly=0 --owner teacher@localhost");
     run(servers[0], &create, "").await?;
     join(&mut owner, ROOM, "teacher").await?;
     moderating(&mut owner, &mut helper, &mut spammer).await?;

@@ -209,6 +209,8 @@ async fn everyday_forms_take_bare_names_and_show_current_values() -> Result<()> 
             .contains("bob.stone@other.example")
     );
 
+    let form = admin.get("/console/do/add-room", 200).await?;
+    ensure!(form.contains("membersonly-help\" checked"));
     post(
         "add-room",
         "name=Our+team&owner=bob.stone&membersonly=1",

@@ -36,7 +36,7 @@ async fn backup_with_anna(server: &Server) -> Result<PathBuf> {
     server.add_accounts(&users, PASSWORD).await?;
     run(
         server,
-        &format!("room create {ROOM} --owner bert@localhost"),
+        &format!("room create {ROOM} membersonly=0 --owner bert@localhost"),
         "",
     )
     .await?;

@@ -102,7 +102,14 @@ async fn a_waiting_mention_leaves_the_export_with_its_original() -> Result<()> {
         .await?;
     run(
         &server,
-        &["room", "create", ROOM, "--owner", "anna@localhost"],
+        &[
+            "room",
+            "create",
+            ROOM,
+            "membersonly=0",
+            "--owner",
+            "anna@localhost",
+        ],
     )
     .await?;
     run(

@@ -34,7 +34,7 @@ juliet/r logs in
 const SETUP: &str = "
 succeeds juliet/r <create node='news'/><configure><x xmlns='jabber:x:data' type='submit'><field var='pubsub#publish_model'><value>open</value></field></x></configure>
 succeeds juliet/r <create node='closed'/><configure><x xmlns='jabber:x:data' type='submit'><field var='pubsub#access_model'><value>whitelist</value></field></x></configure>
-eider room create zoo@conference.{host} --owner {juliet}
+eider room create zoo@conference.{host} membersonly=0 publicroom=1 --owner {juliet}
 ";
 
 /// Plays [`SETUP`], runs `sql`, and plays `script`.

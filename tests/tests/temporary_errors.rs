@@ -322,7 +322,15 @@ async fn a_room_stores_notices_and_copies(
     erin: &mut Client,
     fred: &mut Client,
 ) -> Result<()> {
-    let create = ["room", "create", ROOM, "--owner", "erin@localhost"].map(str::to_owned);
+    let create = [
+        "room",
+        "create",
+        ROOM,
+        "membersonly=0",
+        "--owner",
+        "erin@localhost",
+    ]
+    .map(str::to_owned);
     setup.server.command(&create, "").await?;
     join(erin, "erin").await?;
     let add = format!(

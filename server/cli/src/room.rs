@@ -52,7 +52,7 @@ pub enum Room {
         #[command(flatten)]
         page: Page,
     },
-    /// Create a persistent room
+    /// Create a persistent room; by default, it is members-only and unlisted
     Create {
         /// The room, for example team@conference.example.org
         room: String,

@@ -192,11 +192,11 @@ section! {
 section! {
     /// The settings with which a new room starts. Its owner can change them, and existing rooms are not affected.
     pub struct RoomDefaults {
-        /// Whether the room is listed in service discovery and search.
+        /// Whether a room that a client creates is listed in service discovery and search.
         pub public: bool = true,
         /// Whether the room remains after its last occupant leaves.
         pub persistent: bool = false,
-        /// Whether only members may join.
+        /// Whether only members may join a room that a client creates.
         pub members_only: bool = false,
         /// Whether non-members need a moderator's permission to send messages.
         pub moderated: bool = false,
@@ -209,7 +209,7 @@ section! {
         /// Whether messages are archived, if the host allows archives.
         pub archive: bool = true,
         /// Whether anyone may read the archive of an open room without joining it.
-        pub public_log: bool = true,
+        pub public_log: bool = false,
     }
 }
 

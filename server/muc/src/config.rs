@@ -125,6 +125,7 @@ impl Default for RoomConfig {
             broadcast: Roles::default(),
             member_list: Roles::default(),
             archived: true,
+            // Rooms that were stored without this field have a public log. New rooms get the host's default.
             public_log: true,
             reserved_nicks: false,
             nick_changes: true,

@@ -42,11 +42,13 @@ pub fn initial_config(host: &Host) -> RoomConfig {
     }
 }
 
-/// The settings of a room that an operator creates: the host's defaults, but unlocked and persistent.
+/// The settings of a room that an operator creates: the host's defaults, but unlocked, persistent and private.
 pub fn settings_of_command(host: &Host) -> RoomSettings {
     let config = RoomConfig {
         is_open: true,
         persistent: true,
+        public: false,
+        members_only: true,
         ..initial_config(host)
     };
     config.stored(None)

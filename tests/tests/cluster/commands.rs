@@ -91,7 +91,7 @@ async fn across_homes(cluster: &Cluster, ids: &[String]) -> Result<()> {
 
     run(
         first,
-        &format!("room create {ROOM} --owner {}", users[0]),
+        &format!("room create {ROOM} membersonly=0 --owner {}", users[0]),
         "",
     )
     .await?;

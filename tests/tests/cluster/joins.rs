@@ -95,7 +95,10 @@ async fn a_room_that_cannot_store_a_join_holds_up_only_its_own_stanzas() -> Resu
     users.extend(users_at(&cluster, 1, 1).await?);
     let server = &cluster.members[0];
     server.add_accounts(&users, PASSWORD).await?;
-    let creation = format!("room create {HALL} --owner {}@localhost", users[1]);
+    let creation = format!(
+        "room create {HALL} membersonly=0 --owner {}@localhost",
+        users[1]
+    );
     command(server, &creation, "").await?;
     let mut anna = log_in(server, &users[0], PASSWORD).await?;
     let mut bert = log_in(&cluster.members[1], &users[1], PASSWORD).await?;

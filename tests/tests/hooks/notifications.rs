@@ -147,7 +147,9 @@ async fn only_a_hook_that_asks_for_it_learns_who_joins_and_leaves() -> Result<()
     run(&server, &format!("room destroy {room}"), "").await?;
     run(
         &server,
-        &format!("room create {room} --owner anna@localhost --member carl@example.net"),
+        &format!(
+            "room create {room} membersonly=0 --owner anna@localhost --member carl@example.net"
+        ),
         "",
     )
     .await?;

@@ -15,7 +15,10 @@ async fn open(server: &Server, [owner, guest]: [&mut Client; 2]) -> Result<()> {
     let room = format!("hall@conference.{host}");
     eider(
         server,
-        &format!("room create {room} --owner {}@{host}", owner.user),
+        &format!(
+            "room create {room} membersonly=0 --owner {}@{host}",
+            owner.user
+        ),
     )
     .await?;
     pubsub(owner, &host, "<create node='news'/>").await?;

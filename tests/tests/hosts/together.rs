@@ -103,7 +103,11 @@ async fn join_room(cluster: &Cluster, accounts: [&str; 2]) -> Result<Vec<Client>
         let room = format!("hall@conference.{host}");
         eider(member, &format!("user add {account}")).await?;
         if clients.is_empty() {
-            eider(member, &format!("room create {room} --owner {account}")).await?;
+            eider(
+                member,
+                &format!("room create {room} membersonly=0 --owner {account}"),
+            )
+            .await?;
         }
         let mut client = log_in(member, account, "desk").await?;
         let join = format!(

@@ -78,14 +78,14 @@ inputs! {
         pub limit: Option<u32>,
     }
 
-    /// Creates a persistent room, with its settings and members.
+    /// Creates a persistent room, with its settings and members. It is members-only and unlisted, unless `fields` say otherwise.
     #[derive(Default)]
     pub struct RoomCreate {
         /// The room's address.
         pub room: String,
         /// The account that will own it.
         pub owner: String,
-        /// Fields of its configuration form, with their values, for example `["membersonly", "1"]`.
+        /// Fields of its configuration form, with their values, for example `["membersonly", "0"]`.
         #[serde(default)]
         pub fields: Vec<(String, String)>,
         /// Bare JIDs or domains, with their affiliations: `owner`, `admin`, `member` or `outcast`.

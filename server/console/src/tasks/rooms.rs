@@ -34,7 +34,7 @@ pub(super) async fn add_form(visit: &Visit) -> Result<TaskForm, Failure> {
         Field::new("owner", "Owner", &own.unwrap_or_default())
             .required()
             .help("The user who manages it from a chat app."),
-        Field::checkbox("membersonly", "Only members may join", false),
+        Field::checkbox("membersonly", "Only members may join", true),
         Field::checkbox("publicroom", "List the room publicly", false),
         Field::new("room", "Address", "")
             .optional()

@@ -109,13 +109,18 @@ pub async fn create(life: &mut Life<'_>, step: Step) -> Result<()> {
     let verdict = Must & is_allowed & !model.filtered[who];
     let flag = step.or("0", "1");
     life.narrate("$actor creates the [open|members-only] room $room, owned by $who");
-    let fields = [("persistentroom", "1"), ("membersonly", flag)];
+    let fields = [
+        ("persistentroom", "1"),
+        ("membersonly", flag),
+        ("enablelogging", "1"),
+    ];
     if is_client {
         require!(send_join(life, &life.names.user(who), "", verdict).await?);
         life.set(&jid, &configuration(&fields), Must).await?;
     } else {
         let fields = json!({ "room": jid, "owner": owner, "fields": fields });
-        let command = format!("room create {jid} membersonly={flag} --owner {owner}");
+        let command =
+            format!("room create {jid} membersonly={flag} enablelogging=1 --owner {owner}");
         life.administer("room-create", fields, &command).await?;
     }
     let room = &mut life.model.rooms[id];

@@ -84,7 +84,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
 
 /// Creates one room with the command, and copies it in the database. Each owner has ten.
 async fn add_rooms(members: &Members, size: u32) -> Result<()> {
-    let create = format!("room create r0@{ROOMS} --owner u0@{HOST}");
+    let create = format!("room create r0@{ROOMS} membersonly=0 publicroom=1 --owner u0@{HOST}");
     let create: Vec<String> = create.split(' ').map(str::to_owned).collect();
     members.cluster.members[0].command(&create, "").await?;
     let insert = format!(
