@@ -13,7 +13,7 @@ from deployment import LAST_RELEASE
 from steps import ROOT, run, step
 
 # The commits of the releases before the last one.
-EARLIER_RELEASES = ["5b4d526", "deedcc91", "11af05e8", "99e8d1d7", "8801b32e"]
+EARLIER_RELEASES = ["5b4d526", "deedcc91", "11af05e8", "99e8d1d7", "8801b32e", "f88ece30"]
 
 # Every kind of value, with what each writing could make of it.
 ODD_VALUES = r"""

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { limitList } from "../../web/client/omemo/people.js";
-import * as released from "./released/last.js";
+import { libraryOf } from "./released/history.js";
 import { equals, WebSocket } from "./support/devices.js";
 import { listedDevices, listOf, publish, Puppet, sendAs, Tab } from "./support/encrypted.js";
 import { Clock, Eider, eventually, PASSWORD } from "./support/servers.js";
@@ -386,6 +386,7 @@ test("a browser that 0.5.0 has disabled recovers, with its history and what it h
   const sender = await addUser("sender");
   const recipient = { browser: anna.browser, address: anna.address, id: anna.id };
   const logs = allowLogs(t);
+  const released = await libraryOf("f88ece30");
   await reload(anna, { library: released.library, encryption: released.omemo() });
   const puppet = new Puppet(server, sender, 7);
   const texts = Array.from({ length: 30 }, (_, number) => `session ${number + 1}`);

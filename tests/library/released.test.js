@@ -172,13 +172,23 @@ async function continuesSession(carla, call, options, { device, history }) {
   assert.doesNotMatch(headers.slice(history.length).join(), /prekey=/);
 }
 
+/** A new device of the account reads the messages whose keys an earlier one has exported. */
+async function importsKeys(t, server, file) {
+  const { account } = readJson(file);
+  const encryption = omemo();
+  const device = await deviceOf(t, { server, address: account }, { encryption });
+  await eventually(() => Boolean(encryption.device.get()));
+  await encryption.importHistory(new Blob([readFileSync(file)]));
+  await equals(() => device.texts("carla@localhost").slice(0, 2), ["Secret", "Answer"]);
+}
+
 describe("released versions", { concurrency: 3 }, () => {
   test("a program for the last release's API compiles against that and the current one", async () => {
     const program = readFileSync(`${REPOSITORY}/tests/library/released/program.ts`, "utf8");
     for (const directory of [last.directory, CURRENT])
       await compile("program.mts", program, directory);
 
-    const declarations = ["api", "omemo"]
+    const declarations = ["api", "omemo", "calls", "react"]
       .map((name) => readFileSync(`${last.directory}/${name}.d.ts`, "utf8"))
       .join("\n")
       .replace(/\/\*\*.*?\*\/|\/\/[^\n]*/gs, "");
@@ -326,6 +336,8 @@ describe("released versions", { concurrency: 3 }, () => {
           if (recorded) await continuesSession(carla, call, options, recorded.accounts[address]);
         });
       }
+      const keys = `${directory}/message-keys.json`;
+      if (existsSync(keys)) await t.test(`${release}: keys`, (t) => importsKeys(t, own, keys));
     }
   });
 });

@@ -7,6 +7,8 @@ finding ids.
     surface.py make BINARY FILE     write the list of BINARY to FILE
     surface.py check BINARY FILE    exit with 1 if BINARY lacks an entry of FILE; new entries are fine
 
+An entry may be missing if the changelog lists it as removed. See README.md.
+
 The server under test listens on its default ports, so this script moves itself into a new network namespace. That needs
 root or unprivileged user namespaces.
 """
@@ -31,6 +33,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+CHANGELOG = Path(__file__).resolve().parents[2] / "CHANGELOG.md"
 ROOM = "room@conference.localhost"
 # Run in this order against one server. A call that is repeated is listed with "(again)".
 CALLS = [
@@ -261,16 +264,26 @@ def make(binary: Path, file: Path) -> None:
     print(f"wrote {len(entries)} entries to {file}")
 
 
+def removed_names() -> list[str]:
+    """The code spans in the first column of the "Removed" tables in the changelog's first section."""
+    section = CHANGELOG.read_text().split("\n## ")[1]
+    removed = section.partition("\n### Removed\n")[2].partition("\n### ")[0]
+    cells = re.findall(r"^\|([^|]*)", removed, re.MULTILINE)
+    return [name for cell in cells for name in re.findall(r"`([^`]+)`", cell)]
+
+
 def check(binary: Path, file: Path) -> None:
     expected = {line for line in file.read_text().splitlines() if line.strip()}
     if not expected:
         sys.exit(f"{file} is empty, so there is nothing to check")
-    gone = sorted(expected - surface(binary))
+    missing = expected - surface(binary)
+    endings = tuple(f" {name}" for name in removed_names())
+    gone = sorted(entry for entry in missing if not f" {entry}".endswith(endings))
     for entry in gone:
         print(f"gone: {entry}")
     if gone:
-        sys.exit(f"{len(gone)} of the {len(expected)} entries of {file} are gone")
-    print(f"all {len(expected)} entries of {file} are present")
+        sys.exit(f"{len(gone)} of the {len(expected)} entries of {file} are gone, and the changelog does not list them")
+    print(f"of the {len(expected)} entries of {file}, the changelog lists {len(missing)} as removed; the others are present")
 
 
 def main() -> None:

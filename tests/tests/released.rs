@@ -93,6 +93,10 @@ fn releases() -> Result<Vec<PathBuf>> {
 /// Checks all data of the release in `release`. Its SQLite file and its cluster can have different tokens and secrets, so
 /// `secrets` is the directory with those of the database that the server runs on.
 async fn check(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
+    if release.join("owner").exists() {
+        let log = server.log_of_run();
+        ensure!(!log.contains("another installation"), "{log}");
+    }
     let values = read_values(secrets)?;
     if let Some(device) = values.get("push_device") {
         check_push(server, device).await?;
@@ -105,7 +109,7 @@ async fn check(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
     check_token(server, secrets).await
 }
 
-/// Runs `occupants.script`, if the release has one. It is not for backups, because restoring that of a cluster empties its rooms.
+/// Runs `occupants.script`, if the release has one.
 async fn check_occupants(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
     let file = release.join("occupants.script");
     if !file.exists() {
@@ -302,6 +306,7 @@ async fn backups_are_restored_into_postgres() -> Result<()> {
         copy_uploads(release, &server)?;
         server.run()?;
         check(&server, release, &release.join("cluster")).await?;
+        check_occupants(&server, release, &release.join("cluster")).await?;
     }
     Ok(())
 }
@@ -411,8 +416,12 @@ fn load_archive(cluster: &Path, postgres: &Postgres, name: &str, server: &Server
     ))
 }
 
-/// Copies the release's uploaded files into the server's data directory.
+/// Copies the release's uploaded files, and the file that names its database, into the server's data directory.
 fn copy_uploads(release: &Path, server: &Server) -> Result<()> {
+    let owner = release.join("owner");
+    if owner.exists() {
+        std::fs::copy(owner, server.directory.join("data/owner"))?;
+    }
     let uploads = release.join("uploads");
     match uploads.exists() {
         true => copy(&uploads, &server.directory.join("data/uploads")),
@@ -541,11 +550,55 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
+/// The code spans in the first column of the "Removed" tables in the changelog's first section.
+fn removed_names(changelog: &str) -> Vec<&str> {
+    let section = changelog.split("\n## ").nth(1).unwrap_or_default();
+    let mut parts = section.split("\n### ");
+    let removed = parts.find(|part| part.starts_with("Removed\n"));
+    let rows = removed.unwrap_or_default().lines();
+    rows.filter_map(|row| row.strip_prefix('|')?.split('|').next())
+        .flat_map(|cell| cell.split('`').skip(1).step_by(2))
+        .collect()
+}
+
+/// Removes an option such as `hosts.rooms.creators`, from every table of an array on its path.
+fn remove_option(value: &mut toml::Value, path: &str) {
+    match (value, path.split_once('.')) {
+        (toml::Value::Array(items), _) => {
+            for item in items {
+                remove_option(item, path);
+            }
+        }
+        (toml::Value::Table(table), None) => drop(table.remove(path)),
+        (toml::Value::Table(table), Some((key, rest))) => {
+            if let Some(inner) = table.get_mut(key) {
+                remove_option(inner, rest);
+            }
+        }
+        _ => {}
+    }
+}
+
+#[test]
+fn only_the_first_column_of_the_current_section_counts_as_removed() {
+    let changelog = "# Changelog\n## 2\n### New\n| `a` |\n### Removed\n`b`\n| `c`, `d.e` | `f` |\n### Fixed\n| `g` |\n\
+                     ## 1\n### Removed\n| `h` |\n";
+    assert_eq!(removed_names(changelog), ["c", "d.e"]);
+}
+
 #[test]
 fn configurations_load() -> Result<()> {
     let directory = temporary_directory()?;
+    let file = directory.join("all-options.toml");
+    let changelog = std::fs::read_to_string(repository().join("CHANGELOG.md"))?;
     for release in releases()? {
-        let file = release.join("all-options.toml");
+        let text = std::fs::read_to_string(release.join("all-options.toml"))?;
+        let mut options = toml::Value::Table(toml::from_str(&text)?);
+        for name in removed_names(&changelog) {
+            remove_option(&mut options, name);
+        }
+        std::fs::write(&file, toml::to_string(&options)?)?;
+
         let checked = eider_tests::harness::isolated(eider_tests::harness::eider()?)
             .current_dir(&directory)
             .arg("--config")
@@ -553,7 +606,8 @@ fn configurations_load() -> Result<()> {
             .args(["config", "check"])
             .output()?;
         let errors = String::from_utf8_lossy(&checked.stderr);
-        ensure!(checked.status.success(), "{}: {errors}", file.display());
+        ensure!(checked.status.success(), "{}: {errors}", release.display());
     }
+    std::fs::remove_file(file)?;
     Ok(std::fs::remove_dir(directory)?)
 }

@@ -1,9 +1,13 @@
-// An app that uses all of the API of 0.5.0. It is compiled, but not run. Add to it after a release, and change nothing.
+// An app that uses all of the API of 0.6.0. It is compiled, but not run. Add to it after a release, and change nothing.
 import { ChatError, createChat, indexedDbStore, memoryStore, register } from "eider-client";
 import type * as api from "eider-client";
+import { calls } from "eider-client/calls";
+import type * as rtc from "eider-client/calls";
 import { fileStore } from "eider-client/node";
 import { omemo } from "eider-client/omemo";
 import type * as e2e from "eider-client/omemo";
+import { useChat, useLive, useNames, usePictureUrls, useTimeline } from "eider-client/react";
+import type * as hooks from "eider-client/react";
 
 /** An app can have a `switch` that must be exhaustive, so these unions may not grow either. */
 type Same<A, B> = [A, B] extends [B, A] ? true : false;
@@ -283,4 +287,136 @@ export async function encrypt(encryption: e2e.Omemo) {
       is<void>(await encryption.setTrust("", { id, fingerprint }, choice));
   }
   is<Blob>(await encryption.download(""), await encryption.download("", { signal: AbortSignal.abort() }));
+}
+
+// Since 0.6.0
+
+export const unionsOfCallsAndHistory: true[] = [
+  true satisfies Same<api.CallSummary["outcome"], "missed" | "busy" | "declined" | "answered" | "failed" | undefined>,
+  true satisfies Same<e2e.HistoryTransfer["state"], "receiving" | "received" | "failed">,
+  true satisfies Same<
+    rtc.Call["state"],
+    "preparing" | "calling" | "ringing" | "answering" | "connecting" | "active" | "reconnecting" | "ended"
+  >,
+  true satisfies Same<
+    rtc.Ending,
+    | "hung-up" | "peer-hung-up" | "elsewhere" | "missed" | "unanswered" | "declined" | "busy"
+    | "unreachable" | "no-microphone" | "failed" | "no-relay" | "lost"
+  >,
+  true satisfies Same<rtc.DeviceProblem, `${"microphone" | "camera"}-${"denied" | "missing" | "busy"}` | "screen-denied">,
+];
+
+const login = { url: "wss://example.org/ws", address: "anna@example.org" };
+const data: api.Data = { price: 5 };
+const timelineOptions: api.TimelineOptions = { around: sample, events: true, renames: true, onlyFiles: true };
+const rtcDevices: rtc.Devices = { microphone: "id", camera: "user" };
+is<api.Person>({});
+is<api.Reaction>({ emoji: "👍", senders: [], isOwn: false });
+is<api.ReactionNotice>({ id: "", emojis: [] });
+is<api.CallSummary>({ id: "", isVideo: false });
+is<api.SearchResults>({ messages: [] });
+is<api.InvitationLimits>({ people: 1 });
+is<e2e.HistoryTransfer>({ state: "received" });
+is<rtc.CallSession>({ address: "", isMuted: false });
+is<rtc.Call>({
+  id: "",
+  peer: "",
+  isIncoming: false,
+  isVideo: false,
+  state: "ended",
+  isPeerRinging: false,
+  isMuted: false,
+  isCameraOn: false,
+  isSharing: false,
+  sessions: [],
+});
+
+export function showNotices(message: api.Message, summary: api.ConversationSummary) {
+  const { call, reactions, replyTo, encryption, error } = message;
+  is<Text>(message.renamedTo, replyTo?.author, call?.id, call?.outcome, summary.pictureUrl);
+  is<boolean | undefined>(message.isDelayed, message.acceptsInvitation, encryption?.isEarlier, call?.isVideo);
+  is<boolean | undefined>(summary.mentioned, summary.mentionsOnly);
+  is<number | undefined>(call?.seconds, summary.mutedUntil, error?.quota?.used, error?.quota?.max);
+  is<api.Data | undefined>(message.data, summary.data);
+  for (const { address, nickname } of reactions[0].people ?? []) is<Text>(address, nickname);
+  if (!summary.reaction) return;
+  const { id, sender, nickname, emojis } = summary.reaction;
+  is<[string, Text, Text, readonly string[]]>([id, sender, nickname, emojis]);
+}
+
+export async function find(chat: api.Chat, conversation: api.Conversation) {
+  const options: api.SearchOptions = { conversation: "", onDevice: true };
+  const found = await chat.searchInPages("door", options);
+  is<api.Message[]>(found.messages, await chat.search("door", options), (await chat.searchInPages("door")).messages);
+  is<api.SearchResults | undefined>(await found.loadOlder?.());
+  is<api.Timeline>(conversation.timeline(timelineOptions));
+  is<api.Message | undefined>(await conversation.firstUnread());
+  is<boolean>(conversation.mentionsUser(sample));
+  is<readonly api.Person[]>(watch(conversation.typists));
+  is<string>(await conversation.send({ data }));
+  is<void>(conversation.markRead(sample, { includesUnreadable: true }), await chat.pause());
+  is<void>(await conversation.setFlags({ muted: true, mutedUntil: 0, mentionsOnly: true }));
+}
+
+export async function invite({ people, groups }: api.Chat) {
+  const limits = await people.invitationLimits();
+  is<[number, number | undefined]>([limits.people, limits.hours]);
+  const options: api.InvitationOptions = { group: "", people: 2, hours: 1 };
+  is<string>(await people.invitationLink(options), await people.acceptInvitation(""));
+  is<Map<string, string>>(await people.pictureUrls([""] as const));
+  for (const contact of watch(people.contacts)) is<readonly string[] | undefined>(contact.groups);
+  for (const { pictureUrl } of await groups.members("")) is<Text>(pictureUrl);
+}
+
+export async function moveHistory(encryption: e2e.Omemo) {
+  is<api.Reason | undefined>(watch(encryption.problem));
+  is<Text>(watch(encryption.incomingHistory)?.state);
+  is<{ address: string; isUnreachable: boolean }[]>(await encryption.missingKeys(""));
+  for (const { id, fingerprint, name, lastUsed, takesHistory } of await encryption.devices("")) {
+    is<[Text, number | undefined, boolean | undefined]>([name, lastUsed, takesHistory]);
+    is<void>(await encryption.sendHistory({ id, fingerprint }));
+  }
+  is<number>(await encryption.importHistory(await encryption.exportHistory()));
+  const options: e2e.DownloadOptions = { onProgress: (received, total) => is<[number, number | undefined]>([received, total]) };
+  is<Blob>(await encryption.download("", options));
+}
+
+export async function startCalls(): Promise<rtc.Calls> {
+  const { mediaDevices } = navigator;
+  const options: rtc.CallsOptions = { RTCPeerConnection, mediaDevices, relayOnly: true, devices: rtcDevices };
+  const sources: api.CallsSource[] = [calls(), async () => calls(options)];
+  for (const source of [...sources, Promise.resolve(sources[0]), Promise.resolve(undefined)])
+    createChat({ ...login, calls: source, autoJoin: "contacts" });
+  return createChat({ ...login, autoJoin: "anybody" }).calls();
+}
+
+export async function ring(phone: rtc.Calls) {
+  is<boolean>(phone.isSupported);
+  is<void>(await phone.start(""), await phone.start("", { video: true }), phone.accept(), phone.accept({ video: false }));
+  is<void>(phone.setMuted(true), await phone.setCamera(true), await phone.shareScreen(true), await phone.setDevices({}));
+  is<void>(phone.hangUp(), phone.dismiss());
+  is<() => void>(phone.onMissed(({ id, peer, isVideo }) => is<[string, string, boolean]>([id, peer, isVideo])));
+
+  const call = watch(phone.current);
+  if (!call) return;
+  is<string>(call.id, call.peer, call.state);
+  is<boolean>(call.isIncoming, call.isVideo, call.isPeerRinging, call.isMuted, call.isCameraOn, call.isSharing);
+  is<[number | undefined, rtc.Ending | undefined, rtc.DeviceProblem | undefined]>([call.since, call.ending, call.problem]);
+  for (const { address, audio, video, isMuted } of call.sessions) {
+    is<[string, boolean]>([address, isMuted]);
+    is<MediaStreamTrack | undefined>(audio, video, call.localVideo);
+  }
+}
+
+export function Component(conversation: api.Conversation) {
+  const options: hooks.ChatOptions = { ...login, encryption: () => omemo() };
+  const chat = useChat(options) ?? useChat({ ...login, encryption: async () => undefined }) ?? useChat(undefined);
+  is<string>(useLive(conversation.draft));
+  is<number | undefined>(useLive(chat?.unread));
+  for (const timeline of [useTimeline(conversation, timelineOptions), useTimeline(undefined)]) {
+    is<api.TimelineState>(timeline);
+    is<Promise<void>>(timeline.loadOlder(), timeline.loadNewer());
+  }
+  const addresses = ["", undefined] as const;
+  is<ReadonlyMap<string, string>>(useNames(chat, addresses), usePictureUrls(chat, addresses));
 }

@@ -84,7 +84,7 @@ async function invited(name) {
   return address;
 }
 
-/** After 28 sessions, the ids of the prekeys differ in length, and 0.5.0 cannot load its own keys any more. */
+/** After 28 sessions, the ids of the prekeys differ in length. */
 async function usePreKeys({ address, stored, encryption }) {
   const puppet = await new Puppet(server, await server.addUser("dora"), 7).publish();
   const used = () =>
@@ -132,7 +132,15 @@ await eventually(() => Boolean(carla.encryption.device.get()));
 const files = await startDevice(await invited("files"), {
   store: last.fileStore(`${output}/files`),
 });
-await fill(files.address, files.proxy, (work) => work(files));
+await fill(
+  files.address,
+  files.proxy,
+  (work) => work(files),
+  async () => {
+    const keys = await files.encryption.exportHistory();
+    writeFileSync(`${output}/message-keys.json`, await keys.text());
+  },
+);
 
 const custom = await startDevice(await invited("custom"));
 await fill(

@@ -3,13 +3,12 @@
 use std::net::IpAddr;
 
 use anyhow::{Context as _, Result, ensure};
-use eider_tests::harness::{Server, Webhook};
+use eider_tests::harness::{Server, Webhook, repository};
 use serde_json::{Value, json};
 
 use super::{JOIN, online, say, start};
 use crate::commands::run;
 
-const RELEASED: &str = include_str!("../../released/hooks.jsonl");
 const OPTIONS: &str = "events = ['message', 'room_message', 'room_member', 'presence', 'login', 'logout', 'account', 'report']
     filters = ['message', 'room_join']
     on_failure = 'refuse'";
@@ -77,20 +76,11 @@ async fn record(hook: &mut Webhook, file: &str) -> Result<()> {
     Ok(std::fs::write(file, lines)?)
 }
 
-/// Version 0.3 sent `room_join` requests with nulls, which filters for 0.2 refused. An owner's own form now causes none, and an
-/// invitation has an address.
-fn without_nulls_of_0_3(mut released: Value) -> Option<Value> {
-    if released["type"] == "filter.room_join" && released["data"]["nick"].is_null() {
-        released["data"].get("by")?;
-        released["data"]["address"] = "<address>".into();
-    }
-    Some(released)
-}
-
 async fn compare(hook: &mut Webhook) -> Result<()> {
     let mut missing = Vec::new();
-    for line in RELEASED.lines() {
-        missing.extend(without_nulls_of_0_3(serde_json::from_str(line)?));
+    let released = std::fs::read_to_string(repository().join("tests/released/hooks.jsonl"))?;
+    for line in released.lines() {
+        missing.push(serde_json::from_str::<Value>(line)?);
     }
 
     let mut others = Vec::new();
