@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until};
 #[derive(Clone, Copy)]
 struct Reading {
     since: Instant,
-    /// Whether a later call has been answered since then.
+    /// Whether a later filter call has been answered since then.
     is_overtaken: bool,
 }
 
@@ -30,11 +30,23 @@ impl Reading {
 pub(super) struct Clocks(Mutex<BTreeMap<u64, Reading>>);
 
 impl Clocks {
+    /// Starts the clock of a filter call.
     pub(super) fn start(&self) -> Clock<'_> {
         let mut all = self.0.lock();
         let number = all.last_key_value().map_or(0, |(last, _)| last + 1);
         all.insert(number, Reading::start());
-        Clock { all: self, number }
+        Clock {
+            all: self,
+            number,
+            can_overtake: true,
+        }
+    }
+
+    /// Starts the clock of an event. A target can accept events while its filter hangs, so an event overtakes no call.
+    pub(super) fn start_for_event(&self) -> Clock<'_> {
+        let mut clock = self.start();
+        clock.can_overtake = false;
+        clock
     }
 }
 
@@ -42,6 +54,7 @@ impl Clocks {
 pub(super) struct Clock<'a> {
     all: &'a Clocks,
     number: u64,
+    can_overtake: bool,
 }
 
 impl Clock<'_> {
@@ -53,7 +66,7 @@ impl Clock<'_> {
         self.read().since.elapsed()
     }
 
-    /// Whether the target answers later calls, so that it neither hangs nor has this one in a queue.
+    /// Whether the target answers later filter calls, so that it neither hangs nor has this one in a queue.
     pub(super) fn is_overtaken(&self) -> bool {
         self.read().is_overtaken
     }
@@ -78,7 +91,7 @@ impl Clock<'_> {
         for (number, reading) in &mut *self.all.0.lock() {
             if *number > self.number {
                 *reading = Reading::start();
-            } else {
+            } else if self.can_overtake {
                 reading.is_overtaken = true;
             }
         }

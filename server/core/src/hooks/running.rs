@@ -206,7 +206,7 @@ impl Running {
                 return Err(problem);
             }
 
-            let clock = self.clocks.start();
+            let clock = self.clocks.start_for_event();
             match clock.time(self.timeout(), self.target.call(event)).await {
                 Some(Ok(answer)) => Ok(answer),
                 Some(Err(CallError::Failed(reason) | CallError::Busy(reason))) => Err(reason),
