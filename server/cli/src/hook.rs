@@ -59,6 +59,9 @@ pub struct Add {
     /// How long to wait for an answer; 5000 by default
     #[arg(long)]
     timeout_ms: Option<u32>,
+    /// The most events that it gets at once, and separately the most filter calls; 32 by default
+    #[arg(long)]
+    concurrent_calls: Option<u32>,
 }
 
 /// Names one hook.
@@ -121,6 +124,7 @@ async fn add(global: &Global, new: Add) -> Result<(), Failure> {
         url: new.url,
         jid: new.jid,
         timeout_ms: new.timeout_ms,
+        concurrent_calls: new.concurrent_calls,
     };
     let added = ask(global, request).await?;
     if global.json {

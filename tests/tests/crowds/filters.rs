@@ -212,6 +212,57 @@ async fn a_message_does_not_pass_a_filter_that_answers_others() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn a_filter_hangs_although_its_hook_accepts_events() -> Result<()> {
+    let mut hook = Webhook::start().await?;
+    let section = hook.section("gate", OPTIONAL);
+    let section = section.replace("timeout_ms = 60000", "timeout_ms = 4000");
+    let site = Site::start(&section, 1).await?;
+    let token = site.server.token("app --scope hooks:write").await?;
+
+    let overtaking = async {
+        let held = hook.call().await?;
+        let accepting = async { Ok(hook.call().await?.answer(204, "")) };
+        let event = site
+            .server
+            .api(&token, "hook-test", serde_json::json!({ "name": "gate" }));
+        tokio::try_join!(event, accepting)?;
+        Ok(held)
+    };
+    let (fate, _held) = tokio::try_join!(site.write(0), overtaking)?;
+    assert_eq!(fate, Fate::Delivered);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_added_filter_can_have_more_places_than_the_default() -> Result<()> {
+    let mut hook = Webhook::start().await?;
+    let site = Site::start("hook_api.networks = ['127.0.0.1/32']", PLACES + 1).await?;
+    let add = |places: usize| {
+        format!(
+            "hook add gate --filters message --on-failure allow --timeout-ms 60000 --concurrent-calls {places} --url {}",
+            hook.url
+        )
+    };
+    crate::commands::refused(&site.server, &add(0), "concurrent_calls").await?;
+    run(&site.server, &add(PLACES + 1), "").await?;
+
+    let answering = async {
+        let mut held = Vec::new();
+        for _ in 0..=PLACES {
+            held.push(hook.call().await?);
+        }
+        for call in held {
+            call.answer(200, REFUSE);
+        }
+        Ok(())
+    };
+    let writing = try_join_all((0..=PLACES).map(|number| site.write(number)));
+    let (fates, ()) = tokio::try_join!(writing, answering)?;
+    assert_eq!(fates, [Fate::Forbidden; PLACES + 1]);
+    Ok(())
+}
+
 /// One after the other, the timeouts of these senders would add up to more than anybody may wait for a place.
 #[tokio::test]
 async fn on_failure_applies_to_all_who_wait_for_a_hung_filter() -> Result<()> {

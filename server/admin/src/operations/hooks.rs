@@ -55,6 +55,9 @@ inputs! {
         pub jid: Option<String>,
         /// How long to wait for an answer; by default, 5000.
         pub timeout_ms: Option<u32>,
+        /// The most events that it gets at once, and separately the most filter calls; by default, 32.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub concurrent_calls: Option<u32>,
     }
 
     /// Makes the caller the creator of a hook that was added at run time. A paused hook then gets its waiting events.

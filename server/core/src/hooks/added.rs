@@ -31,6 +31,9 @@ pub struct Added {
     pub secret: Option<String>,
     pub jid: Option<String>,
     pub timeout_ms: u32,
+    /// `None` for the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub concurrent_calls: Option<u32>,
     /// `None` if an older version added it.
     #[serde(default)]
     pub creator: Option<Creator>,
@@ -48,6 +51,7 @@ impl Added {
 
     /// Converts it to the form of a configured hook.
     pub fn hook(&self) -> Hook {
+        let default = Hook::default();
         Hook {
             name: self.name.clone(),
             events: self.events.clone(),
@@ -58,7 +62,8 @@ impl Added {
             secret: self.secret.clone().map(Secret::new),
             jid: self.jid.clone(),
             timeout_ms: self.timeout_ms,
-            ..Hook::default()
+            concurrent_calls: self.concurrent_calls.unwrap_or(default.concurrent_calls),
+            ..default
         }
     }
 }

@@ -229,6 +229,7 @@ fn prepare(context: &Context, new: HookAdd, creator: Creator) -> Result<Added, F
         url: new.url,
         jid: new.jid.map(normalised),
         timeout_ms: new.timeout_ms.unwrap_or(Hook::default().timeout_ms),
+        concurrent_calls: new.concurrent_calls,
         creator: Some(creator),
         // A placeholder: the creator's rights are read from the database when the list is changed or reloaded.
         rights: Rights::default(),
