@@ -272,17 +272,21 @@ async fn a_filtered_message_is_refused_until_its_resend_passes() -> Result<()> {
     let mut anna = site.online(ANNA).await?;
 
     write(&mut anna, LI, "doubtful", "").await?;
-    let verdict = r#"{"allow": false, "reason": "no links"}"#;
-    hook.call().await?.answer(200, verdict);
+    let verdict = json!({ "allow": false, "reason": format!("do not write {TEXT}") });
+    hook.call().await?.answer(200, &verdict.to_string());
     receive(&mut anna, "doubtful").await?;
     for (account, id) in [(ANNA, "doubtful"), (LI, "origin-doubtful")] {
         let why = site.expect(account, id, "refused").await?;
-        ensure!(why.contains("filter") && why.contains("no links"), "{why}");
+        ensure!(
+            why.contains("filter") && why.contains("policy-violation"),
+            "{why}"
+        );
     }
     let cookie = server.console_cookie("--host localhost").await?;
     let path = "/console/messages?account=anna&id=doubtful";
     let page = server.http("GET", path, &[("cookie", &cookie)], "").await?;
-    ensure!(page.body.contains("no links"), "{page:?}");
+    ensure!(page.body.contains("policy-violation"), "{page:?}");
+    ensure!(!page.body.contains(TEXT), "{page:?}");
 
     write(&mut anna, LI, "doubtful", "").await?;
     hook.call().await?.answer(200, r#"{"allow": true}"#);
@@ -337,6 +341,24 @@ async fn a_search_says_that_it_has_reached_its_limit() -> Result<()> {
     for query in [format!("{id}&with=%E6%9D%8E%E6%98%8E@localhost"), stanza_id] {
         site.expect(ANNA, &query, "waiting-for-recipient").await?;
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rooms_of_another_host_do_not_change_a_tenants_answer() -> Result<()> {
+    let server = Server::start(Kind::Eider, HOSTS)?;
+    let site = Site::new(&server, &server).await?;
+    let before = site.ask(&site.tenant, ANNA, "never-sent").await?;
+    // One more than a search covers.
+    for number in 0..21 {
+        let create = format!("room create r{number}@conference.other.localhost --owner {ANNA}");
+        run(&server, &create, "").await?;
+    }
+
+    let whole = site.ask(&site.all, ANNA, "never-sent").await?;
+    ensure!(whole["not_searched"][0].is_string(), "{whole}");
+    let after = site.ask(&site.tenant, ANNA, "never-sent").await?;
+    ensure!(after == before, "{after}");
     Ok(())
 }
 

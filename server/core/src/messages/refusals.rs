@@ -10,7 +10,7 @@ use std::hash::BuildHasher;
 
 use eider_base::clock;
 use eider_base::errors::may_have_taken_effect;
-use eider_xmpp::error::StanzaError;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::{stanza_id, visible};
@@ -154,9 +154,16 @@ fn concerns(record: &RefusedMessage, address: &str) -> bool {
     record.from == address || record.to == address
 }
 
+/// Whether an error has the form of a filter's refusal, whose text the filter has written and which can quote the message.
+fn may_be_verdict(error: &StanzaError) -> bool {
+    error.condition == StanzaCondition::PolicyViolation && error.kind != ErrorType::Wait
+}
+
 /// A record without a reason. `stanza` is the message or the error for it, which have the same `id`.
 fn refused(from: &str, to: &str, stanza: &Stanza, error: Option<&StanzaError>) -> RefusedMessage {
-    let text = error.and_then(|error| error.text.as_deref());
+    let text = error
+        .filter(|error| !may_be_verdict(error))
+        .and_then(|error| error.text.as_deref());
     RefusedMessage {
         at: clock::timestamp().0,
         from: from.to_owned(),

@@ -18,6 +18,8 @@ use crate::protocol::Failure;
 
 /// The most rooms of an account that are searched if the caller has named none.
 const ROOMS_MAX: usize = 20;
+/// The most memberships that are read to find them.
+const MEMBERSHIPS_MAX: u32 = 1_000;
 
 const WAITING: &str = "It is stored, and waits until a client of the recipient acknowledges it.";
 const DELIVERED: &str = "A client of the recipient has acknowledged it or, if that client sends no acknowledgements, it was \
@@ -167,14 +169,13 @@ impl Search<'_> {
     /// Searches the subject's newest messages in the rooms of which it is a member.
     async fn in_own_rooms(&mut self) -> Outcome {
         let (storage, sender) = (self.context.storage(), self.subject.address.clone());
-        let limit = ROOMS_MAX as u32 + 1;
-        let rooms = storage.room_memberships(sender.as_str(), MembershipFilter::All, "", limit);
-        let rooms = rooms.await?;
+        let rooms =
+            storage.room_memberships(sender.as_str(), MembershipFilter::All, "", MEMBERSHIPS_MAX);
+        let mut rooms = rooms.await?;
+        // Not even the number of its rooms on other hosts may show in the answer.
+        rooms.retain(|one| self.administers(&one.jid));
 
         for one in rooms.iter().take(ROOMS_MAX) {
-            if !self.administers(&one.jid) {
-                continue;
-            }
             let room = Archive {
                 owner: one.room.id,
                 address: acting::address(&one.jid)?.bare(),
