@@ -122,6 +122,8 @@ fn wait_limit(work: &Work) -> Duration {
         Kind::Presence => Duration::MAX,
         // A response, which cannot be answered with an error.
         Kind::Iq if eider_xep::request_kind(&input.stanza).is_none() => Duration::MAX,
+        // XEP-0410 §3.2: a client that gets an error joins again, which would add to the overload.
+        Kind::Iq if input.stanza.has("ping", ns::PING) => Duration::MAX,
         Kind::Iq | Kind::Message => WAIT_MAX,
     }
 }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::Server;
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use serde_json::Value;
 
+use super::caller::Caller;
 use super::stanzas::{ROOM, Site, mark_read};
 use super::{Outcome, until_idle};
 use crate::waiting::until;
@@ -38,6 +39,57 @@ async fn metric(server: &Server, series: &str) -> Result<u64> {
         .parse()?)
 }
 
+/// Every tenth occupant checks that she is still inside (XEP-0410), and would join again after an error.
+async fn mark_read_or_ping((occupant, nick): (Caller, usize)) -> Result<(Outcome, Caller)> {
+    if !nick.is_multiple_of(10) {
+        return Ok((mark_read(&occupant).await?, occupant));
+    }
+    let ping =
+        format!("<iq type='get' to='{ROOM}/{nick}' id='{{id}}'><ping xmlns='urn:xmpp:ping'/></iq>");
+    let outcome = occupant.request(&ping).await?;
+    ensure!(outcome == Outcome::Served, "a ping was refused");
+    Ok((outcome, occupant))
+}
+
+/// Runs `check` beside `requests`, which never complete if the room is jammed.
+async fn beside(requests: impl Future, check: impl Future<Output = Result<()>>) -> Result<()> {
+    let mut check = std::pin::pin!(check);
+    tokio::select! {
+        result = &mut check => result,
+        _ = requests => check.await,
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sessions_that_end_while_they_wait_do_not_jam_the_room() -> Result<()> {
+    let site = Site::start("").await?;
+    let server = &site.server;
+    let occupants = site.occupants(150).await?;
+
+    // More than the queue's 64 places wait behind it.
+    site.proxy.set(Duration::from_millis(500));
+    let markers = join_all(occupants.iter().map(mark_read));
+    let ends = async {
+        until("messages wait", async || {
+            Ok(metric(server, "eider_waiting_oldest_seconds{queue=\"room\"}").await? > 0)
+        })
+        .await?;
+        // A stream error ends a session at once, as does a new login with its resource.
+        let errors = join_all(occupants.iter().map(|one| one.answer("<unknown/>")));
+        let ended = until("all sessions are ending", async || {
+            let errors = "eider_stream_errors_total{condition=\"unsupported-stanza-type\"}";
+            Ok(metric(server, errors).await.ok() == Some(150))
+        });
+        let recovered = async {
+            ended.await?;
+            site.proxy.set(Duration::ZERO);
+            until_idle(server).await
+        };
+        beside(errors, recovered).await
+    };
+    beside(markers, ends).await
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_room_that_cannot_keep_up_refuses_the_rest_and_is_named() -> Result<()> {
     let site = Site::start(ALERTS).await?;
@@ -45,7 +97,9 @@ async fn a_room_that_cannot_keep_up_refuses_the_rest_and_is_named() -> Result<()
     let occupants = site.occupants(150).await?;
 
     site.proxy.set(Duration::from_millis(500));
-    let crowd = tokio::spawn(async move { try_join_all(occupants.iter().map(mark_read)).await });
+    let crowd = tokio::spawn(try_join_all(
+        occupants.into_iter().zip(0..).map(mark_read_or_ping),
+    ));
     until("the alert begins", async || is_alerting(server)).await?;
     until("a message is refused", async || {
         Ok(metric(server, "eider_overloads_total{queue=\"room\"}").await? > 0)
@@ -58,7 +112,7 @@ async fn a_room_that_cannot_keep_up_refuses_the_rest_and_is_named() -> Result<()
     );
     site.proxy.set(Duration::ZERO);
 
-    let outcomes = crowd.await??;
+    let (outcomes, _occupants): (Vec<_>, Vec<_>) = crowd.await??.into_iter().unzip();
     ensure!(outcomes.contains(&Outcome::Served) && outcomes.contains(&Outcome::Refused));
     let overloaded = findings(server, "queue-overloaded").await?;
     ensure!(overloaded.contains(ROOM), "{overloaded}");

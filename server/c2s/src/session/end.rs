@@ -28,6 +28,7 @@ use tokio::time::Instant;
 
 use super::{Session, SessionParts};
 use crate::bind;
+use crate::inbox::Inbox;
 use crate::saved::Saved;
 use crate::stream_management::Sent;
 
@@ -120,6 +121,9 @@ impl Session {
         if is_drained && self.suspend().await {
             return;
         }
+        // Nothing polls the inbox any more. A stanza that waits for a place in a room's queue would get one and keep it, while the
+        // session waits for another to leave that room.
+        self.inbox = Inbox::default();
         (self.parts.sessions.hooks).logout(&self.handle.full, end.reason());
         self.end_mirror();
         // After an unclean end, the client may resend messages, so duplicate detection must know how the session ended. A
