@@ -42,6 +42,10 @@ impl OutboundRoute for OutboundRouter {
         self.is_component(to.domain()) || self.servers.allows(from, to)
     }
 
+    fn keeps_out(&self, from: &Jid, to: &Jid) -> bool {
+        !self.is_component(from.domain()) && self.servers.keeps_out(from, to)
+    }
+
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
         match self.components.get() {
             Some(components) if self.is_component(domain) => {

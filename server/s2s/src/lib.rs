@@ -224,6 +224,12 @@ impl OutboundRoute for Federation {
         rules::allows_stanza(&config, lists, from.bare_str(), to, Direction::Outgoing)
     }
 
+    fn keeps_out(&self, from: &Jid, to: &Jid) -> bool {
+        let config = self.0.config.borrow();
+        let lists = &self.0.ban_lists;
+        !rules::allows_stanza(&config, lists, to.bare_str(), from, Direction::Incoming)
+    }
+
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
         let limits = QueueLimits::of(&self.0.config.borrow().federation);
         let pairs = self.0.pairs.lock().to(domain).to_vec();

@@ -408,6 +408,11 @@ impl OutboundRoute for RemoteDomains {
         route.is_some_and(|route| route.allows(from, to))
     }
 
+    fn keeps_out(&self, from: &Jid, to: &Jid) -> bool {
+        let route = self.route(from.domain());
+        route.is_none_or(|route| route.keeps_out(from, to))
+    }
+
     /// Waits until the domain's queue is half empty, which slows down a sender of many stanzas. If another member has the queue,
     /// that member delays its reply until then.
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {

@@ -20,6 +20,7 @@ use super::{AccountData, Presence, send_as_copy};
 use crate::account::reach::PrivacyList;
 use crate::roster::subscription::Request;
 use crate::sessions::SessionHandle;
+use crate::sessions::federation::OutboundRoute as _;
 
 /// A request that was stored this long before a takeover may not have reached the recipient's clients.
 const UNDELIVERED_SECONDS: u64 = 60;
@@ -95,9 +96,13 @@ impl Presence {
                 break;
             }
 
-            let is_withdrawn = config.host(from.domain()).is_some()
-                && !self.awaits_approval(&from, account).await?;
-            if !is_withdrawn && let Ok(stanza) = Stanza::parse_stored(stanza) {
+            // Meanwhile its sender may have withdrawn it, or the operator may have blocked her server.
+            let is_valid = if config.host(from.domain()).is_some() {
+                self.awaits_approval(&from, account).await?
+            } else {
+                !(self.remote_domains).keeps_out(&from.to_jid(), &account.to_jid())
+            };
+            if is_valid && let Ok(stanza) = Stanza::parse_stored(stanza) {
                 let request = Request::Subscribe;
                 let passing = self.arrived_request(&config, &from, account, request, &stanza);
                 // If it is still the oldest, another request has taken the place.

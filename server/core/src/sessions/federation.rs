@@ -44,6 +44,11 @@ pub trait OutboundRoute: Send + Sync {
     /// Whether the federation rules allow `from` to send to `to`.
     fn allows(&self, from: &Jid, to: &Jid) -> bool;
 
+    /// Whether the federation rules refuse what the remote `from` sends to the local `to`.
+    fn keeps_out(&self, _from: &Jid, _to: &Jid) -> bool {
+        false
+    }
+
     /// Waits until the queue for this domain is half empty.
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()>;
 }
