@@ -106,6 +106,19 @@ async fn a_class_is_invited_and_logs_in_despite_typing_errors() -> Result<()> {
     is_refused(&server, "pupil0", PASSWORD, "temporary-auth-failure").await
 }
 
+#[tokio::test]
+async fn a_rejected_applicant_gets_no_extra_guesses_for_that_name() -> Result<()> {
+    let config =
+        "hosts = [{ name = 'localhost', registration = true, registration_approval = true }]
+        login.attempts_per_address = 1";
+    let server = Server::start(Kind::Eider, config)?;
+    register(&mut connect(&server, "boss").await?, "boss").await?;
+    server.json_rows(&["user", "remove", "boss@localhost"])?;
+
+    is_refused(&server, "stranger", "guess", "not-authorized").await?;
+    is_refused(&server, "boss", "guess", "temporary-auth-failure").await
+}
+
 /// The threads of a crowd's sign-ups would leave those that deliver messages almost no CPU time.
 #[tokio::test]
 async fn sign_ups_derive_their_keys_on_one_thread_per_core() -> Result<()> {

@@ -352,10 +352,12 @@ impl Registration {
         new.origin.trust = Trust::NewSince(eider_base::clock::timestamp());
         new.origin.awaits_approval = host.registration_approval;
         self.create(config, host, account, new).await?;
-        let attempts = &self.parts.policy.attempts;
-        attempts.password_chosen(jid.as_str(), address, Instant::now());
         if host.registration_approval {
             self.notify(host, &jid);
+        } else {
+            // Not for an applicant, who would keep a separate limit on guesses if the name later goes to somebody else.
+            let attempts = &self.parts.policy.attempts;
+            attempts.password_chosen(jid.as_str(), address, Instant::now());
         }
         tracing::info!(account = %jid, address = %peer.ip(), "account registered");
         Ok(None)
