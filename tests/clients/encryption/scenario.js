@@ -330,6 +330,9 @@ await step("a logout warns, and removes the browser's keys from the server", asy
   assert.deepEqual(await fingerprints(anna, "Bert"), [fingerprint]);
 });
 await step("an untrusted browser has no keys, and asks before it writes in the clear", async () => {
+  const { client } = await person("bert");
+  await client.send(xml("message", { to: ANNA, type: "chat", id: "note" }, xml("body", {}, "Public note")));
+  await client.stop();
   // A call is never encrypted, so it says nothing about the chat.
   await callBriefly(BERT, ANNA);
   await callBriefly(ANNA, BERT);
@@ -341,6 +344,11 @@ await step("an untrusted browser has no keys, and asks before it writes in the c
   await bert.press("Search this chat");
   await bert.sees("small", "The server does not see your words");
   await bert.press("Close");
+  await bert.onMessage("Public note", "Forward");
+  await (await bert.sees("label", "Anna")).evaluate((row) => row.click());
+  await bert.press("Send");
+  await bert.sees("p", "this browser cannot encrypt");
+  await bert.press("Cancel", "Close");
   await bert.say("Secret that he keeps");
   await bert.press("Cancel");
   await bert.say("Public choice");

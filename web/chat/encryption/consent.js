@@ -1,5 +1,6 @@
 // Asks before anything leaves an encrypted chat in the clear.
 
+import { newestTimeline } from '../conversation/timelines.js';
 import { isEvent } from '../conversation/unread.js';
 import { nameOf } from '../state/profiles.js';
 import { client, perAddress, summaryOf } from '../state/session.js';
@@ -110,12 +111,32 @@ export async function reactionOptions(message) {
     return allowed.reactions ? { mayBeUnencrypted: true } : undefined;
 }
 
+/**
+ * The messages of a chat that may not be open, if its entry in the list does not show whether it is encrypted.
+ * @param {string} address
+ * @returns {Promise<readonly Message[]>}
+ */
+async function messagesBehindEntry(address) {
+    const { latest } = summaryOf(address);
+    const { obstacle } = encryption.get();
+    if (!obstacle || obstacle === 'off' || !latest || !isNeverEncrypted(latest)) return [];
+
+    const timeline = newestTimeline(address);
+    while (timeline.get().isLoading) {
+        let unsubscribe = () => {};
+        await new Promise((resolve) => (unsubscribe = timeline.subscribe(() => resolve(undefined))));
+        unsubscribe();
+    }
+    return timeline.get().messages;
+}
+
 /** The options for `forward`, unless the user declines. @param {Message} message @param {string} address */
 export async function forwardOptions(message, address) {
     const { loaded } = encryption.get();
     if (isEncrypted(address) && client().status.get().state === 'online')
         await loaded?.checkKeys(address);
-    if (!(await (askBeforeSending(address, []) ?? true))) return undefined;
+    const known = await messagesBehindEntry(address);
+    if (!(await (askBeforeSending(address, known) ?? true))) return undefined;
     if (!message.encryption || isEncrypted(address)) return {};
     const isAllowed = await askUnencrypted(
         fill(texts.forwardUnencrypted, { name: chatName(address) }),
