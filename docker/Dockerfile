@@ -1,6 +1,6 @@
 # Compiles Eider and builds its image. Run it from the top of the repository:
 #
-#   docker build --file docker/Dockerfile --tag eider:0.6.0 .
+#   docker build --file docker/Dockerfile --tag eider:0.7.0 .
 
 FROM docker.io/library/rust:1.95-trixie AS build
 # The cargo profile. `dist` adds link-time optimisation, and needs more memory to compile; see docs/develop/building.md.

@@ -1,6 +1,6 @@
 # The values of the chart. docs/deploy/kubernetes.md in Eider's repository has examples.
 
-# Required: the server's image, for example registry.example.org/eider:0.6.0.
+# Required: the server's image, for example registry.example.org/eider:0.7.0.
 image: ""
 # Always, IfNotPresent or Never. If empty, Kubernetes chooses by the image's tag.
 imagePullPolicy: ""

@@ -4,7 +4,7 @@
 name: eider-cluster
 
 x-member: &member
-  image: eider:0.6.0
+  image: eider:0.7.0
   pull_policy: never # no image is published; remove this line if you use your own registry
   restart: unless-stopped # a member that loses contact with the majority exits
   depends_on:

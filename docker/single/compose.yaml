@@ -4,7 +4,7 @@ name: eider
 
 services:
   eider:
-    image: eider:0.6.0
+    image: eider:0.7.0
     pull_policy: never # no image is published; remove this line if you use your own registry
     restart: unless-stopped
     environment:
