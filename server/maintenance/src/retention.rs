@@ -92,8 +92,9 @@ pub(super) async fn retain_reported(
     host: &str,
     keep: ArchiveRetention,
 ) -> Result<u64, Error> {
-    // The copies of closed reports are due even without a retention.
-    let before = keep.not_before.unwrap_or(Timestamp(0));
+    let Some(before) = keep.not_before else {
+        return Ok(0);
+    };
 
     let mut rows = 0;
     loop {
