@@ -55,7 +55,7 @@ function openScreens(chat) {
 
 const assertOffline = (error) => assert.equal(error.code, "offline");
 
-function actions({ server, clock, devices, isUpgrading, random, pick }) {
+function actions({ server, clock, devices, random, pick }) {
   let count = 0;
   const text = () => `text${++count}`;
   const other = (address) =>
@@ -67,11 +67,6 @@ function actions({ server, clock, devices, isUpgrading, random, pick }) {
     const { chat, timelines } = pick(devices);
     const message = pick(timelines.get(address).get().messages.slice(-3));
     return work(chat.conversation(address), message, chat);
-  };
-  /** An older server does not announce these changes, so only the next connection learns of them. */
-  const unannounced = (work) => (address) => {
-    work(address);
-    if (server.release < 6) server.cut();
   };
   const withRecent = (work) => (address) => {
     const message = recent(address);
@@ -134,7 +129,7 @@ function actions({ server, clock, devices, isUpgrading, random, pick }) {
       chat.pause();
       setTimeout(chat.reconnect, random(10_000));
     }),
-    unannounced(() =>
+    () =>
       server.setMember(
         pick(["bert", "carla"]),
         ...pick([
@@ -143,23 +138,18 @@ function actions({ server, clock, devices, isUpgrading, random, pick }) {
           ["none", false],
         ]),
       ),
-    ),
-    unannounced(() => {
-      const membership = pick([undefined, "subscriber", isUpgrading ? "subscriber" : "member"]);
+    () => {
+      const membership = pick([undefined, "subscriber", "member"]);
       server.setMembership(ORDER, membership);
-    }),
+    },
     (address) => address.includes("@rooms.") && server.setData(address, { price: random(100) }),
-    unannounced(function rewrite(address) {
+    function rewrite(address) {
       const group = address.includes("@rooms.") ? address : undefined;
       if (random(4) === 0) server.clearHistory(group);
-      // Eider 0.5 leaves no sign of an erasure among the rows that a timeline has already.
-      else if (group && !isUpgrading && random(2)) server.erase(group, other(address));
-    }),
+      else if (group && random(2)) server.erase(group, other(address));
+    },
     function cut() {
-      if (random(2)) return;
-      // The next connection can reach a member of another version.
-      if (isUpgrading && random(4) === 0) server.release = pick([4, 5, 6]);
-      server.cut();
+      if (random(2) === 0) server.cut();
     },
     () => random(4) || (clock.skewMs = pick(SKEWS_MS)),
   ];
@@ -176,11 +166,9 @@ for (const seed of SEED ? [SEED] : Array.from({ length: SEEDS }, (_, index) => i
     const { clock, server, connect } = start(t, pick(SKEWS_MS));
     const latencyMax = pick([2, 150, 900]);
     server.latency = () => random(latencyMax);
-    const isUpgrading = random(3) === 0;
-    server.release = isUpgrading ? pick([4, 5]) : 6;
     server.erasesRetracted = random(2) > 0;
     const devices = [connect(), connect()].map(openScreens);
-    const table = actions({ server, clock, devices, isUpgrading, random, pick });
+    const table = actions({ server, clock, devices, random, pick });
 
     for (let round = 0; round < 2; round++) {
       for (let step = 0; step < 50; step++) {
@@ -214,7 +202,7 @@ function assertModel(server, { timelines, list, members }) {
       latest ? [[address, latest.text, unread]] : [],
     );
   assert.deepEqual(rows(list), rows(server.list()));
-  for (const { address, group } of server.release < 6 ? [] : server.list(true))
+  for (const { address, group } of server.list(true))
     assert.deepEqual(list.find((summary) => summary.address === address).data, group?.data);
   for (const group of [JOINED, SUBSCRIBED])
     assert.equal(members[group].length, server.members.size);
@@ -358,24 +346,21 @@ test("a message that is edited and then erased by its retraction is shown once",
   );
 });
 
-for (const release of [5, 6]) {
-  test(`with Eider 0.${release}, a text goes if its retraction was erased during an absence`, async (t) => {
-    const { clock, server, chat } = await openChat(t, 0);
-    server.release = release;
-    server.write(SUBSCRIBED, "bert", body("secret"));
-    const timeline = chat.conversation(SUBSCRIBED).timeline();
-    await clock.pass(15_000);
-    await clock.wait(chat.pause());
+test("a text goes if its retraction was erased during an absence", async (t) => {
+  const { clock, server, chat } = await openChat(t, 0);
+  server.write(SUBSCRIBED, "bert", body("secret"));
+  const timeline = chat.conversation(SUBSCRIBED).timeline();
+  await clock.pass(15_000);
+  await clock.wait(chat.pause());
 
-    const { id } = server.conversation(SUBSCRIBED).rows[0];
-    server.write(SUBSCRIBED, "bert", `<retract xmlns='urn:xmpp:message-retract:1' id='${id}'/>`);
-    server.erase(SUBSCRIBED, "bert");
-    assert.deepEqual(texts(timeline), ["secret"]);
-    chat.reconnect();
-    await clock.pass(5000);
-    assert.deepEqual(texts(timeline).filter(Boolean), []);
-  });
-}
+  const { id } = server.conversation(SUBSCRIBED).rows[0];
+  server.write(SUBSCRIBED, "bert", `<retract xmlns='urn:xmpp:message-retract:1' id='${id}'/>`);
+  server.erase(SUBSCRIBED, "bert");
+  assert.deepEqual(texts(timeline), ["secret"]);
+  chat.reconnect();
+  await clock.pass(5000);
+  assert.deepEqual(texts(timeline).filter(Boolean), []);
+});
 
 test("a timeline loses the rows that have expired during an absence", async (t) => {
   const { clock, server, timeline, write } = await openChat(t, 0);

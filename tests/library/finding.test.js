@@ -17,8 +17,6 @@ const photo = (name) =>
   `${body(`https://example.org/${name}`)}<x xmlns='jabber:x:oob'><url>https://example.org/${name}</url></x>`;
 const textsOf = ({ messages }) => messages.map(({ text }) => text);
 const answer = ({ attrs }, payload = "") => `<iq type='result' id='${attrs.id}'>${payload}</iq>`;
-const refusal = ({ attrs }, condition) =>
-  `<iq type='error' id='${attrs.id}'><error type='cancel'><${condition}/></error></iq>`;
 
 /**
  * A client of the fake server, whose archives ignore all filters as Prosody's do. `intercept` can return the frames that answer a
@@ -27,8 +25,7 @@ const refusal = ({ attrs }, condition) =>
 async function start(t, { isRemote = false, intercept = () => undefined } = {}) {
   const clock = new FakeClock(t);
   const server = new FakeServer(clock);
-  // That list lacks an empty group, as any list lacks a remote one.
-  if (isRemote) server.release = 5;
+  if (isRemote) server.remote.add(JOINED);
   const store = memoryStore();
   const world = { clock, server, sent: [] };
 
@@ -125,10 +122,8 @@ describe("the search", () => {
 describe("a timeline of files", () => {
   const namesIn = (timeline) => timeline.get().messages.map(({ file, text }) => file?.name ?? text);
 
-  test("has the files and their captions, also with a server that cannot select them", async (t) => {
-    const intercept = (request) =>
-      fieldOf(request, "only-files") && [refusal(request, "feature-not-implemented")];
-    const { clock, server, chat, sent } = await start(t, { intercept });
+  test("has the files and their captions", async (t) => {
+    const { clock, server, chat, sent } = await start(t);
     const first = server.write(BERT, "bert", photo("first.jpg"));
     const caption = `<caption xmlns='urn:eider:client:0' of='${first}'/>`;
     server.write(BERT, "bert", body("At the lake") + caption);

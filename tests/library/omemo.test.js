@@ -180,22 +180,6 @@ describe("encryption", { concurrency: 3 }, () => {
     assert.match(JSON.stringify(await server.command("report", "show", `${id}`)), /first, edited/);
   });
 
-  test("a tab of version 0.4 finds no encrypted message that it could send", async (t) => {
-    const [anna, bert] = await encryptedChat(t);
-    await anna.drained();
-    const stored = [];
-    anna.browser.onWrite = (key, value) =>
-      key.endsWith("/outbox") && value && stored.push(...JSON.parse(Buffer.from(value)));
-    await anna
-      .with(bert)
-      .send({ text: "secret", file: new File(["content"], "a.png") }, { waitUntilStored: true });
-    await bert.sees(anna, "secret");
-    assert.ok(
-      stored.length > 0 &&
-        stored.every(({ failure, text, file, url }) => failure && !text && !file && !url),
-    );
-  });
-
   test("a group names members without keys, and gives none to those who were removed", async (t) => {
     const [anna, bert, carla] = await people(t, "anna", "bert", "carla");
     const [dora] = await plainPeople(t, server, "dora");

@@ -10,9 +10,9 @@ const body = (text) => `<body>${text}</body>`;
 const json = (text) => `<json xmlns='urn:xmpp:json:0'>${text}</json>`;
 
 /** `restart` replaces the client with one that has the same store. */
-async function start(t, { store = library.memoryStore(), release = 6 } = {}) {
+async function start(t, { store = library.memoryStore(), hasList = true } = {}) {
   const clock = new FakeClock(t);
-  const server = Object.assign(new FakeServer(clock), { release, latency: () => 20 });
+  const server = Object.assign(new FakeServer(clock), { hasList, latency: () => 20 });
   const login = { url: "wss://example.org/ws", address: ACCOUNT, password: () => "secret" };
   const world = {
     clock,
@@ -82,11 +82,11 @@ test("a start with a stored list reads no entry, and joins no subscribed group",
   assert.deepEqual(requests(/<inbox|<subscriptions|<presence[^>]*subscribed@/), []);
 });
 
-test("with Eider 0.5, each connection loads the subscriptions once", async (t) => {
-  const { clock, server, row, requests } = await start(t, { release: 5 });
+test("on a host without an archive, each connection loads the subscriptions once", async (t) => {
+  const { clock, server, requests } = await start(t, { hasList: false });
   server.write(SUBSCRIBED, "bert", body("Hello"));
   await clock.pass(1000);
-  assert.deepEqual([row(SUBSCRIBED).unread, requests(/<subscriptions/).length], [1, 1]);
+  assert.equal(requests(/<subscriptions/).length, 1);
   server.cut();
   await clock.pass(5000);
   assert.equal(requests(/<subscriptions/).length, 2);

@@ -38,8 +38,10 @@ const result = (queryid, id, time, stanza) =>
 export class FakeServer {
   /** The delay of the next frame, in either direction. */
   latency = () => 1;
-  /** Eider 0.4 returns only the whole list. Eider 0.5 names no groups, lists no readers, and announces less. */
-  release = 6;
+  /** A host without an archive refuses the conversation list. */
+  hasList = true;
+  /** The groups of other servers, which the list lacks. */
+  remote = new Set();
   /** Whether retractions leave tombstones in a chat, as they do in a group. */
   erasesRetracted = false;
   /** The requests and stanzas of all clients. */
@@ -143,7 +145,7 @@ export class FakeServer {
       socket.joined.has(JOINED),
     );
     const change = wrap(SUBSCRIBED, "<members-changed xmlns='urn:eider:membership:0'/>");
-    if (this.release >= 6) this.#broadcast(event(SUBSCRIBED, "config", change));
+    this.#broadcast(event(SUBSCRIBED, "config", change));
   }
 
   /** The backend makes Anna a "member" or "subscriber", or else removes her. Her invitation has gone to another device. */
@@ -173,13 +175,12 @@ export class FakeServer {
       if (group ? address === group : !isGroup(address)) conversation.clear();
     }
     if (!group) return this.#report(`<history-changed ${LIST}/>`);
-    if (this.release >= 6) this.#deliver(group, undefined, this.#historyNotice(group));
+    this.#deliver(group, undefined, this.#historyNotice(group));
     this.#report(`<conversation ${LIST} jid='${group}'/>`);
   }
 
   erase(group, user) {
     this.conversation(group).erase(group, user);
-    if (this.release < 6) return;
     const stanzaId = this.#store(group, { stanza: this.#historyNotice(group) });
     this.#deliver(group, undefined, this.#historyNotice(group, stanzaId));
   }
@@ -191,7 +192,9 @@ export class FakeServer {
       const latest = conversation.latest();
       const group = hasAllGroups && membership ? { membership, data } : undefined;
       const isListed = group || (latest && (membership || !isGroup(address)));
-      return isListed ? { address, latest, unread: conversation.unread(), pinned, group } : [];
+      return isListed && !this.remote.has(address)
+        ? { address, latest, unread: conversation.unread(), pinned, group }
+        : [];
     });
     const timeOf = ({ latest }) => latest?.row.time ?? 0;
     return entries.sort((one, other) => other.pinned - one.pinned || timeOf(other) - timeOf(one));
@@ -319,9 +322,9 @@ export class FakeServer {
           : this.#history(socket, id, to, request);
       case "urn:eider:conversations:0":
         if (request.is("conversation")) return this.#change(request.attrs);
-        return this.release >= 5 ? this.#compare(socket, request) : undefined;
+        return this.hasList ? this.#compare(socket, request) : undefined;
       case "urn:xmpp:inbox:1":
-        return this.#inbox(socket, id, request);
+        return this.hasList ? this.#inbox(socket, id, request) : undefined;
     }
   }
 
@@ -364,7 +367,7 @@ export class FakeServer {
     const [max, before, after] = ["max", "before", "after"].map((name) =>
       query.getChild("set").getChildText(name),
     );
-    const omitsMarkers = this.release >= 6 && Boolean(query.getChild("readers"));
+    const omitsMarkers = Boolean(query.getChild("readers"));
     const page = this.conversation(address).page({ max: Number(max), before, after, omitsMarkers });
     for (const row of page.rows)
       socket.write(wrap(to, result(id, row.id, row.time, archived(address, row))));
@@ -380,7 +383,7 @@ export class FakeServer {
 
   /** The list that a `<select/>` or `<compare/>` asks for, and the attribute with which its result confirms that. */
   #listFor(socket, request) {
-    const hasAllGroups = this.release >= 6 && request?.attrs.groups === "all";
+    const hasAllGroups = request?.attrs.groups === "all";
     socket.followsGroups ||= hasAllGroups;
     return { all: this.list(hasAllGroups), echo: hasAllGroups ? "groups='all'" : "" };
   }
@@ -414,7 +417,7 @@ export class FakeServer {
   }
 
   #inbox(socket, id, request) {
-    const select = this.release >= 5 ? request.getChild("select") : undefined;
+    const select = request.getChild("select");
     const { all, echo } = this.#listFor(socket, select);
     const selected = select?.getChildren("item").map(({ attrs }) => attrs.jid) ?? [];
     const list = all.filter(({ address }) => selected.length === 0 || selected.includes(address));

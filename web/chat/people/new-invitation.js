@@ -127,8 +127,6 @@ function Invitation({ group = '' }) {
 
 /** @param {{url: string, people: number, isForGroup: boolean}} props */
 function InvitationLink({ url, people, isForGroup }) {
-    // During an upgrade, an older server has no picture.
-    const [hasCode, setHasCode] = useState(true);
     const code = `../invite/${url.split('/').at(-1)}/qr`;
     const copyButton = useRef(/** @type {HTMLElement | null} */ (null));
     useLayoutEffect(() => copyButton.current?.focus(), []);
@@ -137,7 +135,7 @@ function InvitationLink({ url, people, isForGroup }) {
     return html`
         <div class="form">
             <p>${people > 1 ? fill(texts.sendGroupLink, { count: people }) : forOne}</p>
-            ${hasCode && html`<img class="qr-code" src=${code} alt=${texts.qrCode} onError=${() => setHasCode(false)} />`}
+            <img class="qr-code" src=${code} alt=${texts.qrCode} />
             <p class="invitation">${url}</p>
             <a class="link" href=${accountUrl()} target="_blank">${texts.revokeLink}</a>
             <div class="buttons">

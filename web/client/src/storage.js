@@ -60,7 +60,7 @@ export class Stored extends Value {
             let value = this.#empty;
             await this.#store.update(this.key, (bytes) => {
                 value = change(this.#decode(bytes));
-                const json = JSON.stringify(this.toStore(value));
+                const json = JSON.stringify(value);
                 return json === JSON.stringify(this.#empty) ? undefined : utf8(json);
             });
             this.set(value);
@@ -73,7 +73,7 @@ export class Stored extends Value {
 
     /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
     replace(value) {
-        const bytes = value === this.#empty ? undefined : utf8(JSON.stringify(this.toStore(value)));
+        const bytes = value === this.#empty ? undefined : utf8(JSON.stringify(value));
         return this.#inTurn(() => this.#store.update(this.key, () => bytes));
     }
 
@@ -81,11 +81,6 @@ export class Stored extends Value {
     async erase() {
         await this.replace(this.#empty);
         this.set(this.#empty);
-    }
-
-    /** @param {T} value @returns {unknown} */
-    toStore(value) {
-        return value;
     }
 
     /** @param {any} stored @returns {T} */
@@ -100,23 +95,10 @@ export class Stored extends Value {
 }
 
 /**
- * A tab that still runs version 0.4 takes over waiting entries, and would send an encrypted one in the clear. It skips those that
- * have failed, and does not show those without content.
+ * Versions 0.5 and 0.6 stored each encrypted entry inside a failed one, as `hidden`.
  * @extends {Stored<Entry[]>}
  */
 class StoredOutbox extends Stored {
-    /** @override @param {Entry[]} entries */
-    toStore(entries) {
-        const failure = {
-            state: 'failed',
-            error: { code: 'cannot-encrypt', message: 'This version cannot encrypt.' },
-        };
-        return entries.map((entry) => {
-            const { id, to, time, tab } = entry;
-            return entry.isEncrypted ? { id, to, time, tab, failure, hidden: entry } : entry;
-        });
-    }
-
     /** @override @param {(Entry & {hidden?: Entry})[]} entries */
     fromStore(entries) {
         return entries.map((entry) => entry.hidden ?? entry);

@@ -44,19 +44,14 @@ const unregister = (connection, group) =>
     connection.request('set', xml('query', { xmlns: ns.REGISTER }, xml('remove')), group.address);
 
 /**
- * Ends the user's affiliation, and returns false if she keeps it: in a shared group's room, as the last owner of a public group,
- * and as an admin in Eider 0.4. There, an owner needs the admin request.
+ * Ends the user's affiliation, and returns false if she keeps it: in a shared group's room, and as the last owner of a public
+ * group.
  * @param {Connection} connection
  * @param {Group} group
  */
 async function resign(connection, group) {
-    const demotion = adminQuery({ jid: connection.account, affiliation: 'none' });
     try {
-        await unregister(connection, group).catch((error) =>
-            error.code === 'not-allowed'
-                ? connection.request('set', demotion, group.address)
-                : Promise.reject(error),
-        );
+        await unregister(connection, group);
         return true;
     } catch (error) {
         ignoreRefusal(error);

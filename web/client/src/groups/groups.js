@@ -34,7 +34,7 @@ export class Groups {
     invited = new Signal();
     /** The address of a group whose invitation waits for `releaseInvitations`. @type {Signal<string>} */
     held = new Signal();
-    /** Whether the conversation list has every group of this server in which the user takes part. */
+    /** Whether the conversation list names the groups of this server. A host without an archive has no list. */
     areNamed = true;
     /** @type {Map<string, Group>} */
     #groups = new Map();
@@ -122,9 +122,9 @@ export class Groups {
     }
 
     /**
-     * The list of Eider 0.5 lacks the subscriptions (MUC/Sub), and the groups without a message.
+     * Without a list, the subscriptions (MUC/Sub) and the invitations say in which groups the user takes part.
      * @param {Connection} connection
-     * @param {boolean} areNamed What the list's last answer has said.
+     * @param {boolean} areNamed Whether the server has answered the last request for the list.
      */
     async noteList(connection, areNamed) {
         if (areNamed) this.#subscribedOn = undefined;

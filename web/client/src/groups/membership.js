@@ -7,8 +7,8 @@ import { isTrue } from '../protocol/xml.js';
  * @property {import('../../vendor/xmpp.js').Element} [bookmark] The `<conference/>` of XEP-0402.
  * @property {boolean} [isSubscribed]
  * @property {'member' | 'left'} [listing] What the conversation list says.
- * @property {import('../list/inbox.js').ListedGroup} [details] The same source, if it names all groups.
- * @property {boolean} [isAdded] A private group has made the user a member. With Eider 0.5, only its invitation may say so.
+ * @property {import('../list/inbox.js').ListedGroup} [details] The same source, for a group of this server.
+ * @property {boolean} [isAdded] A private group has made the user a member. Without a list, only its invitation says so.
  * @property {boolean} [isAddedByUser] The conversation list says that a user, not an operator, has made her a member.
  * @property {boolean} [isInviterTrusted] See inviters.js.
  * @property {boolean} [hasWritten] The user has sent a message there, which counts as an answer.

@@ -43,8 +43,6 @@ export class Entries {
     #compareAt = 0;
     /** The same, because the server's totals differ. That is normal while a message is on its way. */
     #doubtAt = Infinity;
-    /** Eider 0.4 has no versions, and answers each request with the whole list. */
-    #hasVersions = true;
     /** Requested during the login, which saves a round trip. @type {ReturnType<typeof inboxPage> | undefined} */
     #firstPage;
     /** @type {Connection | undefined} */
@@ -120,9 +118,7 @@ export class Entries {
         const isRepeated =
             this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
         if (!this.isOutdated(address) && !isRepeated) this.#stale.set(address, record.ids.stanza);
-        this.#job.schedule(
-            isNewest && !this.#hasVersions && this.get(address) ? VERIFY_MS : BURST_MS,
-        );
+        this.#job.schedule(BURST_MS);
     }
 
     /** For a change that can affect any entry. */
@@ -163,7 +159,7 @@ export class Entries {
 
         const due = Math.min(this.#compareAt, this.#doubtAt);
         if (due < Infinity) this.#job.schedule(Math.max(0, due - performance.now()));
-        if (this.#stale.size > 0) this.#job.schedule(this.#hasVersions ? BURST_MS : VERIFY_MS);
+        if (this.#stale.size > 0) this.#job.schedule(BURST_MS);
         this.settled.emit();
     }
 
@@ -175,9 +171,8 @@ export class Entries {
             const known = this.#versions();
             const differences = known && (await compare(connection, known).catch(ignoreRefusal));
             if (differences) {
-                await this.#groups.noteList(connection, differences.namesGroups);
+                await this.#groups.noteList(connection, true);
                 for (const address of differences.changed) this.#stale.set(address, undefined);
-                this.#hasVersions = true;
                 this.#apply(new Map(), differences.removed, differences.isComplete);
             } else {
                 await this.#readAll(connection);
@@ -195,24 +190,18 @@ export class Entries {
         this.#firstPage = undefined;
         const list = await readInbox(connection, this.#groups, firstPage).catch(ignoreRefusal);
         if (!list) await this.#groups.noteList(connection, false);
-        const {
-            entries = new Map(),
-            isComplete = true,
-            hasVersions = false,
-            pages = 1,
-        } = list ?? {};
-        this.#hasVersions = hasVersions;
+        const { entries = new Map(), isComplete = true, pages = 1 } = list ?? {};
         // A conversation that gets a message moves to the first page, and is missing from the later ones.
         const missing = [...(this.all?.keys() ?? [])].filter(
             (address) => !entries.has(address) && !this.#stale.has(address),
         );
         this.#apply(entries, missing, isComplete);
-        if (pages > 1 && hasVersions) this.refreshAll();
+        if (pages > 1) this.refreshAll();
     }
 
     /** @param {Connection} connection */
     async #readStale(connection) {
-        const causes = [...this.#stale].slice(0, this.#hasVersions ? PAGE_ENTRIES : undefined);
+        const causes = [...this.#stale].slice(0, PAGE_ENTRIES);
         const covered = new Set(causes.flatMap(([address]) => this.#arrived.get(address) ?? []));
         const addresses = causes.flatMap(([address, id]) =>
             id && id === this.get(address)?.latest?.ids.stanza ? [] : address,
@@ -232,9 +221,9 @@ export class Entries {
 
     /** @param {Connection} connection @param {string[]} addresses @param {Set<MessageRecord>} covered */
     async #read(connection, addresses, covered) {
-        const request = inboxPage(connection, { addresses: addresses.slice(0, PAGE_ENTRIES) });
+        const request = inboxPage(connection, { addresses });
         const page = await request.catch(ignoreRefusal);
-        if (!page?.hasVersions) {
+        if (!page) {
             await this.#readAll(connection, request);
             this.#forgetArrived(covered);
             return this.changed.emit([]);
@@ -243,10 +232,8 @@ export class Entries {
         const entries = await readEntries(connection, page, this.#groups);
         const missing = addresses.filter((address) => !entries.has(address));
         // A page ends early if its messages are large.
-        const isCut =
-            entries.size > 0 && (entries.size < page.count || addresses.length > PAGE_ENTRIES);
+        const isCut = entries.size > 0 && entries.size < page.count;
         if (isCut) for (const address of missing) this.#stale.set(address, undefined);
-        this.#hasVersions = true;
         this.#forgetArrived(
             new Set(
                 [...covered].filter(

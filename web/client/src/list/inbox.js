@@ -14,7 +14,7 @@ import { readReaction } from './reactions.js';
 /** @import { Connection } from '../protocol/connection.js' */
 
 /**
- * How the user takes part in a group. Eider 0.5 does not say that, and lists only the groups with a message.
+ * How the user takes part in a group.
  * @typedef {object} ListedGroup
  * @property {string} [subscribedAs] The nickname of her subscription (MUC/Sub).
  * @property {boolean} isAddedByOperator
@@ -114,11 +114,8 @@ export async function inboxPage(connection, { after, addresses = [] } = {}) {
         paging,
     );
     const { results, fin } = await collect(connection, 'get', connection.account, () => request);
-    const select = fin?.getChild('select', ns.CONVERSATIONS);
     return {
         results,
-        hasVersions: Boolean(select),
-        namesGroups: select?.attrs.groups === 'all',
         isComplete: fin?.attrs.complete !== 'false',
         /** The number of selected conversations on all pages. */
         count: Number(fin?.getChild('set')?.getChildText('count') ?? Infinity),
@@ -161,11 +158,11 @@ function readGroup(group, state) {
 
 /**
  * @param {Connection} connection
- * @param {{results: Element[], namesGroups: boolean}} page
+ * @param {{results: Element[]}} page
  * @param {import('../groups/groups.js').Groups} groups
  */
-export async function readEntries(connection, { results, namesGroups }, groups) {
-    await groups.noteList(connection, namesGroups);
+export async function readEntries(connection, { results }, groups) {
+    await groups.noteList(connection, true);
     /** @type {Map<string, Entry>} */
     const entries = new Map();
     for (const result of results) {
@@ -208,12 +205,12 @@ export async function readInbox(connection, groups, firstPage = inboxPage(connec
     const entries = new Map();
     let isComplete = true;
     for (let pages = 1, request = firstPage; ; pages++) {
-        const { hasVersions, total, ...page } = await request;
+        const { total, ...page } = await request;
         const found = await readEntries(connection, page, groups);
         for (const [address, entry] of found) entries.set(address, entry);
         isComplete &&= page.isComplete;
         const after = [...found.keys()].at(-1);
-        if (!after || entries.size >= total) return { entries, isComplete, hasVersions, pages };
+        if (!after || entries.size >= total) return { entries, isComplete, pages };
         request = inboxPage(connection, { after });
     }
 }

@@ -278,7 +278,7 @@ export class List {
         const entry = this.#entry(address);
         const listed = this.#listed(address);
         const flags = { ...(listed ?? this.#unlistedFlags(address)) };
-        // The bookmark has the marks of a group without an archive, and those that Eider 0.5 could not store for an empty one.
+        // The bookmark has the marks of a group without an archive, and those that Eider 0.5 stored there for an empty one.
         const marks = listed && !listed.latest ? unlisted.flags(address) : undefined;
         flags.archived ||= Boolean(marks?.archived);
         flags.markedUnread ||= Boolean(marks?.markedUnread);
@@ -347,7 +347,7 @@ export const byRank = (one, other) =>
     (one.address < other.address ? -1 : 1);
 
 /**
- * The list of an anonymous group or of Eider 0.5 lacks the address behind a nickname. All devices must show the same.
+ * The list of an anonymous group lacks the address behind a nickname. All devices must show the same.
  * @param {Message} message
  */
 const withoutAddress = (message) =>

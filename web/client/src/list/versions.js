@@ -30,7 +30,6 @@ export async function compare(connection, known) {
     /** @type {Map<string, string | undefined>} */
     const current = new Map();
     let isComplete = true;
-    let namesGroups = true;
     /** @type {string | undefined} */
     let start;
     do {
@@ -44,7 +43,6 @@ export async function compare(connection, known) {
                 current.set(attrs.jid ?? '', attrs.version);
         }
         isComplete &&= result?.attrs.complete !== 'false';
-        namesGroups &&= result?.attrs.groups === 'all';
         start = result?.attrs.next;
     } while (start);
 
@@ -56,6 +54,5 @@ export async function compare(connection, known) {
             buckets.has(bucketOf(version)) && !current.has(address) ? address : [],
         ),
         isComplete,
-        namesGroups,
     };
 }

@@ -98,12 +98,7 @@ export class Archive {
 
     /** @param {Query} query */
     async page(query) {
-        const page = await this.rawPage(query).catch((error) => {
-            // Eider 0.5 cannot select files.
-            if (!this.#selectsFiles || error.code !== 'feature-not-implemented') throw error;
-            this.#selectsFiles = false;
-            return this.rawPage(query);
-        });
+        const page = await this.rawPage(query);
         return { ...page, rows: await decryptRows(this.#groups.cipher, page.rows) };
     }
 

@@ -30,7 +30,7 @@ export function readData(parent) {
 }
 
 /**
- * The outbox stores data as one of the app's elements, which a tab with an older version can send too.
+ * The outbox stores data as one of the app's elements.
  * @param {Pick<import('../../api.js').Content, 'data' | 'elements'>} content
  */
 export function elementsOf({ data, elements }) {

@@ -167,7 +167,7 @@ export async function putFile(session, connection, file, { signal, onProgress } 
 }
 
 /**
- * The server refuses if the file is not the user's, or another of her messages has it. Eider 0.4 always refuses.
+ * The server refuses if the file is not the user's, or another of her messages has it.
  * @param {Session} session
  * @param {Connection} connection
  * @param {string[]} urls

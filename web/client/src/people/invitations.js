@@ -34,7 +34,7 @@ function command(session, { node, action = 'execute', started }, answer) {
     return session.request('set', xml('command', attributes, answer), domainOf(session.account));
 }
 
-/** The form of Eider 0.5 has neither field. @param {Session} session @returns {Promise<InvitationLimits>} */
+/** @param {Session} session @returns {Promise<InvitationLimits>} */
 export async function invitationLimits(session) {
     const started = await command(session, { node: INVITE_TO_ROOM });
     await command(session, { node: INVITE_TO_ROOM, action: 'cancel', started });
@@ -53,9 +53,6 @@ export async function invitationLink(session, { group, people = 1, hours }) {
     const room = group && normalise(group);
     let result = await command(session, { node });
     if (room) {
-        // An older server would ignore the fields, and create another link than the one that the user wants.
-        if (hasLimits && !fieldOf(result, 'uses'))
-            throw new ChatError('unsupported', 'The server has only links for one person.');
         const answer = form({ room, uses: `${people}`, 'valid-hours': hours?.toString() });
         result = await command(session, { node, started: result }, answer);
     }

@@ -1,5 +1,5 @@
-// Names and pictures, from vCards (XEP-0054). The server converts the picture for apps that use XEP-0084. Since 0.5.0, it also
-// keeps the name equal to the nickname of XEP-0172, which other servers do not.
+// Names and pictures, from vCards (XEP-0054). The server converts the picture for apps that use XEP-0084. It also keeps
+// the name equal to the nickname of XEP-0172, which other servers do not.
 
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal, invalid } from '../errors.js';
