@@ -1,6 +1,5 @@
 //! Logging: writes `tracing` events to standard error, as text or JSON. Levels can be changed while the server runs.
 
-mod renamed;
 mod repeats;
 mod targets;
 
@@ -140,14 +139,7 @@ fn effective(
 
 fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Targets {
     let (all, modules) = effective(logging, changed);
-    // A level for a module's former path also applies to its current paths. In alphabetical order a module follows its parent, so
-    // the more specific level wins. Levels that name a current path are added last, and win over those.
-    let mut targets = BTreeMap::new();
-    for (module, level) in &modules {
-        targets.extend(renamed::current_paths(module).map(|path| (path, *level)));
-    }
-    targets.extend(modules);
-    let modules = targets
+    let modules = modules
         .into_iter()
         .map(|(module, level)| (module, level_filter(level)));
     Targets::new()
@@ -229,29 +221,6 @@ mod tests {
             filter.would_enable("openraft::replication", &tracing::Level::WARN)
         };
         assert!(!writes(Level::Info) && writes(Level::Debug));
-    }
-
-    #[test]
-    fn module_paths_of_the_last_release_still_select_their_modules() {
-        let logs = |modules: &[(&str, Level)], target: &str| {
-            let logging = Logging {
-                modules: modules.iter().map(|(m, l)| (m.to_string(), *l)).collect(),
-                ..Logging::default()
-            };
-            filter(&logging, &BTreeMap::new()).would_enable(target, &tracing::Level::DEBUG)
-        };
-        let all = ("eider::component", Level::Debug);
-        assert!(logs(&[all], "eider::muc::task") && logs(&[all], "eider::gateways::stream"));
-        assert!(!logs(&[all], "eider::pubsub::publish"));
-
-        let one = ("eider::component::muc::task", Level::Debug);
-        assert!(logs(&[one], "eider::muc::task") && !logs(&[one], "eider::muc::room"));
-
-        let but_rooms = [all, ("eider::component::muc", Level::Warn)];
-        assert!(logs(&but_rooms, "eider::gateways") && !logs(&but_rooms, "eider::muc::rejoin"));
-
-        let current = [("eider", Level::Warn), ("eider::cluster", Level::Debug)];
-        assert!(logs(&current, "eider::cluster::peers::channel"));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Log targets: the names by which the log and `logging.modules` know a module.
 //!
-//! `tracing` uses module paths. Operators' filters and log queries depend on them, so a module keeps its target when it moves.
+//! `tracing` uses module paths, which name crates. The manual's targets name topics, such as `eider::account`, and a topic can
+//! span several crates.
 
 use std::io::{self, Write};
 
@@ -25,7 +26,6 @@ eider_base eider
 eider_base::slots eider::cluster::slots
 eider_c2s eider::c2s
 eider_c2s::router eider::router
-eider_c2s::session::offline_delivery eider::c2s::session::owed
 eider_chat eider::web::chat
 eider_cli eider::cli
 eider_cluster eider::cluster
@@ -37,36 +37,23 @@ eider_core::gateway_permissions eider::gateways::permissions
 eider_core::messages eider::account
 eider_core::peers eider::cluster::peers
 eider_core::presence eider::account::presence
-eider_core::presence::shared_groups eider::account::presence::shared
 eider_core::push eider::account::push
 eider_core::spam eider::account::spam
 eider_gateways eider::gateways
 eider_muc eider::muc
-eider_muc::unloading eider::muc::closing
 eider_net eider
 eider_pages eider::web::pages
 eider_pubsub eider::pubsub
 eider_s2s eider::s2s
-eider_s2s::delivery eider::s2s::pair
 eider_services eider::services
 eider_services::ban_lists eider::ban_lists::subscriber
 eider_services::pubsub eider::pubsub::service
 eider_sources eider::sources
-eider_sources::tokens::issuer eider::sources::oidc::provider
-eider_storage::postgres::failover eider_storage::postgres::hosts
 eider_tls eider::tls
 eider_uploads eider::uploads
 eider_xep eider::xep
 eider_xep::file_proxy eider::file_proxy
-eider_xep::upload eider::uploads::request
-raft_store::founding::cluster_selector raft_store::founding::settle
-raft_store::founding::record_monitor raft_store::founding::keep
-raft_store::founding::status raft_store::founding::standing
-raft_store::leadership_transfer raft_store::hand_over
-raft_store::raft::leadership raft_store::raft::reign
-raft_store::raft::snapshot_receiver raft_store::raft::receiving
-raft_store::raft::snapshot_sender raft_store::raft::sending
-raft_store::transport::tcp::maintenance raft_store::transport::tcp::upkeep";
+eider_xep::upload eider::uploads::request";
 
 fn target_of(module: &str) -> String {
     // The lines are sorted, so the last match is the longest path.
@@ -166,7 +153,6 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::runtime::log::renamed::renamed;
 
     /// Appends `module`, and the paths of all modules in its directory.
     fn collect(directory: &Path, module: String, found: &mut Vec<String>) {
@@ -179,12 +165,10 @@ mod tests {
     }
 
     #[test]
-    fn the_tables_match_the_source() {
+    fn the_table_matches_the_source() {
         let server = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let mut modules = Vec::new();
         collect(&server.join("src"), "eider".to_owned(), &mut modules);
-        let raft_store = server.join("../raft-store/src");
-        collect(&raft_store, "raft_store".to_owned(), &mut modules);
         for entry in std::fs::read_dir(server).unwrap().map(Result::unwrap) {
             let source = entry.path().join("src");
             if source.is_dir() {
@@ -204,19 +188,12 @@ mod tests {
             );
         }
         let targets: Vec<String> = modules.iter().map(|module| target_of(module)).collect();
-        for (_, target) in renamed() {
-            assert!(
-                targets.contains(&target),
-                "no module has the target {target}"
-            );
-        }
         let released = [
             "eider",
             "eider_import",
             "eider_storage",
             "eider_turn",
             "eider_xmpp",
-            "raft_store",
         ];
         for target in targets {
             let root = target.split("::").next().unwrap();
