@@ -103,7 +103,7 @@ async fn back_up(global: &Global, backup: &Backup) -> Result<(), Failure> {
     let prepare = BackupPrepare {
         directory: directory.to_string_lossy().into_owned(),
     };
-    // A server of an older version does not know this request. After any other failure, the backup reports its own.
+    // If this request fails, the backup reports its own failure.
     let conditions = ask(global, prepare).await.ok();
     let seen = conditions
         .as_ref()

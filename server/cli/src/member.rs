@@ -16,15 +16,13 @@ pub struct OnMember {
 }
 
 impl OnMember {
-    /// The id given with `--member`. Fails if the server does not support the option, because an older server would ignore it and
-    /// run the command on itself.
+    /// The id given with `--member`. Fails if the server is not a cluster member.
     pub(crate) async fn id(self, global: &Global) -> Result<Option<String>, Failure> {
         if self.member.is_some()
             && let Ok(status) = ask(global, ServerStatus { member: None }).await
             && status.member.is_none()
         {
-            let what =
-                "this server is not a cluster member, or its version does not support --member";
+            let what = "this server is not a cluster member";
             return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
         }
         Ok(self.member)

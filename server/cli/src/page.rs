@@ -26,8 +26,8 @@ impl Page {
     pub(crate) fn cut<T>(&self, mut found: Vec<T>, noun: &str, key: impl Fn(&T) -> &str) -> Vec<T> {
         if let Some(limit) = self.limit.filter(|limit| found.len() > *limit as usize) {
             found.truncate(limit as usize);
-            // The key is empty if the server is an older version. It is quoted, because it can contain a user's text.
-            let last = found.last().map(key).filter(|key| !key.is_empty());
+            // The key is quoted, because it can contain a user's text.
+            let last = found.last().map(key);
             let next = last.map(|key| format!(", or continue with --after {key:?}"));
             output::warn(format_args!(
                 "there are more {noun} than the {limit} shown; raise --limit{}",

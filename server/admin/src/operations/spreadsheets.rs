@@ -201,11 +201,6 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
 }
 
 impl UserImport {
-    /// Sets the file to import, as an alternative to `text`.
-    pub fn set_file(&mut self, bytes: &[u8]) {
-        self.file_base64 = Some(BASE64_STANDARD.encode(bytes));
-    }
-
     /// Returns the list as CSV text, or a question if the file's encoding or sheet is ambiguous. This can take a second.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use clap::Args;
 use eider_admin::accounts::date;
 use eider_admin::operations::users::UserList;
-use eider_admin::protocol::{AccountInfo, Failure, FailureKind};
+use eider_admin::protocol::{AccountInfo, Failure};
 use eider_xmpp::datetime;
 
 use crate::request::ask;
@@ -89,11 +89,6 @@ pub async fn run(global: &Global, list: List) -> Result<(), Failure> {
     };
     let is_filtered = request.has_status_filter() || request.words.is_some();
     let accounts = ask(global, request).await?;
-    // An older server ignores these filters, and the whole list might be piped into `eider user remove`.
-    if is_filtered && accounts.iter().any(|one| one.source.is_empty()) {
-        let what = "the running server is too old for these filters";
-        return Err(Failure::new(FailureKind::Failed, what).hint("restart it with this version"));
-    }
     let accounts = truncate_per_host(accounts, list.limit);
     if list.names {
         for one in &accounts {

@@ -114,7 +114,8 @@ fn read_text(arguments: &Import) -> Result<String, Failure> {
 
 pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
     let text = read_text(&arguments)?;
-    let mut input = UserImport {
+    let input = UserImport {
+        text,
         host: arguments.host,
         columns: arguments.column.into_iter().collect(),
         fill_down: arguments.fill_down,
@@ -127,13 +128,6 @@ pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
         confirm_names: arguments.confirm_names,
         ..UserImport::default()
     };
-    // A server of version 0.2 would silently ignore these options. Sending the list as a file instead of as `text` makes that
-    // server refuse the request.
-    if input.match_groups || input.fill_down || !input.columns.is_empty() {
-        input.set_file(text.as_bytes());
-    } else {
-        input.text = text;
-    }
     let done = ask(global, input).await?;
     if arguments.dry_run && !global.json {
         preview_rows(&done, arguments.match_groups);
