@@ -92,7 +92,7 @@ def check_compose(eider: str, project: Path) -> None:
 def check_versions() -> None:
     for name in ("docker/Dockerfile", "packaging/Dockerfile"):
         assert f"/rust:{WORKSPACE['rust-version']}-" in (ROOT / name).read_text(), f"{name} has another Rust than Cargo.toml"
-    for name in tracked("README.md", "docs/*.md", ":!docs/releases", "docker", "helm"):
+    for name in tracked("README.md", "docs/*.md", "docker", "helm"):
         if name.endswith((".md", ".yaml", "Dockerfile")):
             named = set(re.findall(r"eider[:_-](\d+\.\d+\.\d+)", (ROOT / name).read_text()))
             assert named <= {WORKSPACE["version"]}, f"{name} names an image or a file of {named}"
