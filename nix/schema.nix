@@ -29,7 +29,7 @@ let
           key = if dotted == null then name else head dotted;
           property = schema.properties.${key} or null;
         in
-        walk (path ++ [ (property.x-renamed-to or key) ]) property (
+        walk (path ++ [ key ]) property (
           if dotted == null then value.${name} else { ${elemAt dotted 1} = value.${name}; }
         );
       item = index: walk (path ++ [ (toString index) ]) schema.items (elemAt value index);
@@ -72,8 +72,8 @@ let
     ) (attrNames schema.properties or { });
 in
 {
-  # Every option and list of sections that the settings contain, as { key, schema, value }. Keys look like `hosts.0.name`, and
-  # use the current name of a renamed option. The schema of an unknown key is null.
+  # Every option and list of sections that the settings contain, as { key, schema, value }. Keys look like `hosts.0.name`.
+  # The schema of an unknown key is null.
   entries = walk [ ] root;
   # The keys of the secret options, except those in lists of sections.
   secretKeys = secretsBelow "" root;

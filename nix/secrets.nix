@@ -50,23 +50,17 @@ let
   secretFiles = filter (
     entry: matches ".*_file" entry.key && elem (credentialOf (head (match "(.*)_file" entry.key))) credentialNames
   ) entries;
-  # Those of hooks only get a warning, because 0.1.0 accepted them.
-  inStore = builtins.partition (entry: matches "hooks[.].*" entry.key) (filter (entry: isInStore entry.value) secretFiles);
-  inStoreMessage =
-    entry:
-    "services.eider.settings.${entry.key} must name a file outside of ${storeDir}, which everyone can read. Write its absolute path in quotes.";
 in
 {
-  warnings = map inStoreMessage inStore.right;
   assertions =
     map (entry: {
       assertion = isPublic entry;
       message = "services.eider.settings.${entry.key} would be readable by everyone in the Nix store. Put it into a file, and name that file in services.eider.secrets.\"${credentialOf entry.key}\".";
     }) (filter (entry: entry.schema.writeOnly or false) entries)
     ++ map (entry: {
-      assertion = false;
-      message = inStoreMessage entry;
-    }) inStore.wrong
+      assertion = !isInStore entry.value;
+      message = "services.eider.settings.${entry.key} must name a file outside of ${storeDir}, which everyone can read. Write its absolute path in quotes.";
+    }) secretFiles
     ++ concatMap (name: [
       {
         assertion = elem name credentialNames;

@@ -221,7 +221,7 @@ let
 in
 {
   inherit credentials;
-  warnings = conflicts.warnings ++ secretChecks.warnings;
+  inherit (conflicts) warnings;
   file =
     lines complete (filter (name: !isSection name) (present complete))
     + concatStringsSep "" (map section (filter isSection (present complete)));

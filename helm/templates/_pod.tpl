@@ -16,9 +16,7 @@ env:
   {{- if (.Values.programs).image }}
   - {name: PATH, value: "/usr/local/bin:/usr/bin:/bin:/programs/bin"}
   {{- end }}
-  {{- $knowsAlert := regexMatch `:v?(0\.([5-9]|\d\d)|[1-9]\d*\.)[^/]*$` .Values.image }}
-  {{- if and $knowsAlert (.Values.backup).schedule (not (get ((.Values.config.alerts).thresholds | default dict) "backup-overdue")) }}
-  {{- /* Not in the ConfigMap, which the pods of an older release also read during an upgrade. They reject an unknown alert. */}}
+  {{- if and (.Values.backup).schedule (not (get ((.Values.config.alerts).thresholds | default dict) "backup-overdue")) }}
   - {name: EIDER_ALERTS__THRESHOLDS__BACKUP-OVERDUE, value: {{ include "eider.backupOverdue" .Values.backup.schedule | quote }}}
   {{- end }}
   {{- with .Values.pod.container.env }}

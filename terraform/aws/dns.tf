@@ -40,7 +40,7 @@ resource "aws_route53_record" "address" {
 
 # Nobody else may certify these names. The domain itself has no such record: it would hold for all names below it. With another authority, records of your own say which.
 resource "aws_route53_record" "authority" {
-  for_each = can(var.options["acme.directory_url"]) || can(var.options["acme.authority"]) ? [] : toset(values(local.names))
+  for_each = can(var.options["acme.directory_url"]) ? [] : toset(values(local.names))
   zone_id  = var.zone_id
   name     = each.key
   type     = "CAA"

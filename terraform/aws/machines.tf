@@ -31,11 +31,6 @@ module "operations" {
   tags               = var.tags
 }
 
-moved {
-  from = terraform_data.options
-  to   = module.options.terraform_data.options
-}
-
 data "aws_default_tags" "provider" {}
 
 locals {
@@ -55,37 +50,35 @@ locals {
   }
   leave_seconds = 600
 
-  overrides = module.options.overrides
-
   options = merge({
-    "data_directory"           = "/var/lib/eider"
-    "storage.engine"           = "postgres"
-    "storage.dsn"              = local.database_address
-    "storage.password"         = "aws-secret:${local.database_secret}#password"
-    "storage.standby"          = var.multi_az ? "managed" : "visible"
-    "cluster.join_secret"      = "aws-secret:${aws_secretsmanager_secret.all["join"].arn}"
-    "cluster.zone"             = "{{ v1.availability_zone }}"
-    "cluster.machine"          = "aws"
-    "cluster.machine_group"    = local.name
-    "cluster.leave_seconds"    = local.leave_seconds
-    "acme.agree_terms"         = var.agree_terms
-    "uploads.bucket.name"      = aws_s3_bucket.main.bucket
-    "uploads.bucket.region"    = data.aws_region.here.region
-    "uploads.bucket.prefix"    = local.uploads
-    "first_account.address"    = "${var.administrator}@${var.domain}"
-    "first_account.password"   = "aws-secret:${aws_secretsmanager_secret.all["password"].arn}"
-    "listeners.health.enabled" = true
-    "listeners.health.port"    = local.health_port
-    "listeners.plain.enabled"  = true
-    "listeners.plain.port"     = local.services.plain.port
-    "alerts.recipients"        = ["${var.administrator}@${var.domain}"]
-    "hosts.name"               = var.domain
-    "hosts.admins"             = ["${var.administrator}@${var.domain}"]
-    "hosts.further_names"      = values(local.names)
-    "hosts.upload_address"     = "https://${local.names.files}"
+    "data_directory"            = "/var/lib/eider"
+    "storage.engine"            = "postgres"
+    "storage.dsn"               = local.database_address
+    "storage.password"          = "aws-secret:${local.database_secret}#password"
+    "storage.standby"           = var.multi_az ? "managed" : "visible"
+    "cluster.join_secret"       = "aws-secret:${aws_secretsmanager_secret.all["join"].arn}"
+    "cluster.zone"              = "{{ v1.availability_zone }}"
+    "cluster.cloud_provider"    = "aws"
+    "cluster.autoscaling_group" = local.name
+    "cluster.leave_seconds"     = local.leave_seconds
+    "acme.agree_terms"          = var.agree_terms
+    "uploads.bucket.name"       = aws_s3_bucket.main.bucket
+    "uploads.bucket.region"     = data.aws_region.here.region
+    "uploads.bucket.prefix"     = local.uploads
+    "first_account.address"     = "${var.administrator}@${var.domain}"
+    "first_account.password"    = "aws-secret:${aws_secretsmanager_secret.all["password"].arn}"
+    "listeners.health.enabled"  = true
+    "listeners.health.port"     = local.health_port
+    "listeners.plain.enabled"   = true
+    "listeners.plain.port"      = local.services.plain.port
+    "alerts.recipients"         = ["${var.administrator}@${var.domain}"]
+    "hosts.name"                = var.domain
+    "hosts.admins"              = ["${var.administrator}@${var.domain}"]
+    "hosts.additional_names"    = values(local.names)
+    "hosts.upload_address"      = "https://${local.names.files}"
     }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {},
     var.auto_recover ? { "cluster.auto_recover" = true } : {},
-    local.name_options, local.calls_options, local.file_proxy_options, local.overrides, local.source_options,
+    local.name_options, local.calls_options, local.file_proxy_options, var.options, local.source_options,
     local.archive_options,
   )
 

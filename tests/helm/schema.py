@@ -12,9 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 SCHEMA = ROOT / "helm/values.schema.json"
 OPTIONS = ROOT / "server/options.schema.json"
 # Keywords that do not affect validation. Without them, the chart does not change when a description does.
-ANNOTATIONS = {"$schema", "title", "description", "default", "deprecated", "x-restart", "x-renamed-to"}
-# Release 5b4d526 accepted this name. The server never read a credential with it.
-OLD_SECRET_NAME = "[[components]].secret"
+ANNOTATIONS = {"$schema", "title", "description", "default", "x-restart"}
 
 Schema = dict[str, Any]
 
@@ -51,7 +49,7 @@ def main() -> None:
     before = SCHEMA.read_text()
     schema, options = json.loads(before), json.loads(OPTIONS.read_text())
     schema["properties"]["config"] = without_secrets(options)
-    pattern = f"^({'|'.join([*secrets_in_lists(options), re.escape(OLD_SECRET_NAME)])})$"
+    pattern = f"^({'|'.join(secrets_in_lists(options))})$"
     names = [{"enum": sorted(secret_names(options))}, {"pattern": pattern}]
     schema["properties"]["secrets"]["propertyNames"] = {"anyOf": names}
     after = json.dumps(schema, indent=1) + "\n"

@@ -12,9 +12,6 @@ from chart import CHART, LEAST, refused
 from deployment import LAST_RELEASE
 from steps import ROOT, run, step
 
-# The commits of the releases before the last one.
-EARLIER_RELEASES = ["5b4d526", "deedcc91", "11af05e8", "99e8d1d7", "8801b32e"]
-
 # Every kind of value, with what each writing could make of it.
 ODD_VALUES = r"""
 image: eider:tests
@@ -121,7 +118,7 @@ def check_backup_threshold(eider: Path, file: Path) -> None:
     def threshold(schedule: str, *arguments: str) -> int:
         """The one that the server takes from its file and its environment."""
         backup = json.dumps({"schedule": schedule, "volume": {"emptyDir": {}}})
-        other = "--set=image=eider:0.5.0,config.alerts.thresholds.commits-slow=4321"
+        other = "--set=config.alerts.thresholds.commits-slow=4321"
         rendered = run("helm", "template", "eider", CHART, *LEAST, f"--set-json=backup={backup}", other, *arguments)
         file.write_text(file_in(rendered))
         variables = [f"{name}={value}" for name, value in re.findall(r'name: (EIDER_ALERTS\S+), value: "(.*)"', rendered)]
@@ -140,9 +137,7 @@ def check_backup_threshold(eider: Path, file: Path) -> None:
             assert threshold(schedule) == hours * 3600, schedule
     assert threshold("@weekly", "--set=config.alerts.thresholds.backup-overdue=60") == 60
     assert "BACKUP-OVERDUE" not in dry_run()
-    # These images may be too old to start with that threshold.
-    for image in ("eider:0.4.0", "eider:latest", "example.org:5000/eider@sha256:5e"):
-        assert threshold("@weekly", f"--set=image={image}") == 36 * 3600, image
+    assert threshold("@weekly", "--set=image=eider:latest") == 8 * 24 * 3600
 
 
 def check_subchart(parent: Path) -> None:
@@ -164,11 +159,10 @@ def check_reused_values(chart: Path) -> None:
     """With --reuse-values, the defaults of the installed chart replace those of the new one."""
     shutil.copytree(CHART, chart)
     cluster = r"--set=replicas=3,secrets.storage\.dsn=database,secrets.cluster\.join_secret=join"
-    for release in [*EARLIER_RELEASES, LAST_RELEASE]:
-        (chart / "values.yaml").write_text(run("git", "-C", ROOT, "show", f"{release}:helm/values.yaml"))
-        for more in ([], [cluster]):
-            options = tomllib.loads(file_in(run("helm", "template", "eider", chart, *LEAST, *more)))
-            assert options == tomllib.loads(configuration(*LEAST, *more)), (release, options)
+    (chart / "values.yaml").write_text(run("git", "-C", ROOT, "show", f"{LAST_RELEASE}:helm/values.yaml"))
+    for more in ([], [cluster]):
+        options = tomllib.loads(file_in(run("helm", "template", "eider", chart, *LEAST, *more)))
+        assert options == tomllib.loads(configuration(*LEAST, *more)), options
 
 
 def check_manual(eider: Path, directory: Path) -> None:
@@ -250,7 +244,7 @@ def check(eider: Path, directory: Path) -> None:
         check_integrations(directory / "integrations.yaml")
     with step("it can be a subchart, twice, and be switched off"):
         check_subchart(directory / "parent")
-    with step("the values of each release give the same configuration"):
+    with step("the values of the last release give the same configuration"):
         check_reused_values(directory / "reused")
     with step("the chart and the server accept the values in the manual"):
         check_manual(eider, directory / "manual")

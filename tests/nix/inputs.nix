@@ -15,7 +15,7 @@ let
     };
     settings = {
       # Nothing listens there: no test asks a real CA.
-      acme.authority = "https://127.0.0.1:9/dir";
+      acme.directory_url = "https://127.0.0.1:9/dir";
       archive.retention_days = 365;
       calls.enabled = true;
       components = [ { name = "irc.example.org"; } ];

@@ -94,13 +94,8 @@ in
       domain = "example.org";
       acceptTerms = true;
     }).ports == plain.ports ++ [ 80 ];
-  "another challenge keeps port 80 closed, under either name" =
-    builtins.all (acme: (service { domain = "example.org"; acceptTerms = true; settings = { inherit acme; }; }).ports == plain.ports)
-      [ { proof = "dns-01"; } { challenge = "dns-01"; } ];
-  "a renamed option restarts the server under either name" =
-    startsAnew { } { tls.local_authority = false; }
-    && startsAnew { } { tls.local_ca = false; }
-    && !startsAnew { tls.local_authority = false; } { tls.local_ca = false; };
+  "another challenge keeps port 80 closed" =
+    (service { domain = "example.org"; acceptTerms = true; settings.acme.challenge = "dns-01"; }).ports == plain.ports;
   "a listener behind a proxy of this machine is not open" =
     (service {
       settings.listeners.web = [
@@ -215,7 +210,7 @@ in
         behindNginx = true;
         settings = {
           public_name = "f.example";
-          hosts = [ { name = "a.example"; rooms.label = "b"; further_names = [ "c.example" ]; upload_address = "https://d.example:5443/up"; } ];
+          hosts = [ { name = "a.example"; rooms.label = "b"; additional_names = [ "c.example" ]; upload_address = "https://d.example:5443/up"; } ];
           components = [ { name = "e.example"; } ];
         };
       }).virtualHosts
@@ -247,14 +242,13 @@ in
     in
     refuses "push.services.fcm.key" (push { key = "open"; })
     && accepts (push { } // { secrets."push.services.fcm.key" = "/run/keys/fcm"; });
-  "a hook's secret is a credential that is named after the hook, and one in the store gets a warning" =
+  "a hook's secret is a credential that is named after the hook, and one in the store is refused" =
     let
       stored = hook { secret_file = "${builtins.storeDir}/crm"; };
       hook = attrs: { settings.hooks = [ ({ name = "crm"; } // attrs) ]; };
     in
     refuses "hooks.crm.secret" (hook { secret = "open"; })
-    && accepts stored
-    && builtins.any (has "outside of") (serving stored).warnings
+    && refuses "outside of" stored
     && accepts (hook { } // { secrets."hooks.crm.secret" = "/run/keys/crm"; });
   "the administrator is added to the settings, as a local account if the host has a source" =
     let
@@ -293,9 +287,8 @@ in
   "a section of the wrong type is refused" =
     refuses "must be a list" { settings.listeners.c2s.port = 5222; }
     && refuses "hosts.0 must be an attribute set" { settings.hosts = [ "example.org" ]; };
-  "old names, dotted keys and free keys are accepted" = accepts {
+  "dotted keys and free keys are accepted" = accepts {
     settings = {
-      tls.local_authority = false;
       "archive.retention_days" = 1;
       logging.modules."eider::stream" = "debug";
     };

@@ -105,6 +105,7 @@ class Inputs(unittest.TestCase):
             ({"restore_snapshot": "a", "restore_point_in_time": {"source": "b"}}, "not both"),
             ({"restore_point_in_time": {"source": "b", "time": "yesterday"}}, "in UTC"),
             ({"options": {"archive.retention_day": 1}}, "no option archive.retention_day."),
+            ({"options": {"hosts.further_names": []}}, "no option hosts[].further_names."),
             ({"options": {"hosts.rooms.defaults.secret": True}}, "no option hosts[].rooms.defaults.secret."),
             ({"options": {"federation.rules": [{"alow": True}]}}, "no option federation.rules[].alow."),
             ({"options": {"federation.rules.allow": True}}, "no option federation.rules.allow."),
@@ -193,7 +194,7 @@ class Inputs(unittest.TestCase):
         self.assertEqual(path.read_bytes(), content)
         self.assertEqual(requests, checked)
 
-    def test_secrets_in_options_cause_a_warning(self) -> None:
+    def test_secrets_in_options_are_refused(self) -> None:
         options = {
             "calls.secret": "plain",
             "components": [{"name": "irc.example.org", "secret": "plain"}],
@@ -202,8 +203,8 @@ class Inputs(unittest.TestCase):
             "uploads.bucket.secret_key": f"aws-secret:{ARN}",
         }
         self.workspace.set_variables(REQUIRED | {"options": options})
-        [warning] = self.workspace.diagnostics("plan", fails=False)
-        self.assertIn("The secret in calls.secret, components[].secret, storage.dsn is stored", warning)
+        [error] = self.workspace.diagnostics("plan")
+        self.assertIn("The secret in calls.secret, components[].secret, storage.dsn would be stored", error)
 
     def test_every_secret_can_be_a_reference(self) -> None:
         def options(value: str) -> dict[str, Any]:
@@ -214,8 +215,8 @@ class Inputs(unittest.TestCase):
             return found
 
         self.workspace.set_variables(REQUIRED | {"options": options("password=plain")})
-        [warning] = self.workspace.diagnostics("plan", fails=False)
-        self.assertCountEqual(warning.partition("The secret in ")[2].partition(" is stored")[0].split(", "), SECRETS)
+        [error] = self.workspace.diagnostics("plan")
+        self.assertCountEqual(error.partition("The secret in ")[2].partition(" would be")[0].split(", "), SECRETS)
         read = tomllib.loads(server_options(self.user_data(options=options(f"aws-secret:{ARN}"))))
         del read["public_name"]
         self.assertEqual(read, nested(dict.fromkeys(SECRETS, f"aws-secret:{ARN}")))
@@ -229,11 +230,11 @@ class Inputs(unittest.TestCase):
         rules = [{"allow": False, "ban_lists": ["pubsub.example.net/bans"]}, {"allow": True}]
         options = {
             "hosts.name": "example.org",
-            "hosts.further_names": ["old-name.example.org"],
+            "hosts.additional_names": ["old-name.example.org"],
             "hosts.rooms.defaults.public_log": True,
             "registration.instructions": text,
             "federation.rules": rules,
-            "components": [{"name": "irc.example.org", "secret": "x" * 20, "privileges": {"roster": "get"}}],
+            "components": [{"name": "irc.example.org", "secret": f"aws-secret:{ARN}", "privileges": {"roster": "get"}}],
             'logging.modules."eider::stream"': "debug",
             "web.headers.X-Robots-Tag": "{{ v1.availability_zone }}",
             "cluster.zone": "{{ v1.availability_zone }}",

@@ -100,9 +100,9 @@ def requests(options: dict[str, Any], inputs: dict[str, Any]) -> tuple[list[Requ
         others += [Request("s3:PutBucketPolicy", bucket)]
         groups = "arn:aws:autoscaling:eu-central-1:123456789012:autoScalingGroup:0123:autoScalingGroupName/"
         hooks = ["autoscaling:CompleteLifecycleAction", "autoscaling:RecordLifecycleActionHeartbeat"]
-        needed += [Request(action, groups + options["cluster"]["machine_group"]) for action in hooks]
+        needed += [Request(action, groups + options["cluster"]["autoscaling_group"]) for action in hooks]
         others += [Request(action, groups + "another") for action in hooks]
-        others += [Request("autoscaling:SetDesiredCapacity", groups + options["cluster"]["machine_group"])]
+        others += [Request("autoscaling:SetDesiredCapacity", groups + options["cluster"]["autoscaling_group"])]
     for secret in secrets:
         arn = secret.removeprefix("aws-secret:").partition("#")[0]
         needed.append(Request("secretsmanager:GetSecretValue", arn))
@@ -188,7 +188,7 @@ class LifeCycles(unittest.TestCase):
         self.assertEqual(self.options("one")["public_name"], "xmpp.one.example.org")
         overridden = self.options("everything")
         self.assertEqual(overridden["cluster"]["leave_seconds"], 60)
-        self.assertEqual(overridden["hosts"][0]["further_names"], ["a.example.org"])
+        self.assertEqual(overridden["hosts"][0]["additional_names"], ["a.example.org"])
         # Only the load balancer may send PROXY headers.
         for name in self.clusters:
             ids = self.workspace.output(name)["vpc"]["load_balancer_subnet_ids"]
@@ -472,36 +472,31 @@ class Upgrade(unittest.TestCase):
             self.assertEqual(re.findall(r"fetch (.*) (.*) /usr/bin/eider 755", user_data), [tuple(remote.values())])
 
     def test_a_deployment_of_the_last_release_is_kept(self) -> None:
-        self.assert_is_kept(LAST_RELEASE)
-
-    def test_a_deployment_of_0_3_0_is_kept(self) -> None:
-        self.assert_is_kept("99e8d1d7")
-
-    def assert_is_kept(self, release: str) -> None:
         workspace = self.enterContext(Workspace())
         shutil.rmtree(workspace.folder / "terraform")
-        released = subprocess.run(["git", "archive", release, "terraform"], cwd=ROOT, check=True, stdout=subprocess.PIPE)
+        released = subprocess.run(["git", "archive", LAST_RELEASE, "terraform"], cwd=ROOT, check=True, stdout=subprocess.PIPE)
         subprocess.run(["tar", "--extract"], cwd=workspace.folder, input=released.stdout, check=True)
-        prefix = f"old-{release}"
         deployments = {
-            f"{prefix}-vpc": {"vpc": emulator.create_vpc()} | ONLY_SSH,
-            f"{prefix}-default": {},
-            f"{prefix}-everything": EVERYTHING | {"archive_databases": {"one": {}}},
-            f"{prefix}-one": {"source": ONE_MACHINE, "session_manager": True, "ssh_key": EVERYTHING["ssh_key"]},
+            "old-vpc": {"vpc": emulator.create_vpc()} | ONLY_SSH,
+            "old-default": {},
+            "old-everything": EVERYTHING | {"archive_databases": {"one": {}}},
+            "old-one": {"source": ONE_MACHINE, "session_manager": True, "ssh_key": EVERYTHING["ssh_key"]},
         }
         workspace.deploy(deployments)
         workspace.apply()
         outputs = {name: workspace.output(name) for name in deployments}
 
         workspace.copy_modules()
-        workspace.deploy(deployments | {f"{prefix}-default": {"kms_key": {"arn": KEY}}})
+        newer = program(workspace.folder / "newer", ARM64, b"newer")
+        deployments = {name: inputs | {"binary": newer} for name, inputs in deployments.items()}
+        workspace.deploy(deployments | {"old-default": {"kms_key": {"arn": KEY}}})
         [error] = workspace.diagnostics("plan", "-refresh=false")
         self.assertIn("was created with no kms_key", error)
 
         workspace.deploy(deployments)
         plan = workspace.plan()
         deleted = [address for address, actions in changes(plan).items() if "delete" in actions]
-        replaceable = r"\.aws_s3_object\.|\.terraform_data\.check$"
+        replaceable = r"\.aws_s3_object\.|\.terraform_data\.check$|-one\.aws_(instance\.main|volume_attachment\.data)$"
         self.assertEqual([address for address in deleted if not re.search(replaceable, address)], [], explain(plan))
         self.assertNotRegex(" ".join(changes(plan)), "security_group|aws_s3_bucket|aws_lb_listener|aws_route", explain(plan))
         before = {name: permissions(workspace, name) for name in deployments}
@@ -509,6 +504,10 @@ class Upgrade(unittest.TestCase):
         self.assert_new_instances_find_their_files(workspace, *deployments)
         for name, old in before.items():
             self.assertEqual(permissions(workspace, name), old)
+            # An instance takes its binary and its options from the same user data, so the two change together.
+            user_data = workspace.user_data(name)
+            self.assertIn(hashlib.sha256((workspace.folder / "newer").read_bytes()).hexdigest(), user_data)
+            check_configuration(server_options(user_data), "--no-files")
         for name, values in outputs.items():
             self.assert_output_is_kept(values, workspace.output(name))
         plan = workspace.plan()

@@ -1,7 +1,6 @@
 //! Tests ACME against pebble, a real CA, and checks which certificates the server presents.
 //!
-//! An `Authority` is pebble together with the DNS server that it queries, whose records a test can set. The option `acme.proof`
-//! is the challenge type.
+//! An `Authority` is pebble together with the DNS server that it queries, whose records a test can set.
 
 mod failed_requests;
 
@@ -126,7 +125,7 @@ fn start_server_and_ca(challenge: &str, settings: Value) -> Result<(Server, Auth
     let authority = Authority::start(ports, settings)?;
     server.change_config(&authority.config())?;
     server.change_config(&format!(
-        "[acme]\nproof = '{challenge}'\n[listeners.plain]\naddress = '127.0.0.1'\nport = {}\n",
+        "[acme]\nchallenge = '{challenge}'\n[listeners.plain]\naddress = '127.0.0.1'\nport = {}\n",
         ports.http_port
     ))?;
     Ok((server, authority))
@@ -219,7 +218,7 @@ async fn a_name_that_is_refused_holds_up_no_other() -> Result<()> {
     authority.dns("add-a", elsewhere).await?;
     server.change_config(
         "[acme]\nprofile = 'shortlived'\n[[hosts]]\nname = 'eider.example'\n\
-         further_names = ['refused.example', 'elsewhere.example', 'www.eider.example']\n",
+         additional_names = ['refused.example', 'elsewhere.example', 'www.eider.example']\n",
     )?;
     command(&server, "reload").await?;
     let probe = TrustingClient::new(&server, &authority).await?;
@@ -259,7 +258,7 @@ async fn check_says_before_the_first_order_what_stands_in_its_way_as_root() -> R
     let server = Server::start(
         Kind::Eider,
         &format!(
-            "[[hosts]]\nname = '{HOST}'\nfurther_names = ['{elsewhere}', '{closed}', '{forbidden}']\n\
+            "[[hosts]]\nname = '{HOST}'\nadditional_names = ['{elsewhere}', '{closed}', '{forbidden}']\n\
              [listeners.plain]\nenabled = true\naddress = '{address}'\n"
         ),
     )?;
@@ -493,7 +492,7 @@ const MEMBER_NAMES: [&str; 3] = ["a.eider.example", "b.eider.example", "c.eider.
 async fn one_member_orders_for_all() -> Result<()> {
     let cluster = block_in_place(|| {
         let names = json!(MEMBER_NAMES);
-        let hosts = format!("hosts = [{{ name = '{HOST}', further_names = {names} }}]");
+        let hosts = format!("hosts = [{{ name = '{HOST}', additional_names = {names} }}]");
         let cluster = Cluster::start(3, &hosts)?;
         cluster.wait_until_fault_tolerant()?;
         anyhow::Ok(cluster)
@@ -513,7 +512,7 @@ async fn one_member_orders_for_all() -> Result<()> {
     let probe = TrustingClient::new(&members[0], &authority).await?;
     for member in members {
         member.change_config(&authority.config())?;
-        member.change_config("[acme]\nproof = 'tls-alpn-01'\n")?;
+        member.change_config("[acme]\nchallenge = 'tls-alpn-01'\n")?;
         command(member, "reload").await?;
     }
     let mut serials = BTreeSet::new();

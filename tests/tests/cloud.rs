@@ -136,7 +136,7 @@ async fn a_hook_comes_late() -> Result<()> {
     let (cloud, member) = (Cloud::start()?, &cluster.members[0]);
     cloud.reject_hook_requests(true);
     member.environment(cloud.environment());
-    member.change_config("[cluster]\nmachine = 'aws'\nmachine_group = 'chat'")?;
+    member.change_config("[cluster]\ncloud_provider = 'aws'\nautoscaling_group = 'chat'")?;
     cluster.run(&[0])?;
     until_within(TIMEOUT, "the log says why", async || {
         Ok(member.log_of_run().contains("No hook of this name"))
@@ -156,7 +156,7 @@ async fn a_member_logs_the_metric_that_the_scaling_policy_tracks() -> Result<()>
     let cluster = Cluster::plan(postgres.into(), 1, "limits.memory_bytes = 200_000_000")?;
     let (cloud, member) = (Cloud::start()?, &cluster.members[0]);
     member.environment(cloud.environment());
-    member.change_config("[cluster]\nmachine = 'aws'\nmachine_group = 'chat'")?;
+    member.change_config("[cluster]\ncloud_provider = 'aws'\nautoscaling_group = 'chat'")?;
     cluster.run(&[0])?;
     until_within(TIMEOUT, "the metric is logged", async || {
         Ok(member.log_of_run().contains("_aws"))
@@ -192,7 +192,7 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
     for (member, cloud) in cluster.members.iter().zip(&clouds) {
         cloud.open_hooks_late();
         member.environment(cloud.environment());
-        member.change_config("[cluster]\nmachine = 'aws'\nmachine_group = 'chat'")?;
+        member.change_config("[cluster]\ncloud_provider = 'aws'\nautoscaling_group = 'chat'")?;
     }
     cluster.run(&[0, 1, 2, 3])?;
     for cloud in &clouds {

@@ -361,7 +361,7 @@ async fn another_server_is_told_what_is_not_stored_and_keeps_its_stream() -> Res
     )?;
     let file = server.directory.join("authority.pem");
     std::fs::write(&file, &authority.pem)?;
-    server.change_config(&format!("federation.authorities = '{}'", file.display()))?;
+    server.change_config(&format!("federation.ca_file = '{}'", file.display()))?;
     server.run()?;
     server.add_accounts(&["anna".to_owned()], "pencil").await?;
     let mut anna = login(&server, "anna").await?;

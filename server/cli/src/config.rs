@@ -94,7 +94,7 @@ fn check(global: &Global, no_files: bool) -> Result<(), Failure> {
         [] => output::line("the configuration is valid; all options have their defaults"),
         keys => output::line(format_args!(
             "the configuration is valid; options set: {}",
-            eider_config::key_list(keys)
+            keys.join(", ")
         )),
     }
     Ok(())

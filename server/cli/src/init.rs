@@ -288,7 +288,7 @@ impl Outcome {
         for record in &self.dns_records {
             output::line(format_args!("     {record}"));
         }
-        let uses_http = config.acme.agree_terms && config.acme.proof() == Proof::Http01;
+        let uses_http = config.acme.agree_terms && config.acme.challenge() == Proof::Http01;
         if let (true, Some(name), Some(host)) =
             (uses_http, &config.public_name, config.hosts.first())
         {

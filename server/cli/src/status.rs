@@ -78,12 +78,12 @@ pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
     }
     match reloaded.applied.as_slice() {
         [] => output::line("certificates reloaded; no options were applied"),
-        keys => output::line(format_args!("changed: {}", eider_config::key_list(keys))),
+        keys => output::line(format_args!("changed: {}", keys.join(", "))),
     }
     if !reloaded.restart.is_empty() {
         output::line(format_args!(
             "takes effect after a restart: {}",
-            eider_config::key_list(&reloaded.restart)
+            reloaded.restart.join(", ")
         ));
     }
     if let Some(waiting) = &reloaded.waiting {

@@ -13,7 +13,7 @@ section! {
         /// Set this to `true` to accept the CA's terms of service and enable automatic certificates.
         pub agree_terms: bool = false,
         /// The URL of the CA's ACME directory. The default is Let's Encrypt.
-        pub authority: String = "https://acme-v02.api.letsencrypt.org/directory".to_owned(),
+        pub directory_url: String = "https://acme-v02.api.letsencrypt.org/directory".to_owned(),
         /// The certificate profile, if the CA offers several. For example, `shortlived` gets 6-day certificates from Let's
         /// Encrypt.
         pub profile: Option<String> = None,
@@ -24,10 +24,10 @@ section! {
         /// The HMAC key for external account binding, in base64url.
         pub external_account_key: Option<Secret> = None,
         /// A PEM file of CA certificates for verifying the HTTPS connection to `directory_url`, instead of the public CAs.
-        pub trusted_authorities: Option<PathBuf> = None,
+        pub ca_file: Option<PathBuf> = None,
         /// The challenge with which the CA validates your domains. If unset, it is `dns-01` when `dns_command` or `dns` is
         /// set, and otherwise `http-01`.
-        pub proof: Option<Proof> = None,
+        pub challenge: Option<Proof> = None,
         /// A command that creates and deletes the TXT record for `dns-01`: the program, then its arguments. Three arguments
         /// are appended: `set` or `remove`, the record's name and its value. The command should exit once all name servers
         /// have the record. It is killed after 5 minutes.
@@ -84,8 +84,8 @@ impl Acme {
     }
 
     /// The challenge type in use.
-    pub fn proof(&self) -> Proof {
-        self.proof.unwrap_or(if self.has_dns() {
+    pub fn challenge(&self) -> Proof {
+        self.challenge.unwrap_or(if self.has_dns() {
             Proof::Dns01
         } else {
             Proof::Http01
@@ -96,7 +96,7 @@ impl Acme {
 impl Config {
     /// Whether there is a listener for plain HTTP.
     pub fn listens_plain(&self) -> bool {
-        let is_needed = self.acme.agree_terms && self.acme.proof() == Proof::Http01;
+        let is_needed = self.acme.agree_terms && self.acme.challenge() == Proof::Http01;
         self.listeners.plain.enabled.unwrap_or(is_needed)
     }
 }
@@ -105,9 +105,9 @@ impl Config {
 pub(crate) fn faults(config: &Config) -> Vec<(&'static str, String, &'static str)> {
     let acme = &config.acme;
     let mut found = Vec::new();
-    if !acme.authority.starts_with("https://") {
+    if !acme.directory_url.starts_with("https://") {
         let what = "must be the URL of an ACME directory, and begin with https://";
-        found.push(("acme.authority", acme.authority.clone(), what));
+        found.push(("acme.directory_url", acme.directory_url.clone(), what));
     }
     for contact in acme.contact.iter().filter(|contact| !contact.contains(':')) {
         let what = "must be a URI, for example mailto:you@example.org";
@@ -135,16 +135,16 @@ pub(crate) fn faults(config: &Config) -> Vec<(&'static str, String, &'static str
     }
     let mut web = config.listeners.web.iter();
     let is_reachable = config.listens_plain() || web.any(|one| !one.http_proxy_networks.is_empty());
-    let missing = match acme.proof {
+    let missing = match acme.challenge {
         Some(Proof::Dns01) if !acme.has_dns() => {
             "needs acme.dns_command or acme.dns to create the DNS record: set one of them"
         }
-        _ if acme.agree_terms && acme.proof() == Proof::Http01 && !is_reachable => {
+        _ if acme.agree_terms && acme.challenge() == Proof::Http01 && !is_reachable => {
             "is http-01, which needs listeners.plain or a web listener behind a proxy: enable one, or choose another challenge"
         }
         _ => return found,
     };
-    found.push(("acme.proof", acme.proof().to_string(), missing));
+    found.push(("acme.challenge", acme.challenge().to_string(), missing));
     found
 }
 
@@ -177,14 +177,14 @@ mod tests {
         config.acme.agree_terms = true;
         assert!(config.listens_plain() && keys(&config).is_empty());
         config.listeners.plain.enabled = Some(false);
-        assert_eq!(keys(&config), ["acme.proof"]);
+        assert_eq!(keys(&config), ["acme.challenge"]);
         config.listeners.web[0].http_proxy_networks = vec!["127.0.0.1/32".parse().unwrap()];
         assert!(keys(&config).is_empty());
         config.listeners.web.clear();
-        config.acme.proof = Some(Proof::TlsAlpn01);
+        config.acme.challenge = Some(Proof::TlsAlpn01);
         assert!(keys(&config).is_empty());
-        config.acme.proof = Some(Proof::Dns01);
-        assert_eq!(keys(&config), ["acme.proof"]);
+        config.acme.challenge = Some(Proof::Dns01);
+        assert_eq!(keys(&config), ["acme.challenge"]);
         config.acme.dns_command = vec!["dns".to_owned()];
         assert!(keys(&config).is_empty());
         config.acme.contact = vec!["you@example.org".to_owned()];

@@ -38,7 +38,7 @@ impl Config {
         for component in &mut self.components {
             domain(&mut component.name);
             component.upload_account.iter_mut().for_each(account);
-            let others = component.further_names.iter_mut();
+            let others = component.additional_names.iter_mut();
             others
                 .chain(component.hosts.iter_mut().flatten())
                 .for_each(domain);

@@ -65,9 +65,9 @@ section! {
         pub redirect: bool = false,
         /// The cloud provider whose autoscaling group manages this instance. The member reports when it is ready, and hands
         /// its slots to other members before the instance is terminated.
-        pub machine: Option<Cloud> = None,
+        pub cloud_provider: Option<Cloud> = None,
         /// The name of this instance's autoscaling group. Its lifecycle hooks must be named `begins` and `ends`.
-        pub machine_group: Option<String> = None,
+        pub autoscaling_group: Option<String> = None,
         /// Seconds allowed for handing slots to other members. After that, the instance is terminated anyway.
         pub leave_seconds: u32 = 600,
     }

@@ -43,8 +43,8 @@ fn remove_member_specific(tree: &mut Value, fields: &[Field]) {
         Value::Object(section) => {
             for field in fields {
                 if field.rules.is_member_specific {
-                    section.remove(field.serde_name());
-                } else if let Some(value) = section.get_mut(field.serde_name()) {
+                    section.remove(field.name);
+                } else if let Some(value) = section.get_mut(field.name) {
                     remove_member_specific(value, field.shape.fields());
                 }
             }

@@ -21,7 +21,7 @@ section! {
         /// is named after the domain: `components.irc.example.org.secret`.
         pub secret: Option<Secret> = None,
         /// Additional domains that the component serves over the same connections.
-        pub further_names: Vec<String> = Vec::new(),
+        pub additional_names: Vec<String> = Vec::new(),
         /// The hosts that list the component in service discovery, and to whose accounts `privileges` and `delegations`
         /// apply. If unset, it is the closest host of which the component's domain is a subdomain.
         pub hosts: Option<Vec<String>> = None,
@@ -149,7 +149,7 @@ impl ExternalComponent {
     /// All domains of the component.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.name)
-            .chain(&self.further_names)
+            .chain(&self.additional_names)
             .map(String::as_str)
     }
 }
@@ -198,7 +198,7 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
             let key = if name == component.name {
                 "name"
             } else {
-                "further_names"
+                "additional_names"
             };
             if let Some(what) = name_fault(config, index, name) {
                 fault(key, name.into(), what);
@@ -306,11 +306,11 @@ mod tests {
     fn errors_name_the_invalid_keys() {
         let wrong = "[[components]]\nname = 'irc.a.example'\n\
                      [[components]]\nname = 'a.example'\nsecret = 's'\nclass = 'fast'\nupload_account = 'x@c.example'\n\
-                     [[components]]\nname = 'conference.a.example'\nsecret = 's'\nfurther_names = ['irc.a.example', 'a b']\n\
+                     [[components]]\nname = 'conference.a.example'\nsecret = 's'\nadditional_names = ['irc.a.example', 'a b']\n\
                      hosts = ['c.example']";
         let mut found = config(wrong).expect_err("much");
         found.sort();
-        // Errors name `further_names` by its current name, `additional_names`. `conference.a.example` is the service for rooms.
+        // `conference.a.example` is the service for rooms.
         let expected = [
             "components.0.secret",
             "components.1.class",
@@ -326,7 +326,7 @@ mod tests {
 
     #[test]
     fn a_host_lists_the_components_on_its_subdomains() {
-        let text = "[[components]]\nname = 'IRC.a.example'\nsecret = 's'\nfurther_names = ['sms.b.a.example']\n\
+        let text = "[[components]]\nname = 'IRC.a.example'\nsecret = 's'\nadditional_names = ['sms.b.a.example']\n\
                     [[components]]\nname = 'far.example'\nsecret = 's'\n\
                     [[components]]\nname = 'near.example'\nsecret = 's'\nhosts = ['b.a.example']";
         let config = config(text).expect("valid");

@@ -1,9 +1,5 @@
 //! The `[federation]` section: how remote servers are found and authenticated, their timeouts and queues, and the rules that
 //! allow or deny them.
-//!
-//! Several options have been renamed (see `aliases.rs`). Their Rust fields keep the old names, while messages and the reference
-//! use the new ones. For example, `pause_max_seconds` is shown as `retry_max_seconds`, and a rule's `proof` as `authentication`.
-//! A configuration may use either name. The validation here returns the old keys, which are translated before they are shown.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -29,31 +25,31 @@ section! {
         /// Timeout for connecting to a remote server, in seconds, from the DNS lookup until both sides are authenticated. It
         /// also applies to incoming connections.
         #[option(range(1..=600))]
-        pub attempt_seconds: u32 = 60,
+        pub connect_timeout_seconds: u32 = 60,
         /// Seconds for which delivery of a message is retried before it is returned to its sender with an error. IQ requests
         /// and presence wait for only one connection attempt.
         #[option(range(1..=7 * 86_400))]
-        pub message_seconds: u32 = 3_600,
+        pub delivery_timeout_seconds: u32 = 3_600,
         /// Seconds before the first retry after a failed connection attempt. The delay roughly doubles with each failure.
         #[option(range(1..=3_600))]
-        pub pause_seconds: u32 = 5,
+        pub retry_seconds: u32 = 5,
         /// Maximum seconds between connection attempts.
         #[option(range(1..=86_400))]
-        pub pause_max_seconds: u32 = 300,
+        pub retry_max_seconds: u32 = 300,
         /// Seconds without data from a remote server or a component before it is pinged.
         #[option(range(1..=3_600))]
         pub ping_seconds: u32 = 120,
         /// Seconds to wait for the response to a ping. After that, the stream is treated as broken, and unconfirmed stanzas
         /// are sent again.
         #[option(range(1..=600))]
-        pub answer_seconds: u32 = 60,
+        pub ping_timeout_seconds: u32 = 60,
         /// Seconds after which an unused stream is closed.
         #[option(range(1..=86_400))]
         pub idle_seconds: u32 = 600,
         /// Seconds that clients have to reconnect after this server or a cluster member crashes. After that, their contacts
         /// and rooms on remote servers are told that they are offline.
         #[option(range(1..=3_600))]
-        pub return_seconds: u32 = 20,
+        pub reconnect_grace_seconds: u32 = 20,
         /// Maximum bytes queued in memory for one remote domain. Above the limit, messages wait in the database, and other
         /// stanzas are returned to their senders.
         #[option(counted_per_cluster)]
@@ -81,7 +77,7 @@ section! {
         /// A PEM file of CA certificates to trust for remote servers, in addition to the system's. It may also contain a
         /// remote server's self-signed certificate. Each entry is trusted to certify any domain.
         #[option(member_specific)]
-        pub authorities: Option<PathBuf> = None,
+        pub ca_file: Option<PathBuf> = None,
         /// Fixed addresses for remote domains whose DNS records are missing or wrong. An entry also applies to subdomains
         /// that have no entry of their own.
         pub domains: Vec<FederationDomain> = Vec::new(),
@@ -138,7 +134,7 @@ section! {
         /// Whether the rule allows or denies the traffic.
         pub allow: bool = true,
         /// The minimum authentication required of the remote server. If unset, it is "dialback".
-        pub proof: Option<ServerProof> = None,
+        pub authentication: Option<ServerProof> = None,
         /// The minimum TLS version for the remote server. If unset, `tls.min_version` applies.
         pub min_version: Option<TlsVersion> = None,
         /// The traffic class of the remote server's streams. If unset, it is "server".
@@ -175,12 +171,12 @@ impl Federation {
         self.name_server.as_ref()?.parse().ok()
     }
 
-    /// The retry delay after this many failures. It starts at `pause_seconds`, and doubles with each further failure up to
-    /// `pause_max_seconds`. `jitter` is a random fraction between 0 and 1, which selects between half of that delay and all of
+    /// The retry delay after this many failures. It starts at `retry_seconds`, and doubles with each further failure up to
+    /// `retry_max_seconds`. `jitter` is a random fraction between 0 and 1, which selects between half of that delay and all of
     /// it.
     pub fn pause(&self, failures: u32, jitter: f64) -> Duration {
-        let seconds = (self.pause_seconds).saturating_mul(1 << failures.min(16).saturating_sub(1));
-        let longest = f64::from(seconds.min(self.pause_max_seconds));
+        let seconds = (self.retry_seconds).saturating_mul(1 << failures.min(16).saturating_sub(1));
+        let longest = f64::from(seconds.min(self.retry_max_seconds));
         Duration::from_secs_f64(longest * (0.5 + jitter / 2.0))
     }
 
@@ -208,11 +204,11 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let mut fault = |key: &str, value: u64, what: String| {
         faults.push((format!("federation.{key}"), value.into(), what));
     };
-    if federation.pause_seconds > federation.pause_max_seconds {
+    if federation.retry_seconds > federation.retry_max_seconds {
         let what = "must not exceed federation.retry_max_seconds";
         fault(
-            "pause_seconds",
-            federation.pause_seconds.into(),
+            "retry_seconds",
+            federation.retry_seconds.into(),
             what.to_owned(),
         );
     }
@@ -295,7 +291,7 @@ fn rule_faults(config: &Config, faults: &mut Vec<Fault>) {
         // These options apply to a whole stream. A stream carries the stanzas of many accounts, so a rule that can select single
         // accounts must not set them.
         let sets_stream_options =
-            rule.proof.is_some() || rule.min_version.is_some() || rule.class.is_some();
+            rule.authentication.is_some() || rule.min_version.is_some() || rule.class.is_some();
         for (key, selector) in [("accounts", &rule.accounts), ("ban_lists", &rule.ban_lists)] {
             if sets_stream_options && !selector.is_empty() {
                 let what = "cannot be combined with authentication, min_version or class, which apply to streams: use two rules";
@@ -329,16 +325,16 @@ mod tests {
     #[test]
     fn errors_name_the_invalid_keys() {
         assert!(problems("").is_empty());
-        let wrong = "[federation]\nattempt_seconds = 0\nqueue_bytes = 1\n\
+        let wrong = "[federation]\nconnect_timeout_seconds = 0\nqueue_bytes = 1\n\
                      [[federation.domains]]\nname = 'a b'\naddress = '192.0.2.7:5269'\nport = 0\n\
                      [[federation.rules]]\ndomains = ['https://x.example']\nclass = 'fast'\n\
-                     [[federation.rules]]\naccounts = ['a@localhost']\nproof = 'certificate'\n\
+                     [[federation.rules]]\naccounts = ['a@localhost']\nauthentication = 'certificate'\n\
                      [[federation.rules]]\nhosts = ['elsewhere.example']\naccounts = ['nobody']\n\
-                     [[federation.rules]]\nban_lists = ['pubsub.x']\nproof = 'certificate'";
+                     [[federation.rules]]\nban_lists = ['pubsub.x']\nauthentication = 'certificate'";
         let mut found = problems(wrong);
         found.sort();
-        // Errors name `attempt_seconds` by its current name, `connect_timeout_seconds`. The only default host is `localhost`. The
-        // last rule has two mistakes: its ban list lacks a node, and cannot be combined with `proof`.
+        // The only default host is `localhost`. The last rule has two mistakes: its ban list lacks a node, and cannot be
+        // combined with `authentication`.
         let expected = [
             "federation.connect_timeout_seconds",
             "federation.domains.0.address",

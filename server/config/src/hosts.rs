@@ -97,7 +97,7 @@ section! {
         /// The host's publish-subscribe service (XEP-0060). Node owners cannot exceed these limits.
         pub pubsub: PubsubService = PubsubService::default(),
         /// Additional DNS names to include in the host's certificate, for example the targets of its SRV records.
-        pub further_names: Vec<String> = Vec::new(),
+        pub additional_names: Vec<String> = Vec::new(),
         /// The host's published contact addresses (XEP-0157). Each is a `mailto:`, `xmpp:` or `https:` URI.
         pub contact: Contact = Contact::default(),
     }
@@ -241,7 +241,7 @@ section! {
         /// existing nodes are no longer reachable.
         pub label: String = "pubsub".to_owned(),
         /// Who may create nodes. Administrators of the host always may.
-        pub makers: NodeMakers = NodeMakers::Accounts,
+        pub creators: NodeMakers = NodeMakers::Accounts,
         /// Maximum nodes that one account may create. Blogging clients create one for the comments on each post. It does not
         /// apply to `admins` and trusted components.
         #[option(counted_per_cluster)]

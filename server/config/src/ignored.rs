@@ -1,13 +1,9 @@
 //! Settings that are valid but have no effect, because they depend on another setting.
 //!
 //! These are warnings and not errors: such configurations have been accepted before, and must keep working.
-//!
-//! A renamed option is serialised under its old name, which is still that of its Rust field. The keys in `DEPENDENCIES` are
-//! serialised ones, while messages use the current names: `cluster.machine` is `cluster.cloud_provider`, for example.
 
 use std::fmt;
 
-use crate::aliases::current_key;
 use crate::{Changes, Config, Engine, Feature, Proof, PubsubService, RoomService};
 
 /// A setting that differs from its default and has no effect.
@@ -59,7 +55,7 @@ const DEPENDENCIES: &[Dependency] = &[
     Dependency {
         // Not `address` and `zone`: they describe the machine, and the Helm chart sets them for single servers too.
         keys: "cluster.port cluster.members cluster.dns cluster.members_file cluster.members_command cluster.spread \
-               cluster.settle_seconds cluster.mirrors cluster.client_address cluster.redirect cluster.machine \
+               cluster.settle_seconds cluster.mirrors cluster.client_address cluster.redirect cluster.cloud_provider \
                cluster.listen_address cluster.failure_timeout_seconds cluster.auto_recover",
         is_met: |config| config.cluster.is_on(),
         reason: "cluster.join_secret is not set",
@@ -70,8 +66,8 @@ const DEPENDENCIES: &[Dependency] = &[
         reason: "cluster.auto_recover is not true",
     },
     Dependency {
-        keys: "cluster.machine_group cluster.leave_seconds",
-        is_met: |config| config.cluster.machine.is_some(),
+        keys: "cluster.autoscaling_group cluster.leave_seconds",
+        is_met: |config| config.cluster.cloud_provider.is_some(),
         reason: "cluster.cloud_provider is not set",
     },
     Dependency {
@@ -81,7 +77,7 @@ const DEPENDENCIES: &[Dependency] = &[
     },
     Dependency {
         keys: "acme.dns acme.dns_zone acme.dns_command",
-        is_met: |config| config.acme.proof() == Proof::Dns01,
+        is_met: |config| config.acme.challenge() == Proof::Dns01,
         reason: "acme.challenge is not \"dns-01\"",
     },
     Dependency {
@@ -110,7 +106,7 @@ const DEPENDENCIES: &[Dependency] = &[
         reason: "a cluster needs uploads.directory or uploads.bucket.name",
     },
     Dependency {
-        keys: "federation.domains federation.rules federation.networks federation.name_server federation.authorities",
+        keys: "federation.domains federation.rules federation.networks federation.name_server federation.ca_file",
         is_met: |config| config.federation.enabled,
         reason: "federation.enabled is false",
     },
@@ -132,13 +128,12 @@ const DEPENDENCIES: &[Dependency] = &[
         reason: "file_proxy.enabled is not true",
     },
     Dependency {
-        keys: "tls.client_authorities",
+        keys: "tls.client_ca_file",
         is_met: |config| config.hosts.iter().any(|host| host.external),
         reason: "no host has external = true",
     },
     Dependency {
-        keys: "registration.accounts_per_address_per_hour registration.accounts_per_hour registration.per_address_per_hour \
-               registration.per_hour",
+        keys: "registration.accounts_per_address_per_hour registration.accounts_per_hour",
         is_met: |config| config.hosts.iter().any(|host| host.registration),
         reason: "no host has registration = true",
     },
@@ -191,7 +186,6 @@ impl Config {
             let reason = all
                 .find(|one| one.covers(&key) && !(one.is_met)(self))?
                 .reason;
-            let key = current_key(&key);
             Some(Ignored { key, reason })
         });
         let overridden = self.overridden_secrets.iter().map(|key| Ignored {
@@ -245,7 +239,7 @@ impl Config {
                 "anonymous_domains",
                 "the host does not have anonymous = true",
             );
-            let no_ca = host.external && self.tls.client_authorities.is_none();
+            let no_ca = host.external && self.tls.client_ca_file.is_none();
             note(no_ca, "external", "tls.client_ca_file is not set");
         }
         for (i, listener) in self.listeners.web.iter().enumerate() {

@@ -1,17 +1,16 @@
 //! Generates the JSON Schema of the configuration file. The NixOS module, the Helm chart and the Terraform module check options
 //! against its committed copy, `server/options.schema.json`, so it uses only draft 7 and no references.
 //!
-//! Two keywords are Eider's own: `x-restart` marks an option whose change needs a restart, and `x-renamed-to` has the current
-//! name of an old one.
+//! One keyword is Eider's own: `x-restart` marks an option whose change needs a restart.
 
 use serde_json::{Map, Value, json};
 
-use crate::aliases::fields;
-use crate::schema::{Field, Shape};
+use crate::Config;
+use crate::schema::{Describe, Field, Shape};
 
 /// The schema, as indented JSON with a final newline.
 pub fn json_schema() -> String {
-    let mut schema = table(&fields());
+    let mut schema = table(&Config::fields());
     schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();
     schema["title"] = "Eider's configuration file".into();
     format!("{schema:#}\n")
@@ -25,13 +24,6 @@ fn table(fields: &[Field]) -> Value {
         let is_section = matches!(field.shape, Shape::Table(_) | Shape::Tables(_));
         if !is_section && field.rules.needs_restart {
             property["x-restart"] = true.into();
-        }
-        if let Some(old) = field.old_name {
-            let mut alias = property.clone();
-            alias["deprecated"] = true.into();
-            alias["x-renamed-to"] = name.into();
-            alias["description"] = format!("The old name of `{name}`.").into();
-            properties.insert(old.to_owned(), alias);
         }
         if field.shape == Shape::Secret {
             let description = format!("A file that contains the value of `{name}`.");
@@ -87,18 +79,13 @@ mod tests {
     }
 
     #[test]
-    fn secrets_and_old_names_are_marked() {
+    fn secrets_and_restarts_are_marked() {
         let schema: Value = serde_json::from_str(&json_schema()).unwrap();
         let sections = &schema["properties"];
         let component = &sections["components"]["items"]["properties"];
         assert_eq!(component["secret"]["writeOnly"], true);
         assert_eq!(component["secret_file"]["writeOnly"], Value::Null);
-        assert_eq!(component["further_names"]["deprecated"], true);
         assert_eq!(component["additional_names"]["default"], json!([]));
-        assert_eq!(
-            component["further_names"]["x-renamed-to"],
-            "additional_names"
-        );
         assert_eq!(sections["data_directory"]["x-restart"], true);
         assert_eq!(
             sections["logging"]["properties"]["level"]["x-restart"],

@@ -16,11 +16,10 @@ use eider_base::text;
 use figment::value::{Dict, Tag, Value};
 
 use crate::advice::{Syntax, holds_secret, must_be_hidden};
-use crate::aliases::{current_key, fields};
 use crate::load::{Problem, shown};
-use crate::schema::{Field, Shape};
+use crate::schema::{Describe, Field, Shape};
 use crate::secret::HIDDEN;
-use crate::{syntax, values};
+use crate::{Config, syntax, values};
 
 /// Reads the file of a secret: [`read_text`] or [`leave_unread`].
 pub(crate) type ReadSecret = fn(&Path) -> Result<String, String>;
@@ -29,7 +28,7 @@ pub(crate) type ReadSecret = fn(&Path) -> Result<String, String>;
 pub struct Layer {
     /// The name of the source in error messages.
     pub name: String,
-    /// The checked values. A renamed option is stored under its serialised (old) name, so that layers merge correctly.
+    /// The checked values.
     pub values: Dict,
     pub problems: Vec<Problem>,
     /// The keys of secrets that it sets both directly and with `_file`.
@@ -61,10 +60,9 @@ impl Layer {
         contains_key(&self.values, key)
     }
 
-    /// The layer's name and, in a file, the line of the key under either of its names.
+    /// The layer's name and, in a file, the line of the key.
     pub fn place(&self, key: &str) -> String {
-        let line = line_of(&self.text, key).or_else(|| line_of(&self.text, &current_key(key)));
-        match line {
+        match line_of(&self.text, key) {
             Some(line) => format!("{}:{line}", self.name),
             None => self.name.clone(),
         }
@@ -85,18 +83,18 @@ impl Layer {
         let mut checked = Dict::new();
         for (name, value) in values {
             let key = join(prefix, &name);
-            let Some(field) = fields.iter().find(|f| f.is_named(&name)) else {
+            let Some(field) = fields.iter().find(|f| f.name == name) else {
                 match secret_of_file_key(&name, fields) {
                     Some(secret) => self.read_secret(&key, &value, secret, &mut checked),
                     None => self.report_unknown(&key, &name, &value, fields),
                 }
                 continue;
             };
-            if checked.contains_key(field.serde_name()) {
+            if checked.contains_key(field.name) {
                 self.add_problem(&key, "", set_twice(field));
             }
             let value = self.check_value(&key, value, &field.shape);
-            checked.insert(field.serde_name().to_owned(), value);
+            checked.insert(field.name.to_owned(), value);
         }
         checked
     }
@@ -161,7 +159,7 @@ impl Layer {
     /// Replaces references to external secrets with their values.
     pub fn resolve_external_secrets(&mut self) {
         let mut failed = Vec::new();
-        for (key, text) in secret_values("", &mut self.values, &fields()) {
+        for (key, text) in secret_values("", &mut self.values, &Config::fields()) {
             let Some(reference) = text.strip_prefix(eider_aws::secrets::REFERENCE) else {
                 continue;
             };
@@ -216,7 +214,7 @@ impl Layer {
     }
 
     fn report_unknown(&mut self, key: &str, name: &str, value: &Value, fields: &[Field]) {
-        let hint = self.source_syntax.hint(name, fields, &self::fields());
+        let hint = self.source_syntax.hint(name, fields, &Config::fields());
         // Strings are never shown, because one may be a secret under a mistyped key. For the same reason, numbers and booleans
         // are shown only in a section that has no secrets.
         let is_plain = matches!(value, Value::Num(..) | Value::Bool(..));
@@ -231,10 +229,7 @@ impl Layer {
 
 fn set_twice(field: &Field) -> String {
     let name = field.name;
-    match field.old_name {
-        Some(old) => format!("is set twice, as {name} and under its old name {old}: remove {old}"),
-        None => format!("is set twice, as {name} and as {name}_file: remove one"),
-    }
+    format!("is set twice, as {name} and as {name}_file: remove one")
 }
 
 /// The layer of a TOML file.
@@ -246,12 +241,12 @@ pub(crate) fn file(path: &Path, text: &str, read: ReadSecret) -> Layer {
         .map(Path::to_path_buf)
         .filter(|p| !p.as_os_str().is_empty());
     match toml::from_str::<Dict>(text) {
-        Ok(values) => layer.values = layer.check("", values, &fields()),
+        Ok(values) => layer.values = layer.check("", values, &Config::fields()),
         Err(e) => {
             let before = e.span().map(|span| &text[..span.start.min(text.len())]);
             let line = before.map_or(0, |before| before.matches('\n').count());
             let written = text.lines().nth(line).unwrap_or_default();
-            let what = syntax::fault(written, e.message(), &fields());
+            let what = syntax::fault(written, e.message(), &Config::fields());
             layer.problems.push(Problem {
                 place: format!("{}:{}", layer.name, line + 1),
                 key: String::new(),
@@ -266,7 +261,7 @@ pub(crate) fn file(path: &Path, text: &str, read: ReadSecret) -> Layer {
 /// The layer of the environment. It uses the `EIDER_` variables that have `__` between section and key, or that name a top-level
 /// key. Others are ignored, because Kubernetes also sets `EIDER_` variables for services.
 pub(crate) fn environment(variables: &[(String, String)], read: ReadSecret) -> Layer {
-    let fields = fields();
+    let fields = Config::fields();
     let pairs = variables.iter().filter_map(|(name, value)| {
         let key = name
             .strip_prefix("EIDER_")?
@@ -286,7 +281,7 @@ pub(crate) fn commandline(overrides: &[(String, String)], read: ReadSecret) -> L
 
 /// The layer of systemd's credentials directory, in which each file is named after the key of a secret.
 pub(crate) fn credentials(directory: &Path, read: ReadSecret) -> Layer {
-    let fields = fields();
+    let fields = Config::fields();
     let mut pairs = Vec::new();
     let mut unreadable = Vec::new();
     for key in secrets("", &fields) {
@@ -337,7 +332,11 @@ fn from_pairs(
     pairs: impl Iterator<Item = (String, String)>,
     read: ReadSecret,
 ) -> Layer {
-    load_pairs(Layer::new(name, source_syntax, read), pairs, &fields())
+    load_pairs(
+        Layer::new(name, source_syntax, read),
+        pairs,
+        &Config::fields(),
+    )
 }
 
 /// Fills a layer from dotted keys and their texts, and checks it. The value of an option that takes a text stays a string, even
@@ -381,7 +380,7 @@ fn shape_of(key: &str, fields: &[Field]) -> Option<Shape> {
         Some((first, rest)) => (first, Some(rest)),
         None => (key, None),
     };
-    let Some(field) = fields.iter().find(|f| f.is_named(first)) else {
+    let Some(field) = fields.iter().find(|f| f.name == first) else {
         return secret_of_file_key(first, fields).map(|_| Shape::Path);
     };
     match (rest, &field.shape) {
@@ -394,12 +393,12 @@ fn shape_of(key: &str, fields: &[Field]) -> Option<Shape> {
 
 /// The keys of all secrets.
 pub fn secret_keys() -> Vec<String> {
-    secrets("", &fields())
+    secrets("", &Config::fields())
 }
 
 /// The keys of the secrets within a `[[hosts]]` section.
 pub fn host_secret_keys() -> Vec<String> {
-    match shape_of("hosts", &fields()) {
+    match shape_of("hosts", &Config::fields()) {
         Some(Shape::Tables(fields)) => secrets("", &fields),
         _ => Vec::new(),
     }

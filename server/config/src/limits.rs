@@ -135,7 +135,7 @@ section! {
         pub caps_cache_entries: u32 = 20_000,
         /// Maximum accounts whose block list, preferences and subscriptions are cached in memory.
         #[option(restart, counted_per_member, at_least(1))]
-        pub facts_cache_entries: u32 = 100_000,
+        pub account_cache_entries: u32 = 100_000,
         /// Maximum messages from all sessions that are waiting to be written to the database. Additional messages are refused
         /// with `resource-constraint`.
         #[option(restart, counted_per_member, at_least(1))]

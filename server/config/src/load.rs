@@ -8,7 +8,6 @@ use eider_base::text;
 use figment::value::{Dict, Map, Value};
 use figment::{Figment, Metadata, Profile, Provider};
 
-use crate::aliases::current_key;
 use crate::layers::{
     Layer, ReadSecret, commandline, credentials, environment, file, leave_unread, read_text,
 };
@@ -263,7 +262,7 @@ fn type_problem(error: &figment::Error, figment: &Figment, layers: &[Layer]) -> 
     };
     Problem {
         place: place(layers, &key),
-        key: current_key(&key),
+        key,
         value,
         what,
     }

@@ -31,8 +31,8 @@ fn check(path: &str, section: &Value, fields: &[Field], found: &mut Vec<Fault>) 
         if field.rules.is_checked_separately {
             continue;
         }
-        let key = join(path, field.serde_name());
-        let value = &section[field.serde_name()];
+        let key = join(path, field.name);
+        let value = &section[field.name];
         match &field.shape {
             Shape::Table(below) => check(&key, value, below, found),
             Shape::Tables(below) => {

@@ -13,12 +13,6 @@ section! {
         /// Maximum accounts registered per hour on each host, from all addresses together. 0 means no limit.
         #[option(counted_per_member)]
         pub accounts_per_hour: u32 = 1_000,
-        /// Deprecated form of `accounts_per_address_per_hour`, in which 0 allows no registrations.
-        #[option(counted_per_member)]
-        pub per_address_per_hour: Option<u32> = None,
-        /// Deprecated form of `accounts_per_hour`, in which 0 allows no registrations.
-        #[option(counted_per_member)]
-        pub per_hour: Option<u32> = None,
         /// Maximum accounts per host that await approval (`hosts.registration_approval`). Further registrations are refused.
         #[option(counted_per_cluster, range(1..=10_000))]
         pub pending_accounts: u32 = 100,
@@ -39,18 +33,15 @@ section! {
 impl Registration {
     /// The maximum registrations per hour from one IP address. `None` means no limit.
     pub fn from_address(&self) -> Option<u32> {
-        limit(
-            self.per_address_per_hour,
-            self.accounts_per_address_per_hour,
-        )
+        limit(self.accounts_per_address_per_hour)
     }
 
     /// The maximum registrations per hour from all addresses together. `None` means no limit.
     pub fn from_all(&self) -> Option<u32> {
-        limit(self.per_hour, self.accounts_per_hour)
+        limit(self.accounts_per_hour)
     }
 }
 
-fn limit(deprecated: Option<u32>, current: u32) -> Option<u32> {
-    deprecated.or((current != 0).then_some(current))
+fn limit(per_hour: u32) -> Option<u32> {
+    (per_hour != 0).then_some(per_hour)
 }

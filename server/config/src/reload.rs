@@ -64,7 +64,7 @@ fn listener_names(listeners: impl Iterator<Item = ListenerOptions>) -> Vec<Strin
     names
 }
 
-/// The options that a reload changes, by their serialised keys. Use [`key_list`](crate::key_list) to show them.
+/// The options that a reload changes, by their dotted keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Changes {
     /// Keys whose new value takes effect at once.
@@ -152,10 +152,10 @@ fn tree(config: &Config) -> Value {
     tree
 }
 
-/// Whether a change of this serialised key takes effect only after a restart. The key starts with one of `fields`.
+/// Whether a change of this key takes effect only after a restart. The key starts with one of `fields`.
 fn needs_restart(key: &str, fields: &[Field]) -> bool {
     let (name, rest) = key.split_once('.').unwrap_or((key, ""));
-    let Some(field) = fields.iter().find(|field| field.serde_name() == name) else {
+    let Some(field) = fields.iter().find(|field| field.name == name) else {
         return false;
     };
     match &field.shape {
@@ -164,7 +164,7 @@ fn needs_restart(key: &str, fields: &[Field]) -> bool {
         // Only listeners have keys within a list. `ADDRESS:PORT` without an option is a listener that was added or removed.
         Shape::Tables(below) if !rest.is_empty() => {
             let last = rest.rsplit('.').next().unwrap_or(rest);
-            let option = below.iter().find(|field| field.serde_name() == last);
+            let option = below.iter().find(|field| field.name == last);
             option.is_none_or(|option| option.rules.needs_restart)
         }
         _ => false,

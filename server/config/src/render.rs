@@ -5,9 +5,9 @@
 
 use std::fmt::Write;
 
-use crate::aliases::fields;
+use crate::Config;
 pub use crate::reference::reference;
-use crate::schema::{Field, Shape};
+use crate::schema::{Describe, Field, Shape};
 
 const HEAD: &str = "\
 # Eider's configuration: every option, with its default.
@@ -26,7 +26,7 @@ const HEAD: &str = "\
 /// The documented example: TOML in which every option is commented out with its default.
 pub fn example() -> String {
     let mut text = HEAD.to_owned();
-    section(&mut text, "", &fields(), None);
+    section(&mut text, "", &Config::fields(), None);
     text
 }
 
@@ -88,7 +88,7 @@ fn tables(out: &mut String, path: &str, field: &Field, below: &[Field]) {
     for other in entries.iter().skip(1).filter_map(toml::Value::as_table) {
         let _ = writeln!(out, "\n#[[{path}]]");
         for field in below {
-            let value = other.get(field.serde_name());
+            let value = other.get(field.name);
             if value != field.default.as_ref() {
                 assignment(out, field, value, "#");
             }
@@ -105,7 +105,7 @@ fn entry(out: &mut String, path: &str, fields: &[Field], values: &toml::Table, m
             continue;
         }
         doc(out, &full_doc(field));
-        let value = values.get(field.serde_name()).or(field.default.as_ref());
+        let value = values.get(field.name).or(field.default.as_ref());
         assignment(out, field, value, mark);
     }
     // Tables come last, because every key after a table's header belongs to it.
@@ -224,7 +224,7 @@ mod tests {
                 }
             }
         }
-        check("", &fields(), &example());
+        check("", &Config::fields(), &example());
     }
 
     /// Collects the source code that may use options. Leaves out tests, and code that only validates or lists options.
@@ -236,7 +236,6 @@ mod tests {
             "address_syntax.rs",
             "render.rs",
             "reference.rs",
-            "aliases.rs",
             "reload.rs",
         ];
         for entry in std::fs::read_dir(folder).unwrap() {
@@ -267,7 +266,7 @@ mod tests {
                 let path = format!("{path}.{}", field.name);
                 match &field.shape {
                     Shape::Table(below) | Shape::Tables(below) => check(&path, below, code),
-                    _ => assert!(is_read(field.serde_name(), code), "nothing reads {path}"),
+                    _ => assert!(is_read(field.name, code), "nothing reads {path}"),
                 }
             }
         }
@@ -277,6 +276,6 @@ mod tests {
             &mut text,
         );
         assert!(!is_read("no_such_option", &text));
-        check("", &fields(), &text);
+        check("", &Config::fields(), &text);
     }
 }

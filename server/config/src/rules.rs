@@ -93,9 +93,9 @@ pub fn keep_startup_value<T: Describe + Clone>(rules: &Rules, reloaded: &mut T, 
 
 #[cfg(test)]
 mod tests {
-    use crate::aliases::fields;
+    use crate::Config;
     use crate::layers::join;
-    use crate::schema::{Field, Shape};
+    use crate::schema::{Describe, Field, Shape};
 
     /// Calls `check` with the key of each option and section.
     fn for_each_field(path: &str, fields: &[Field], check: &impl Fn(&str, &Field)) {
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn every_limit_has_a_scope() {
-        for_each_field("", &fields(), &|key, field| {
+        for_each_field("", &Config::fields(), &|key, field| {
             let suffixes = ["_ms", "_seconds", "_hours", "_days", "port"];
             let is_limit = matches!(field.shape, Shape::Number(_))
                 && !suffixes.iter().any(|suffix| key.ends_with(*suffix));
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn only_numbers_have_a_range_and_it_contains_the_default() {
-        for_each_field("", &fields(), &|key, field| {
+        for_each_field("", &Config::fields(), &|key, field| {
             let Some(range) = &field.rules.range else {
                 return;
             };
@@ -136,7 +136,7 @@ mod tests {
     /// A reload replaces every other list as a whole, so it would ignore the rule there.
     #[test]
     fn listeners_are_the_only_lists_whose_options_need_a_restart() {
-        for_each_field("", &fields(), &|key, field| {
+        for_each_field("", &Config::fields(), &|key, field| {
             if let Shape::Tables(below) = &field.shape
                 && !key.starts_with("listeners.")
                 && !field.rules.needs_restart

@@ -74,8 +74,6 @@ impl Shape {
 pub struct Field {
     /// The key as written in TOML.
     pub name: &'static str,
-    /// The previous key of a renamed option, which is still accepted. `aliases::fields` sets it.
-    pub old_name: Option<&'static str>,
     /// The documentation of the field, lines joined by newlines.
     pub doc: String,
     /// The type of the value.
@@ -96,7 +94,6 @@ impl Field {
     ) -> Self {
         let mut field = Self {
             name,
-            old_name: None,
             doc: join_doc(doc),
             shape: T::shape(),
             default: toml::Value::try_from(default).ok(),
@@ -114,16 +111,6 @@ impl Field {
         if let Shape::Table(below) | Shape::Tables(below) = &mut self.shape {
             below.iter_mut().for_each(Self::require_restart);
         }
-    }
-
-    /// Whether `name` is this option's key or its old key.
-    pub fn is_named(&self, name: &str) -> bool {
-        self.name == name || self.old_name == Some(name)
-    }
-
-    /// The name of the Rust field, which serde uses. It does not change when the option is renamed.
-    pub fn serde_name(&self) -> &'static str {
-        self.old_name.unwrap_or(self.name)
     }
 }
 

@@ -9,9 +9,8 @@ use eider_base::text::is_printable;
 use eider_storage::{StoredHost, StoredHostState};
 use serde_json::Value;
 
-use crate::aliases::fields;
 use crate::layers::{host_options, join};
-use crate::schema::{Field, Shape};
+use crate::schema::{Describe, Field, Shape};
 use crate::{Config, Host, Problem, validate};
 
 const KEY_BYTES_MAX: usize = 64;
@@ -36,7 +35,9 @@ fn storable_fields() -> Vec<Field> {
             _ => false,
         });
     }
-    let hosts = fields().into_iter().find(|field| field.name == "hosts");
+    let hosts = Config::fields()
+        .into_iter()
+        .find(|field| field.name == "hosts");
     let Some(Shape::Tables(mut fields)) = hosts.map(|field| field.shape) else {
         return Vec::new();
     };
@@ -50,7 +51,7 @@ static FIELDS: std::sync::LazyLock<Vec<Field>> = std::sync::LazyLock::new(storab
 
 fn flatten(prefix: &str, section: &Value, fields: &[Field], options: &mut HostOptions) {
     for field in fields {
-        let (key, value) = (join(prefix, field.name), &section[field.serde_name()]);
+        let (key, value) = (join(prefix, field.name), &section[field.name]);
         match &field.shape {
             Shape::Table(below) => flatten(&key, value, below, options),
             _ => drop(options.insert(key, value.clone())),
@@ -96,7 +97,7 @@ impl Host {
         }
         let values = figment::value::Value::from(layer.values);
         let mut host: Self = values.deserialize().map_err(|error| error.to_string())?;
-        // Permissions are checked per key, so an option must not be set through its whole section or its old name.
+        // Permissions are checked per key, so an option must not be set through its whole section.
         let known = host.options();
         if let Some(key) = options.keys().find(|key| !known.contains_key(*key)) {
             return Err(format!(

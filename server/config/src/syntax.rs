@@ -129,7 +129,7 @@ fn shape_of(name: &str, fields: &[Field]) -> Option<Shape> {
     for field in fields {
         let below = match &field.shape {
             Shape::Table(below) | Shape::Tables(below) => below,
-            _ if field.is_named(name) => return Some(field.shape.clone()),
+            _ if field.name == name => return Some(field.shape.clone()),
             _ => continue,
         };
         match shape_of(name, below) {

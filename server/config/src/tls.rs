@@ -17,7 +17,7 @@ section! {
         /// Whether a host without a certificate gets one from the server's own CA, which is created in the data directory.
         /// Clients must be configured to trust that CA.
         #[option(restart)]
-        pub local_authority: bool = true,
+        pub local_ca: bool = true,
         /// The minimum TLS version.
         #[option(restart)]
         pub min_version: TlsVersion = TlsVersion::V1_2,
@@ -27,7 +27,7 @@ section! {
         pub default_host: Option<String> = None,
         /// A PEM file of CA certificates for verifying client certificates, on hosts with `external = true`.
         #[option(restart)]
-        pub client_authorities: Option<PathBuf> = None,
+        pub client_ca_file: Option<PathBuf> = None,
         /// Maximum TLS sessions cached for resumption.
         #[option(restart, counted_per_member)]
         pub session_cache_entries: u32 = 16_384,

@@ -7,7 +7,6 @@ mod storage;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use crate::aliases::current_key;
 use crate::load::Problem;
 use crate::schema::{Describe, Field};
 use crate::{
@@ -85,7 +84,7 @@ impl<P: Fn(&str) -> String> Findings<P> {
         let place = (self.place)(key);
         self.problems.push(Problem {
             place,
-            key: current_key(key),
+            key: key.to_owned(),
             value,
             what: what.into(),
         });
@@ -192,18 +191,6 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             &login.mechanisms,
             "leaves no way to log in: list a mechanism, or set login.plain = true",
         );
-    }
-    let registration = &config.registration;
-    for (older, name) in [
-        (registration.per_address_per_hour, "per_address_per_hour"),
-        (registration.per_hour, "per_hour"),
-    ] {
-        let newer = format!("registration.accounts_{name}");
-        if older.is_some() && !(found.place)(&newer).is_empty() {
-            let what =
-                format!("is the older name of {newer}, which is also set: remove one of them");
-            found.add(&format!("registration.{name}"), older, what);
-        }
     }
 }
 

@@ -39,7 +39,7 @@ async fn keep_connected(shared: Arc<Shared>, target: (String, String)) {
         let component = config.component(name);
         let configured = component.filter(|one| one.connect.iter().any(|other| other == address));
         let Some(component) = configured else { break };
-        let seconds = config.federation.attempt_seconds.into();
+        let seconds = config.federation.connect_timeout_seconds.into();
         let opening = timeout(
             Duration::from_secs(seconds),
             open(&config, component, address),

@@ -6,8 +6,8 @@
 //! stanzas from one local domain to one of the component's domains, either of one share or in answer to one connection's
 //! requests. It is *unassigned* while it has stanzas to send but no connection that would take them.
 //!
-//! Messages in the outbox have an `outbox_seq`, and wait up to `federation.message_seconds`. All other stanzas exist only in
-//! memory, and wait only for `RECONNECT_GRACE`.
+//! Messages in the outbox have an `outbox_seq`, and wait up to `federation.delivery_timeout_seconds`. All other stanzas exist
+//! only in memory, and wait only for `RECONNECT_GRACE`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,7 +80,7 @@ impl Shared {
         let error = StanzaError::new(StanzaCondition::RemoteServerTimeout)
             .kind(ErrorType::Wait)
             .text("the component is not connected");
-        let max_age = Duration::from_secs(config.federation.message_seconds.into());
+        let max_age = Duration::from_secs(config.federation.delivery_timeout_seconds.into());
         for line in gateway.unassigned_lines(component) {
             // Only stanzas in memory can be bounced, and no connection loads the stored ones of this line.
             self.read_outbox(config, component, &line).await;

@@ -57,7 +57,7 @@ pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> 
             has_tls,
         } = accepted;
         let config = shared.parts.config.borrow().clone();
-        let seconds = config.federation.attempt_seconds.into();
+        let seconds = config.federation.connect_timeout_seconds.into();
         let deadline = Instant::now() + Duration::from_secs(seconds);
         let limits = limits_before_login(&config);
         let securing = async {

@@ -226,7 +226,7 @@ impl<'a> Writing<'a> {
                 self.probe(config, writer);
             }
             if writer.waiting() > 0 {
-                let time_limit = seconds(config.federation.answer_seconds);
+                let time_limit = seconds(config.federation.ping_timeout_seconds);
                 let written = timeout(time_limit, writer.flush()).await;
                 written.unwrap_or_else(|_| {
                     Err(timeout_error(
@@ -343,7 +343,7 @@ impl<'a> Writing<'a> {
     /// Checks whether the unanswered ping, if any, has timed out. That ends the stream if the component is known to answer pings,
     /// on this connection or on another one, because this connection must then be hung.
     fn check_answer_timeout(&mut self, config: &Config) -> Result<(), StreamEnd> {
-        let time_limit = seconds(config.federation.answer_seconds);
+        let time_limit = seconds(config.federation.ping_timeout_seconds);
         let is_answered = self.connection.ping_id.lock().is_none();
         if is_answered || self.last_pinged.elapsed() < time_limit {
             return Ok(());
@@ -385,7 +385,7 @@ impl<'a> Writing<'a> {
         let now = Instant::now();
         let mut wake_at = self.last_pinged
             + seconds(match self.written_before_ping {
-                Some(_) => config.federation.answer_seconds,
+                Some(_) => config.federation.ping_timeout_seconds,
                 None => config.federation.ping_seconds,
             });
         if self.has_stored(config) {

@@ -299,7 +299,7 @@ impl Pair {
         }
         shared.metrics.server_not_reached(failure.cause.as_str());
 
-        let max_age = shared.config.borrow().federation.message_seconds;
+        let max_age = shared.config.borrow().federation.delivery_timeout_seconds;
         let max_age = Duration::from_secs(max_age.into());
         loop {
             let given_up = self.queue.give_up(|queued: &QueuedStanza, is_first| {
@@ -322,13 +322,13 @@ impl Pair {
     }
 
     /// Backs off with jitter, so that a recovering server is not flooded. If a stanza that gets only one attempt is queued, a
-    /// user is probably waiting for an answer, so the pause lasts at most `federation.pause_seconds`.
+    /// user is probably waiting for an answer, so the pause lasts at most `federation.retry_seconds`.
     async fn pause(&self, shared: &Shared, failures: u32) {
         let settings = shared.config.borrow().clone();
         let settings = &settings.federation;
         let now = Instant::now();
         let end = now + settings.pause(failures, eider_base::random::random_fraction());
-        let soonest = end.min(now + Duration::from_secs(settings.pause_seconds.into()));
+        let soonest = end.min(now + Duration::from_secs(settings.retry_seconds.into()));
         let urgent = async {
             while !self.queue.is_urgent() {
                 self.wake.notified().await;

@@ -84,7 +84,7 @@ async fn serve_after_tls(
     peer: SocketAddr,
     secured: BoxFuture<'_, Result<(Secured, Secure), StreamEnd>>,
 ) -> Option<StreamToForward> {
-    let seconds = shared.config.borrow().federation.attempt_seconds;
+    let seconds = shared.config.borrow().federation.connect_timeout_seconds;
     let deadline = Instant::now() + Duration::from_secs(seconds.into());
     // Boxed, so that an idle stream does not keep the memory that negotiation needs.
     let negotiation = Box::pin(async {

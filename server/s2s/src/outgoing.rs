@@ -131,7 +131,7 @@ pub async fn verify_key(
     try_servers(shared, config, to, attempt).await
 }
 
-/// Tries the servers of a domain in order, each for `federation.attempt_seconds`.
+/// Tries the servers of a domain in order, each for `federation.connect_timeout_seconds`.
 async fn try_servers<T, F: Future<Output = Result<T, Failure>>>(
     shared: &Shared,
     config: &Config,
@@ -140,7 +140,7 @@ async fn try_servers<T, F: Future<Output = Result<T, Failure>>>(
 ) -> Result<T, Failure> {
     let targets = shared.finder.targets(config, domain).await;
     let targets = targets.map_err(|error| Failure::not_found(&error, Cause::Dns))?;
-    let seconds = config.federation.attempt_seconds;
+    let seconds = config.federation.connect_timeout_seconds;
     let mut last: Option<Failure> = None;
     for target in targets {
         let failure =

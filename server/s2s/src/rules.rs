@@ -35,7 +35,7 @@ pub fn terms(config: &Config, ours: &str, theirs: &str, direction: Direction) ->
     let is_allowed = is_allowed_for_some || rule.is_none_or(|rule| rule.allow);
     is_allowed.then(|| Terms {
         proof: rule
-            .and_then(|rule| rule.proof)
+            .and_then(|rule| rule.authentication)
             .unwrap_or(ServerProof::Dialback),
         min_version: rule
             .and_then(|rule| rule.min_version)
@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn the_first_rule_that_fits_decides() {
         let config = config(
-            "[[federation.rules]]\nhosts = ['a.example']\ndomains = ['bank.example']\nproof = 'certificate'\n\
+            "[[federation.rules]]\nhosts = ['a.example']\ndomains = ['bank.example']\nauthentication = 'certificate'\n\
              min_version = '1.3'\nclass = 'vip'\n\
              [[federation.rules]]\ndirection = 'incoming'\ndomains = ['spam.example']\nallow = false\n\
              [[federation.rules]]\nhosts = ['b.a.example']\nallow = false",
@@ -197,7 +197,7 @@ mod tests {
     fn a_stream_is_allowed_if_any_account_may_use_it() {
         let config = config(
             "[[federation.rules]]\naccounts = ['boss@a.example']\ndomains = ['x.example']\n\
-             [[federation.rules]]\ndomains = ['x.example']\nallow = false\nproof = 'certificate'\n\
+             [[federation.rules]]\ndomains = ['x.example']\nallow = false\nauthentication = 'certificate'\n\
              [[federation.rules]]\naccounts = ['child@a.example']\nallow = false",
         );
         let direction = Direction::Outgoing;

@@ -153,7 +153,7 @@ impl Shared {
         let mut writer = opened.into_channel().writer;
         writer.send(ping::request(&expected.id, from, to).as_bytes());
         writer.flush().await?;
-        let seconds = self.config.borrow().federation.attempt_seconds;
+        let seconds = self.config.borrow().federation.connect_timeout_seconds;
         let answered = timeout(Duration::from_secs(seconds.into()), &mut expected.answer).await;
         writer.close().await;
         if matches!(answered, Ok(Ok(_))) {

@@ -241,7 +241,7 @@ impl Stream {
             return Ok(Some(Exit::Closing(Some(StreamCondition::PolicyViolation))));
         }
         let settings = &self.config.federation;
-        let time_limit = seconds(settings.answer_seconds);
+        let time_limit = seconds(settings.ping_timeout_seconds);
         let writer = &mut self.channel.writer;
         let was_flushed = writer.waiting() == 0;
         let deadline = self.login.as_ref().map(|login| login.deadline);
@@ -286,7 +286,7 @@ impl Stream {
 
     fn wake_at(&self) -> Instant {
         let settings = &self.config.federation;
-        let time_limit = seconds(settings.answer_seconds);
+        let time_limit = seconds(settings.ping_timeout_seconds);
         let write_due = match self.channel.writer.waiting() {
             0 => self.last_written + seconds(settings.ping_seconds),
             _ => self.last_written + time_limit,

@@ -38,8 +38,8 @@ impl Instance {
         lifecycle: &Lifecycle,
     ) -> Instance {
         let (sender, terminating) = watch::channel(None);
-        if config.machine == Some(Cloud::Aws) {
-            let name = config.machine_group.clone().unwrap_or_default();
+        if config.cloud_provider == Some(Cloud::Aws) {
+            let name = config.autoscaling_group.clone().unwrap_or_default();
             let time_limit = Duration::from_secs(config.leave_seconds.into());
             let lifecycle = lifecycle.clone();
             tasks::spawn(async move {
@@ -105,10 +105,10 @@ pub(super) async fn extend_launch_hook(
     config: &Cluster,
     is_waiting: impl Fn() -> bool,
 ) -> Infallible {
-    if config.machine != Some(Cloud::Aws) {
+    if config.cloud_provider != Some(Cloud::Aws) {
         return std::future::pending().await;
     }
-    let name = config.machine_group.as_deref().unwrap_or_default();
+    let name = config.autoscaling_group.as_deref().unwrap_or_default();
     loop {
         if is_waiting() {
             let result = async { Group::of_this_machine(name).await?.wait(BEGINS).await };

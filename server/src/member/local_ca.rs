@@ -14,7 +14,7 @@ const KEY: &str = "local_authority";
 /// Synchronises the CA in the data directory with the cluster's. The first member stores its CA in the database, and later members
 /// adopt that CA.
 pub async fn share(storage: &dyn Storage, config: &Config, now: SystemTime) -> Result<(), Error> {
-    if !config.tls.local_authority {
+    if !config.tls.local_ca {
         return Ok(());
     }
     let seal = Seal::new(config.cluster.secret(), "eider local authority");

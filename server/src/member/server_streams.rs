@@ -213,7 +213,12 @@ impl Member {
     /// Forwards a stream to its domain's home. Retries while the domain is moving between members. The stream's header is still
     /// unanswered, so the remote server notices only a delay.
     async fn hand_on(&self, servers: &Federation, mut forwarded: StreamToForward) -> Option<()> {
-        let seconds = self.setup.reloader.current().federation.attempt_seconds;
+        let seconds = self
+            .setup
+            .reloader
+            .current()
+            .federation
+            .connect_timeout_seconds;
         let deadline = Instant::now() + Duration::from_secs(seconds.into());
         // The permit is kept here, so that the connection counts against this member's limits for as long as it is open.
         let (slot, _permit) = (

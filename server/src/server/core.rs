@@ -275,7 +275,7 @@ fn build_presence(
     cache: &Arc<AccountCache>,
     remote_domains: &Arc<RemoteDomains>,
 ) -> (Arc<Rosters>, Arc<Presence>) {
-    let accounts_max = deps.config.borrow().limits.facts_cache_entries as usize;
+    let accounts_max = deps.config.borrow().limits.account_cache_entries as usize;
     let rosters = Rosters::new(deps.storage.clone(), accounts_max, deps.peers.clone());
     let rosters = Arc::new(rosters);
     let presence = Presence::new(

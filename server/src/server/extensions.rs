@@ -128,7 +128,7 @@ impl Extensions {
             storage: storage.clone(),
             pep: pep.clone(),
             presence: parts.presence.clone(),
-            entries: limits.facts_cache_entries as usize,
+            entries: limits.account_cache_entries as usize,
         }));
         let (registration, invitations) = registration(parts);
         let push = parts.changes.push().clone();

@@ -36,7 +36,7 @@ fn host_key(host: &str) -> String {
 /// The key of the account's record. It depends on the CA and on the external account binding.
 fn account_key(config: &Acme) -> String {
     let binding = config.external_account.as_deref().unwrap_or_default();
-    let whole = format!("{}\n{binding}", config.authority);
+    let whole = format!("{}\n{binding}", config.directory_url);
     let whole = digest::digest(&digest::SHA256, whole.as_bytes());
     let short = whole.as_ref().first_chunk().expect("32 bytes");
     format!("account/{:016x}", u64::from_be_bytes(*short))
@@ -71,7 +71,7 @@ pub async fn renew(vault: &Vault, host: &str) -> Result<(), Error> {
 /// If the request to the CA fails.
 pub async fn identities(config: &Acme) -> Result<Vec<String>, String> {
     let request = async {
-        let http = client::Http::new(config.trusted_authorities.as_deref())?;
+        let http = client::Http::new(config.ca_file.as_deref())?;
         account::identities(config, &http).await
     };
     request.await.map_err(|refusal| refusal.what)
@@ -89,7 +89,7 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
     };
     let mut names = vec![ascii(&host.name)];
     let upload_domain = host.upload_address.as_deref().and_then(domain_of);
-    let further = host.further_names.iter().map(String::as_str);
+    let further = host.additional_names.iter().map(String::as_str);
     // Only the first host's certificate gets `public_name`, the name that all hosts share.
     let is_first = config
         .hosts
@@ -133,7 +133,7 @@ mod tests {
     fn a_service_that_is_also_an_additional_name_is_ordered_once() {
         let host = Host {
             name: "example.org".to_owned(),
-            further_names: vec!["conference.example.org".to_owned()],
+            additional_names: vec!["conference.example.org".to_owned()],
             ..Host::default()
         };
         let config = Config {

@@ -86,7 +86,7 @@ impl CertificateSet {
                     // Issue no local certificate for a service of a host with a real certificate. More remote servers accept the
                     // host's certificate for a service than a certificate from an unknown CA.
                     None if is_certified && services.contains(&name) => continue,
-                    None if config.tls.local_authority => match &unreadable {
+                    None if config.tls.local_ca => match &unreadable {
                         Some(file) if old.find(&name).is_none() => Err(Error::Unreadable {
                             host: name,
                             path: file.path.clone(),

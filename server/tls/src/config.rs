@@ -65,7 +65,7 @@ impl ConfigFactory {
             0 => Arc::new(NoServerSessionStorage {}),
             entries => ServerSessionMemoryCache::new(entries as usize),
         };
-        let client_authorities = match &config.tls.client_authorities {
+        let client_authorities = match &config.tls.client_ca_file {
             Some(file) => Some(Arc::new(ClientAuthorities::load(file, &provider)?)),
             None => None,
         };

@@ -160,7 +160,7 @@ impl ServerAuthorities {
             if roots.is_empty() {
                 roots = public_authorities();
             }
-            if let Some(file) = &config.federation.authorities {
+            if let Some(file) = &config.federation.ca_file {
                 pinned = add_authorities(file, &mut roots)?;
             }
         }

@@ -194,7 +194,7 @@ fn a_broken_file_keeps_the_old_certificate() {
     );
     assert_eq!(presented(), last, "clients see no other authority's");
     let mut strict = config.clone();
-    strict.tls.local_authority = false;
+    strict.tls.local_ca = false;
     assert!(TlsContext::load(&strict, clock::now()).is_err());
     TlsContext::load(&config, clock::now()).expect("loads");
     assert!(

@@ -438,17 +438,12 @@ mod tests {
     }
 
     #[test]
-    fn zero_is_unlimited_but_forbids_registration_under_the_old_option_names() {
+    fn zero_is_unlimited() {
         let (address, now) = ([192, 0, 2, 1].into(), Instant::now());
         let mut config = Config::default();
         config.registration.accounts_per_address_per_hour = 0;
         config.registration.accounts_per_hour = 0;
         let mut recent = RecentRegistrations::default();
         assert!((0..2_000).all(|_| recent.admit("one", address, &config, now)));
-        for (from_address, from_all) in [(Some(0), None), (None, Some(0))] {
-            config.registration.per_address_per_hour = from_address;
-            config.registration.per_hour = from_all;
-            assert!(!RecentRegistrations::default().admit("one", address, &config, now));
-        }
     }
 }

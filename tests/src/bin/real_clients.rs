@@ -112,7 +112,7 @@ struct Outcome {
 /// The shared configuration. Some clients need an administrator, or register their own accounts.
 const CONFIG: &str = "hosts = [{ name = 'localhost', registration = true, \
     admins = ['smack-romeo@localhost', 'pages-romeo@localhost'] }]\n\
-    [file_proxy]\nenabled = true\n[registration]\nper_address_per_hour = 1000\n";
+    [file_proxy]\nenabled = true\n[registration]\naccounts_per_address_per_hour = 1000\n";
 
 /// Additional configuration that gives every page of the console some content.
 const CONSOLE_CONFIG: &str = "archive.admin_access = true\nhook_api.allow_jids = true\n\

@@ -28,7 +28,7 @@ pub fn prepare(testbed: &Testbed, server_kind: ServerKind, directory: &Path) -> 
          [[listeners.c2s]]\naddress = '{starttls}'\nconnections_per_second_per_address = 0\n\
          [[listeners.s2s]]\naddress = '{starttls}'\n\
          [[listeners.s2s]]\naddress = '{direct}'\nport = 5270\ntls = 'direct'\n\
-         [federation]\npause_max_seconds = 10\nnetworks = ['127.0.0.0/8']\nauthorities = '{}'\n",
+         [federation]\nretry_max_seconds = 10\nnetworks = ['127.0.0.0/8']\nca_file = '{}'\n",
         hosts.join(", "),
         testbed.authority.display()
     );
@@ -53,7 +53,7 @@ pub fn prepare(testbed: &Testbed, server_kind: ServerKind, directory: &Path) -> 
             let names = names.join(", ");
             writeln!(
                 config,
-                "[[federation.rules]]\n{selector} = [{names}]\nproof = '{proof}'"
+                "[[federation.rules]]\n{selector} = [{names}]\nauthentication = '{proof}'"
             )?;
         }
     }

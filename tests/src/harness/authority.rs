@@ -120,7 +120,7 @@ impl Authority {
     /// The configuration that makes a server use this CA.
     pub fn config(&self) -> String {
         format!(
-            "[acme]\nagree_terms = true\nauthority = '{}'\ntrusted_authorities = '{}'\n",
+            "[acme]\nagree_terms = true\ndirectory_url = '{}'\nca_file = '{}'\n",
             self.url,
             self.trusted.display()
         )

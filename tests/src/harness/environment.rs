@@ -32,7 +32,7 @@ pub fn isolated(program: impl AsRef<OsStr>) -> Command {
         ("AWS_CONFIG_FILE", "/dev/null"),
         ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
         ("AWS_EC2_METADATA_DISABLED", "true"),
-        // The switch above covers credentials only: `cluster.machine = "aws"` queries the service regardless.
+        // The switch above covers credentials only: `cluster.cloud_provider = "aws"` queries the service regardless.
         ("AWS_EC2_METADATA_SERVICE_ENDPOINT", NOWHERE),
         ("AWS_ENDPOINT_URL", NOWHERE),
     ]);

@@ -38,10 +38,10 @@ pub struct Remote {
 /// The configuration for reaching `domain` at `port`. Neither server trusts the other's certificate.
 fn reaching(domain: &str, port: u16) -> String {
     format!(
-        "[federation]\npause_seconds = 1\npause_max_seconds = 1\n\
+        "[federation]\nretry_seconds = 1\nretry_max_seconds = 1\n\
          strangers_per_domain = 100000000\nstrangers_per_account = 100000000\n\
          domains = [{{ name = '{domain}', address = '127.0.0.1', port = {port} }}]\n\
-         rules = [{{ proof = 'unproven-dialback' }}]\n"
+         rules = [{{ authentication = 'unproven-dialback' }}]\n"
     )
 }
 

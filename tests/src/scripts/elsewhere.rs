@@ -78,7 +78,7 @@ pub fn config() -> Result<&'static str> {
     file.write_all(authority.pem.as_bytes())?;
     let port = free_port()?;
     let config = format!(
-        "federation.networks = ['127.0.0.0/8']\nfederation.authorities = '/proc/{}/fd/{}'\n\
+        "federation.networks = ['127.0.0.0/8']\nfederation.ca_file = '/proc/{}/fd/{}'\n\
          federation.domains = [{{ name = 'example', address = '127.0.0.1', port = {port} }}]\n",
         std::process::id(),
         file.as_raw_fd()

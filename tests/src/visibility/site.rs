@@ -42,8 +42,8 @@ fn federation(hosts: &[Host], other: &Server) -> Result<String> {
     let ip = other.address;
     let port = other.server_port.context("no port")?;
     let mut config =
-        "[federation]\npause_seconds = 1\npause_max_seconds = 1\nstrangers_per_domain = 1000000\n\
-        strangers_per_account = 1000000\nrules = [{ proof = 'unproven-dialback' }]\n"
+        "[federation]\nretry_seconds = 1\nretry_max_seconds = 1\nstrangers_per_domain = 1000000\n\
+        strangers_per_account = 1000000\nrules = [{ authentication = 'unproven-dialback' }]\n"
             .to_owned();
     for host in hosts.iter().map(|host| host.domain()) {
         for label in ["", "conference.", "pubsub."] {

@@ -104,7 +104,7 @@ async fn order_despite(faults: impl IntoIterator<Item = Fault>) -> Result<usize>
         let (server, authority) = start_server_and_ca("tls-alpn-01", json!({}))?;
         let proxy = Proxy::start(&authority, fault).await?;
         let url = format!("https://127.0.0.1:{}/dir", proxy.port);
-        server.change_config(&format!("acme.authority = '{url}'"))?;
+        server.change_config(&format!("acme.directory_url = '{url}'"))?;
         command(&server, "reload").await?;
         running.push((server, authority, proxy));
     }

@@ -33,10 +33,10 @@ const RACE_ATTEMPTS: usize = 5;
 /// certificates.
 fn federation_config(domain: &str, address: SocketAddr) -> String {
     format!(
-        "[federation]\npause_seconds = 1\npause_max_seconds = 1\n\
+        "[federation]\nretry_seconds = 1\nretry_max_seconds = 1\n\
          strangers_per_domain = 1000000\nstrangers_per_account = 1000000\n\
          domains = [{{ name = '{domain}', address = '{}', port = {} }}]\n\
-         rules = [{{ proof = 'unproven-dialback' }}]\n",
+         rules = [{{ authentication = 'unproven-dialback' }}]\n",
         address.ip(),
         address.port()
     )
@@ -141,7 +141,7 @@ fn start_trusting(authority: &Authority) -> Result<Cluster> {
     for member in &cluster.members {
         let file = member.directory.join("others.pem");
         std::fs::write(&file, &authority.pem)?;
-        member.change_config(&format!("federation.authorities = '{}'", file.display()))?;
+        member.change_config(&format!("federation.ca_file = '{}'", file.display()))?;
         member.json_rows(&["reload"])?;
     }
     cluster.wait_until_fault_tolerant()?;

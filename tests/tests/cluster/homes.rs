@@ -192,11 +192,11 @@ async fn a_session_outlives_a_home_that_fails_during_its_resumption() -> Result<
 /// A client that cannot resume is reported as gone even if its account keeps moving after its home has died.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Result<()> {
-    // `return_seconds` (also named `reconnect_grace_seconds`) is the time that clients have to reconnect after their home has
+    // `reconnect_grace_seconds` is the time that clients have to reconnect after their home has
     // crashed. Despite its section, it also applies to presence between local accounts. The time counts from the takeover by the
     // *successor*, the account's next home. Once it has passed, the account's current home sends the unavailable presence.
     // The successor's own timer outlasts the test.
-    let cluster = Cluster::start(3, "federation.return_seconds = 300")?;
+    let cluster = Cluster::start(3, "federation.reconnect_grace_seconds = 300")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
     let users = [
         users_at(&cluster, 2, 1).await?,
@@ -243,7 +243,8 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
 
 /// Moves an account that `successor` has just taken over to the other survivor and back, until an error occurs.
 ///
-/// Before each visit, the other survivor's `return_seconds` is set to the time since the takeover, so the presence is due at once.
+/// Before each visit, the other survivor's `reconnect_grace_seconds` is set to the time since the takeover, so the presence
+/// is due at once.
 /// A timer that started at the move would always expire after the account has left again. Each visit is longer than the last, so
 /// the result does not depend on the machine's speed.
 async fn keep_moving(cluster: &Cluster, jid: &str, successor: usize) -> Result<()> {
@@ -255,7 +256,8 @@ async fn keep_moving(cluster: &Cluster, jid: &str, successor: usize) -> Result<(
         tokio::time::sleep(Duration::from_secs(seconds)).await;
 
         seconds = takeover.elapsed().as_secs();
-        cluster.members[other].change_config(&format!("federation.return_seconds = {seconds}"))?;
+        cluster.members[other]
+            .change_config(&format!("federation.reconnect_grace_seconds = {seconds}"))?;
         command(&cluster.members[other], "reload", "").await?;
 
         pin(cluster, jid, other).await?;

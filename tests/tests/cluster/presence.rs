@@ -216,7 +216,7 @@ async fn a_subscription_request_that_another_home_cannot_store_is_returned() -> 
 /// approval.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Result<()> {
-    let cluster = Cluster::start(3, "federation.return_seconds = 1")?;
+    let cluster = Cluster::start(3, "federation.reconnect_grace_seconds = 1")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
     let [mut sender, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
     let database = cluster.dsn.rsplit('/').next().context("no database")?;
@@ -243,7 +243,7 @@ async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Resu
     until_cut(&mut sender).await?;
     let (mut again, _) = resume_session(&cluster.members[1], user, &sender).await?;
     // The sender's new home finds the unanswered request in the roster, and sends it again. It first waits for lost sessions to
-    // return, which is why `return_seconds` is short.
+    // return, which is why `reconnect_grace_seconds` is short.
     contact.until(is("subscribe")).await?;
     // The new home cannot know whether the client got the contact's request, so it delivers that again too.
     again.until(is("subscribe")).await?;

@@ -115,8 +115,10 @@ pub async fn check(dns: &Dns, config: &Config, presented: &[CertificateInfo]) ->
     let authority = acme::identities(&config.acme).await;
     let mut findings = Vec::new();
     if let Err(reason) = &authority {
-        let values: [(&str, &dyn Display); 2] =
-            [("authority", &config.acme.authority), ("reason", reason)];
+        let values: [(&str, &dyn Display); 2] = [
+            ("authority", &config.acme.directory_url),
+            ("reason", reason),
+        ];
         findings.push(CA_UNREACHABLE.finding(&values));
     }
     for one in names {
@@ -131,7 +133,7 @@ pub async fn check(dns: &Dns, config: &Config, presented: &[CertificateInfo]) ->
 
 /// Tries to reach a name as the CA would.
 async fn check_reachable(dns: &Dns, config: &Config, one: &CertificateInfo) -> Option<Finding> {
-    let port = match config.acme.proof() {
+    let port = match config.acme.challenge() {
         Proof::Dns01 => return None,
         Proof::Http01 => 80,
         Proof::TlsAlpn01 => 443,

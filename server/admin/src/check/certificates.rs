@@ -225,7 +225,7 @@ fn host_findings(config: &Config, found: &Directory, now: i64, ordered: &[String
             Some(presented) => {
                 findings.extend(check_certificate(config, presented, &host.name, now))
             }
-            None if !config.tls.local_authority => findings.push(lacking(&MISSING)),
+            None if !config.tls.local_ca => findings.push(lacking(&MISSING)),
             None if is_public(&host.name) => findings.push(lacking(&LOCAL)),
             None => {}
         }

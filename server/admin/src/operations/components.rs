@@ -138,7 +138,7 @@ impl From<&Added> for ExternalComponent {
         ExternalComponent {
             name: added.name.clone(),
             secret: Some(Secret::new(added.secret.0.clone())),
-            further_names: added.further_names.clone(),
+            additional_names: added.further_names.clone(),
             instances: added.instances,
             balancing: added.balancing,
             ..ExternalComponent::default()
@@ -152,7 +152,7 @@ impl From<&ExternalComponent> for Added {
         Added {
             name: component.name.clone(),
             secret: Password(secret.unwrap_or_default().to_owned()),
-            further_names: component.further_names.clone(),
+            further_names: component.additional_names.clone(),
             instances: component.instances,
             balancing: component.balancing,
         }

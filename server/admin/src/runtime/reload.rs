@@ -134,13 +134,13 @@ impl Reloader {
         self.log.configure(&new.logging);
         let findings = self.install(new);
         tracing::info!(
-            changed = eider_config::key_list(&changes.applied),
+            changed = changes.applied.join(", "),
             "configuration reloaded"
         );
         if !changes.restart.is_empty() {
             tracing::warn!(
                 "these options take effect after a restart: {}",
-                eider_config::key_list(&changes.restart)
+                changes.restart.join(", ")
             );
         }
         Ok(Reload { changes, findings })

@@ -3,7 +3,6 @@
 use super::*;
 use crate::{Engine, Level, Listener, TlsMode};
 
-mod aliases;
 mod mistakes;
 
 fn folder(name: &str) -> PathBuf {

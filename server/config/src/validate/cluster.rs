@@ -21,10 +21,9 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         found.add("cluster.join_secret", secret, what);
     }
     found.ranges("cluster", cluster, &Cluster::fields());
-    // These fields have the old names of `cluster.cloud_provider` and `cluster.autoscaling_group`. Messages show the new ones.
-    if cluster.machine.is_some() && cluster.machine_group.is_none() {
+    if cluster.cloud_provider.is_some() && cluster.autoscaling_group.is_none() {
         let what = "needs cluster.autoscaling_group, the name of this instance's autoscaling group";
-        found.add("cluster.machine", cluster.machine, what);
+        found.add("cluster.cloud_provider", cluster.cloud_provider, what);
     }
     let own = cluster.address.as_ref().map(|own| own.parse::<IpAddr>());
     if let Some(Err(_)) = own {

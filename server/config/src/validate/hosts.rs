@@ -52,9 +52,9 @@ pub(super) fn validate_host<P: Fn(&str) -> String>(
     if eider_xmpp::jid::prepare_domain(&host.name).is_err() {
         found.add(&key, &host.name, address_syntax::domain_fault(&host.name));
     }
-    for name in &host.further_names {
+    for name in &host.additional_names {
         if eider_xmpp::jid::prepare_domain(name).is_err() {
-            let key = format!("hosts.{i}.further_names");
+            let key = format!("hosts.{i}.additional_names");
             found.add(&key, name, address_syntax::domain_fault(name));
         }
     }

@@ -282,7 +282,7 @@ pub struct AccountCache {
 impl AccountCache {
     /// An empty cache of at most `limits.account_cache_entries`.
     pub fn new(storage: Arc<dyn Storage>, config: ConfigWatch, peers: Peers) -> AccountCache {
-        let entries = config.borrow().limits.facts_cache_entries as usize;
+        let entries = config.borrow().limits.account_cache_entries as usize;
         AccountCache {
             storage,
             config,

@@ -239,7 +239,7 @@ impl AccountChanges {
         storage: Arc<dyn Storage>,
         config: Arc<Config>,
     ) -> AccountChanges {
-        let accounts_max = config.limits.facts_cache_entries as usize;
+        let accounts_max = config.limits.account_cache_entries as usize;
         let (_, config) = watch::channel(config);
         let sessions = Arc::new(Sessions::default());
         let cache = Arc::new(AccountCache::new(

@@ -5,7 +5,7 @@
 //!
 //! In a *handover* of a slot, the previous home is alive and passes its sessions on. In a *takeover*, it has failed. Either way,
 //! the new home reads the records of its new accounts. A *leftover* record is one whose session is not here. If its client has
-//! not returned within `federation.return_seconds` of the failure, the new home sends the unavailable presence.
+//! not returned within `federation.reconnect_grace_seconds` of the failure, the new home sends the unavailable presence.
 //!
 //! Records are written in the background by `write_records`, with the session's state at that time. Only initial presence waits
 //! for its record. A record lists the recipients of the session's directed presence, but not its subscribers, who are in the
@@ -302,7 +302,13 @@ impl Presence {
 
     /// How long clients have to come back after a crash.
     pub fn return_time(&self) -> Duration {
-        Duration::from_secs(self.config.borrow().federation.return_seconds.into())
+        Duration::from_secs(
+            self.config
+                .borrow()
+                .federation
+                .reconnect_grace_seconds
+                .into(),
+        )
     }
 
     /// At `deadline`, sends unavailable presence for those of these sessions that have not come back.

@@ -202,7 +202,7 @@ impl Shared {
         let host = Component::of(&config, service).map_or(&default_host, |(_, host)| host);
         let admins = admins(host);
         let is_account = session.is_some_and(|session| session.account.is_some());
-        let may_create = match host.pubsub.makers {
+        let may_create = match host.pubsub.creators {
             NodeMakers::Anyone => true,
             NodeMakers::Accounts => is_account && from.domain() == host.name,
             NodeMakers::Admins => false,

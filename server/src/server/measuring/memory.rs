@@ -26,8 +26,8 @@ pub(super) fn start(setup: &Setup) {
     });
 
     let cluster = &setup.reloader.current().cluster;
-    if cluster.is_on() && cluster.machine == Some(Cloud::Aws) {
-        let group = cluster.machine_group.clone().unwrap_or_default();
+    if cluster.is_on() && cluster.cloud_provider == Some(Cloud::Aws) {
+        let group = cluster.autoscaling_group.clone().unwrap_or_default();
         let reporting = report_to_aws(group, setup.metrics.clone(), setup.reloader.watch());
         let stop = setup.lifecycle.soft_stop().clone();
         tasks::spawn(stop.run_until_cancelled_owned(reporting));

@@ -60,7 +60,7 @@ impl Authority {
     fn trust(&self, config: &mut Config) {
         let file = config.data_directory.join("clients.pem");
         std::fs::write(&file, &self.pem).expect("written");
-        config.tls.client_authorities = Some(file);
+        config.tls.client_ca_file = Some(file);
         config.hosts[0].external = true;
     }
 }

@@ -45,7 +45,7 @@ struct Meta {
 
 impl Directory {
     async fn read(config: &Acme, http: &Http) -> Result<Self, Refusal> {
-        let url = &config.authority;
+        let url = &config.directory_url;
         let response = send_request(http, Method::GET, url, Vec::new()).await?;
         let read = serde_json::from_slice(&body(response).await?);
         read.map_err(|_| Refusal::other(format!("{url} is not an ACME directory")))
@@ -81,7 +81,7 @@ impl Identity {
     pub async fn open(&self, url: &str, config: &Acme, http: &Http) -> Result<Account, Refusal> {
         let builder = Account::builder_with_http(Box::new(http.clone()));
         let key = PrivatePkcs8KeyDer::from(self.pkcs8());
-        let account = builder.from_parts(url.to_owned(), key, config.authority.clone());
+        let account = builder.from_parts(url.to_owned(), key, config.directory_url.clone());
         account.await.map_err(|error| http.refusal(error))
     }
 

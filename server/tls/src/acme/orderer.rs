@@ -157,7 +157,7 @@ impl HostOrderer {
         let (record, version) = self.vault.read::<Record>(&host_key(&self.name)).await?;
         let mut stored = HostRecord { record, version };
         let profile = config.acme.profile.as_deref().unwrap_or_default();
-        let issuer = format!("{} {profile}", config.acme.authority);
+        let issuer = format!("{} {profile}", config.acme.directory_url);
         let is_other_issuer = stored.record.follow_issuer(&issuer);
         if stored.record.clamp_future_times(now) || is_other_issuer {
             self.save(&mut stored).await?;
@@ -285,7 +285,7 @@ impl HostOrderer {
         now: u64,
     ) -> Result<Duration, StepError> {
         let acme = &config.acme;
-        let proof = acme.proof();
+        let proof = acme.challenge();
         let session = self.session(acme).await?;
         let (http, account) = (session.http.clone(), session.account.clone());
         let Some(order) = &mut stored.record.order else {
@@ -356,7 +356,7 @@ impl HostOrderer {
         acme: &Acme,
         http: &Http,
     ) -> Result<(), Refusal> {
-        let proof = acme.proof();
+        let proof = acme.challenge();
         if proof == Proof::Dns01
             && let Err(refusal) = dns::change(acme, Change::Set, answers).await
         {
@@ -376,7 +376,7 @@ impl HostOrderer {
 
     /// Removes the DNS records. Leftovers are harmless.
     async fn clean_up(&self, acme: &Acme, answers: &[Answer]) {
-        if acme.proof() == Proof::Dns01
+        if acme.challenge() == Proof::Dns01
             && let Err(error) = dns::change(acme, Change::Remove, answers).await
         {
             tracing::warn!(host = self.name, "cannot remove the DNS record: {error}");
@@ -469,7 +469,7 @@ impl HostOrderer {
     }
 
     async fn open_session(&self, acme: &Acme) -> Result<Session, StepError> {
-        let http = Http::new(acme.trusted_authorities.as_deref())?;
+        let http = Http::new(acme.ca_file.as_deref())?;
         let key = super::account_key(acme);
         let (mut identity, mut version) = self.vault.read::<Identity>(&key).await?;
         if !identity.has_key() {

@@ -45,7 +45,7 @@ impl Authority {
         let pem = own.self_signed(&key).expect("signed").pem();
         std::fs::write(&file, pem).expect("written");
         let mut config = directory.config(&["localhost"]);
-        config.federation.authorities = Some(file);
+        config.federation.ca_file = Some(file);
         Authority {
             trusted: ServerAuthorities::load(&config).expect("loads"),
             issuer: Issuer::new(own, key),
@@ -194,7 +194,7 @@ fn a_self_signed_certificate_counts_if_the_operator_names_it() {
         let file = directory.0.join("friend.pem");
         std::fs::write(&file, named.pem()).expect("written");
         let mut config = directory.config(&["localhost"]);
-        config.federation.authorities = Some(file);
+        config.federation.ca_file = Some(file);
         let trusted = ServerAuthorities::load(&config).expect("loads");
         let verify = |certificate: &rcgen::Certificate, domain, at| {
             PeerChain(vec![certificate.der().clone()]).validate_for(domain, &trusted, at)
@@ -300,7 +300,7 @@ fn server(hosts: &[&str]) -> (TlsContext, ServerAuthorities) {
     let directory = Directory::new();
     let mut config = directory.config(hosts);
     let (context, _) = TlsContext::load(&config, clock::now()).expect("loads");
-    config.federation.authorities = Some(authority_file(&directory.0));
+    config.federation.ca_file = Some(authority_file(&directory.0));
     let trusted = ServerAuthorities::load(&config).expect("loads");
     (context, trusted)
 }

@@ -106,9 +106,9 @@ locals {
       "first_account.password" = "aws-secret:${aws_secretsmanager_secret.password.arn}"
       "hosts.name"             = var.domain
       "hosts.admins"           = ["${var.administrator}@${var.domain}"]
-      "hosts.further_names"    = concat([local.chat], local.subdomains)
+      "hosts.additional_names" = concat([local.chat], local.subdomains)
       "hosts.upload_address"   = "https://${local.chat}"
-    }, module.options.overrides, local.source_options)
+    }, var.options, local.source_options)
     services       = local.services
     proxy_networks = []
     files          = merge(local.files, module.binary.remote_files)

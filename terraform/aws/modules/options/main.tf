@@ -31,15 +31,6 @@ variable "options" {
 }
 
 locals {
-  # Both layouts set renamed options by their old names, which every release accepts. The server refuses both names together,
-  # so a new name in var.options is translated, and then overrides the layout's value.
-  old_names = {
-    "cluster.cloud_provider"    = "cluster.machine"
-    "cluster.autoscaling_group" = "cluster.machine_group"
-    "hosts.additional_names"    = "hosts.further_names"
-  }
-  overrides = { for name, value in var.options : lookup(local.old_names, name, name) => value }
-
   schema_file = "${path.module}/../../../../server/options.schema.json"
   has_schema  = fileexists(local.schema_file)
   schema      = jsondecode(local.has_schema ? file(local.schema_file) : "{}")
@@ -109,21 +100,12 @@ resource "terraform_data" "options" {
       condition     = length(concat(local.invalid_choices, local.invalid_types)) == 0
       error_message = join(" ", local.invalid_choices, local.invalid_types)
     }
+    precondition {
+      condition     = length(local.exposed_secrets) == 0
+      error_message = <<-EOT
+        The secret in ${join(", ", local.exposed_secrets)} would be stored in the state and in the user data, which every
+        process on an instance can read. Set the option to "aws-secret:ARN", and add the ARN to secret_arns.
+      EOT
+    }
   }
-}
-
-# Only a warning, because earlier releases accepted such values.
-check "secrets_in_options" {
-  assert {
-    condition     = length(local.exposed_secrets) == 0
-    error_message = <<-EOT
-      The secret in ${join(", ", local.exposed_secrets)} is stored in the state and in the user data, which every process on an
-      instance can read. Set the option to "aws-secret:ARN", and add the ARN to secret_arns.
-    EOT
-  }
-}
-
-output "overrides" {
-  description = "The options under the names that the layouts use."
-  value       = local.overrides
 }

@@ -59,7 +59,7 @@ async fn deployment(run: &mut Run<'_>, kind: Kind, options: &ChurnOptions) -> Re
     let row = |what: &str| Row::new(format!("churn, {what}"), kind.name());
 
     // A cache that is still filling looks like a leak.
-    let small_caches = "limits.facts_cache_entries = 1000\ntls.session_cache_entries = 1000";
+    let small_caches = "limits.account_cache_entries = 1000\ntls.session_cache_entries = 1000";
     let target =
         Distant::start(run.site, kind, options.churn_servers, CIRCLE, small_caches).await?;
     timeout(SETUP_TIMEOUT, app::populate(target.clients(0), CIRCLE)).await??;

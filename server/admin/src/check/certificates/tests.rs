@@ -60,7 +60,7 @@ fn write(folder: &Folder, file: &str, name: &str, days: (i64, i64), with_issuer:
 fn config(folder: &Folder, hosts: &[&str]) -> Config {
     let mut config = Config::default();
     config.tls.certificate_directory = Some(folder.0.clone());
-    config.tls.local_authority = false;
+    config.tls.local_ca = false;
     config.hosts = hosts.iter().map(|h| Host::named(h)).collect();
     config
 }
@@ -139,7 +139,7 @@ fn a_readable_key_is_reported_only_in_an_accessible_directory() {
 fn the_local_ca_is_reported_only_for_public_names() {
     let folder = folder("local");
     let mut config = config(&folder, &["localhost", "chat.eider-im.org"]);
-    config.tls.local_authority = true;
+    config.tls.local_ca = true;
     let found = check(&config, 0, &[]);
     assert_eq!(ids(&found), ["certificate-local"]);
     assert!(found[0].what.starts_with("chat.eider-im.org"));

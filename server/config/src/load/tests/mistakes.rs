@@ -152,8 +152,8 @@ const MISTAKES: &[(&str, &str)] = &[
         "must be an IP address or a network, for example 192.0.2.7",
     ),
     (
-        "[registration]\nper_hour = 0\naccounts_per_hour = 0",
-        "is the older name of registration.accounts_per_hour",
+        "[tls]\nlocal_authority = false",
+        "tls.local_authority: unknown key",
     ),
 ];
 

@@ -39,8 +39,8 @@ async fn authority(name: &str, answer: String) -> (Acme, PathBuf) {
         .unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let config = Acme {
-        authority: format!("https://{}/directory", listener.local_addr().unwrap()),
-        trusted_authorities: Some(file.clone()),
+        directory_url: format!("https://{}/directory", listener.local_addr().unwrap()),
+        ca_file: Some(file.clone()),
         ..Acme::default()
     };
     tokio::spawn(async move {
@@ -61,7 +61,7 @@ async fn authority(name: &str, answer: String) -> (Acme, PathBuf) {
 
 async fn refusal(name: &str, answer: String) -> Refusal {
     let (config, file) = authority(name, answer).await;
-    let http = Http::new(config.trusted_authorities.as_deref()).unwrap();
+    let http = Http::new(config.ca_file.as_deref()).unwrap();
     let refusal = Identity::new().register(&config, &http).await.unwrap_err();
     std::fs::remove_file(file).unwrap();
     refusal
