@@ -398,8 +398,8 @@ impl Store {
     }
 
     /// Like [`Store::channel`], but on a connection of its own, which `runtime` reads and writes. The traffic then neither wakes
-    /// the store's thread nor delays leases. Every call must name the same runtime. If the peer opens the channel with
-    /// [`Store::channel`], as older versions do, it stays on the shared connection.
+    /// the store's thread nor delays leases. Every call must name the same runtime. The peer must open the channel with
+    /// this method too.
     pub async fn traffic_channel(
         &self,
         (name, runtime): (&str, &tokio::runtime::Handle),

@@ -42,33 +42,15 @@ use crate::waiting::until;
 const PASSWORD: &str = "compat-pass-1";
 /// The join secret of the stored clusters.
 const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-/// The member records of 0.1.0 to 0.4.0, without the fields that describe the machine. The first byte is the record's
-/// format version. They count as unsupported because their feature `level` is missing or too low.
-const UNSUPPORTED_RECORDS: [&str; 4] = [
-    concat!(
-        "\x01",
-        r#"{"version":"0.1.0","part":{"spreads":true,"takes":false,"domains":true,"client_address":null}}"#
-    ),
-    concat!(
-        "\x01",
-        r#"{"version":"0.2.0","part":{"spreads":true,"takes":false,"domains":true,"avoids_gaps":true,"sasl2":true,"#,
-        r#""takes_vote":true,"level":2,"client_address":null}}"#
-    ),
-    concat!(
-        "\x01",
-        r#"{"version":"0.3.0","part":{"spreads":true,"takes":false,"domains":true,"avoids_gaps":true,"sasl2":true,"#,
-        r#""takes_vote":true,"level":3,"client_address":null},"archive_databases":[]}"#
-    ),
-    RECORD_OF_0_4,
-];
-/// Only this record reveals a member of 0.4.0, whose schema is that of 0.5.0.
-const RECORD_OF_0_4: &str = concat!(
+/// The member record of 0.5.0, without the fields that describe the machine. The first byte is the record's format version. It
+/// counts as unsupported because its feature `level` is too low.
+const UNSUPPORTED_RECORD: &str = concat!(
     "\x01",
-    r#"{"version":"0.4.0","part":{"spreads":true,"takes":false,"domains":true,"avoids_gaps":true,"sasl2":true,"#,
-    r#""takes_vote":true,"level":4,"client_address":null},"archive_databases":[]}"#
+    r#"{"version":"0.5.0","part":{"spreads":true,"takes":false,"domains":true,"avoids_gaps":true,"sasl2":true,"#,
+    r#""takes_vote":true,"level":5,"client_address":null},"archive_databases":[]}"#
 );
 const REFUSAL: &str = "is too old to run beside this version: a rolling upgrade cannot skip a release, \
-    so first upgrade every member to 0.5.0, or stop all members and then start this version";
+    so first upgrade every member to 0.6.0, or stop all members and then start this version";
 /// The port in the URL of the stored hook `crm`. `free_port` never returns it.
 const HOOK_PORT: u16 = 14_911;
 /// The offset of the length field in a Raft log segment.
@@ -441,21 +423,13 @@ fn member_options(url: &str, port: u16) -> String {
     )
 }
 
+/// The database is already migrated, as after an unfinished upgrade, so only the record reveals the old member.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_refuses_to_start_beside_an_unsupported_one() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
-    for (number, record) in UNSUPPORTED_RECORDS.into_iter().enumerate() {
-        let url = database.database(&format!("unsupported{number}"))?;
-        refuses_beside(&url, record).await.context(record)?;
-    }
-    Ok(())
-}
-
-/// Checks that a new member refuses to start while an old one with this record is running. The database is already migrated, as
-/// in a cluster whose previous upgrade is unfinished, so only the record reveals the old member.
-async fn refuses_beside(url: &str, record: &'static str) -> Result<()> {
+    let url = &database.database("unsupported")?;
     let old = Peer::start(None, JOIN_SECRET).await?;
-    old.publish(record).await?;
+    old.publish(UNSUPPORTED_RECORD).await?;
     let mut config = PostgresConfig::new(url);
     let members = Members::open(&config).await?;
     // Record the peer's cluster and address in the database, so that the new member joins it instead of founding its own.
@@ -484,7 +458,7 @@ async fn an_unsupported_member_that_has_stopped_keeps_nobody_from_starting() -> 
     let port = free_port()?;
     let first = Server::start(Kind::Eider, &member_options(&url, port))?;
     let old = Peer::start(Some((Ipv4Addr::LOCALHOST, port).into()), JOIN_SECRET).await?;
-    old.publish(RECORD_OF_0_4).await?;
+    old.publish(UNSUPPORTED_RECORD).await?;
     old.end().await;
 
     let second = Server::start(Kind::Eider, &member_options(&url, free_port()?))?;
@@ -492,26 +466,19 @@ async fn an_unsupported_member_that_has_stopped_keeps_nobody_from_starting() -> 
     Ok(())
 }
 
+/// A running member locks the old one out of the database, and keeps running itself. `register` shows the effect, because the
+/// database accepts a run only until it is fenced.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_unsupported_member_that_starts_later_is_fenced() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
-    for (number, record) in UNSUPPORTED_RECORDS.into_iter().enumerate() {
-        let url = database.database(&format!("unsupported{number}"))?;
-        check_fencing(&url, record).await.context(record)?;
-    }
-    Ok(())
-}
-
-/// Checks that a running member locks an old one that joins later out of the database, and keeps running itself. `register` shows
-/// the effect, because the database accepts a run only until it is fenced.
-async fn check_fencing(url: &str, record: &'static str) -> Result<()> {
+    let url = &database.database("unsupported")?;
     let port = free_port()?;
     let server = Server::start(Kind::Eider, &member_options(url, port))?;
     let members = Members::open(&PostgresConfig::new(url)).await?;
     let old = Peer::start(Some((Ipv4Addr::LOCALHOST, port).into()), JOIN_SECRET).await?;
     members.register(old.run).await?;
 
-    old.publish(record).await?;
+    old.publish(UNSUPPORTED_RECORD).await?;
     let is_logged = async || Ok(server.log_of_run().contains("too old to run beside"));
     until("the old member is fenced", is_logged).await?;
     ensure!(members.register(old.run).await == Err(eider_storage::Error::Fenced));

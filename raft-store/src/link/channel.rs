@@ -69,18 +69,13 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Whether the peer has opened this channel too.
-    pub(super) fn is_opened_by_peer(&self) -> bool {
-        self.receiver.inbox.state.lock().number.is_some()
-    }
-
     /// Waits until the peer has opened this channel. Returns `false` if the connection closes first.
     pub(super) async fn opened_by_peer(&self) -> bool {
         let outcome = || {
             if self.sender.connection.channels.has_ended() {
                 Some(false)
             } else {
-                self.is_opened_by_peer().then_some(true)
+                self.receiver.inbox.state.lock().number.map(|_| true)
             }
         };
         self.sender.outgoing.changed.wait(outcome).await

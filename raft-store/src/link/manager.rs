@@ -357,11 +357,10 @@ impl Shared {
         connection.ok_or(ChannelError::Unreachable)
     }
 
-    /// Opens a channel on [`ConnectionClass::Traffic`], or on [`ConnectionClass::Calls`] if the peer is too old to support that.
+    /// Opens a channel on [`ConnectionClass::Traffic`]. `own` is this process's incarnation.
     ///
-    /// Both members first open the channel on `Calls`, which every version knows. A member that supports `Traffic` opens
-    /// `TRAFFIC_OFFER` just before. If both have done so, they drop these two channels and open `name` again on `Traffic`. `own`
-    /// is this process's incarnation.
+    /// Both members first open `TRAFFIC_OFFER` and `name` on `Calls`, because Eider 0.6.0 expects both. They then drop
+    /// these two channels and open `name` again on `Traffic`.
     async fn open_for_traffic(
         self: &Arc<Self>,
         name: &str,
@@ -369,15 +368,10 @@ impl Shared {
         own: Incarnation,
     ) -> Result<Channel, ChannelError> {
         let calls = self.await_connection(to, ConnectionClass::Calls).await?;
-        let offer = Channels::open(&calls, TRAFFIC_OFFER, own)?;
+        let _offer = Channels::open(&calls, TRAFFIC_OFFER, own)?;
         let channel = Channels::open(&calls, name, own)?;
-        // The peer opens the two in the same order. Once it has opened `channel`, its offer has therefore arrived or will never
-        // come. The wait returns false if the connection closes first.
         if !channel.opened_by_peer().await {
             return Err(ChannelError::Unreachable);
-        }
-        if !offer.is_opened_by_peer() {
-            return Ok(channel);
         }
         // If the `calls` connection closes, the peer restarts this negotiation on a new one, so this member must too.
         let traffic = tokio::select! {

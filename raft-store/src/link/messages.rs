@@ -17,8 +17,7 @@ pub(crate) enum ConnectionClass {
     Calls,
     /// Snapshots, on a connection of their own.
     Snapshot,
-    /// Channels only, on the application's runtime. Older members do not know it, so it is dialled only after the peer has
-    /// announced its support on the `Calls` connection.
+    /// Channels only, on the application's runtime.
     Traffic,
 }
 

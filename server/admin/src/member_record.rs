@@ -35,10 +35,10 @@ pub struct MemberDetails {
     /// Its built-in STUN and TURN server, unless it is stopping.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub turn: Option<Endpoint>,
-    /// Its settings and capabilities for sharing the load; absent for versions without slots.
+    /// Its settings and capabilities for sharing the load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part: Option<Part>,
-    /// The names of the archive databases in its configuration; absent for version 0.2.0.
+    /// The names of the archive databases in its configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive_databases: Option<Vec<String>>,
 }
@@ -50,19 +50,10 @@ pub struct Part {
     pub spreads: bool,
     /// Whether it has been ready for long enough to take its share.
     pub takes: bool,
-    /// Whether it can be the home of other servers' domains.
-    #[serde(default)]
-    pub domains: bool,
-    /// Whether it moves all slots, pinned ones too, away from members that cannot reach another member.
-    #[serde(default)]
-    pub avoids_gaps: bool,
-    /// Whether it can complete a SASL2 login that another member has begun.
-    #[serde(default)]
-    pub sasl2: bool,
     /// Whether it can take over the vote of a lone voter that stops.
     #[serde(default)]
     pub takes_vote: bool,
-    /// The feature level of its version. Members of version 0.1 publish none.
+    /// The feature level of its version.
     #[serde(default)]
     pub level: Option<u32>,
     /// Where clients reach it; `None` also while it is degraded or stopping.

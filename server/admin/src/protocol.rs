@@ -6,6 +6,8 @@ use std::fmt;
 use eider_base::errors::storage_error;
 use eider_base::trace::TraceEvent;
 use eider_core::account::changes;
+use eider_maintenance::health::Cause;
+use eider_maintenance::ownership;
 use eider_xmpp::error::StanzaError;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +15,6 @@ pub use crate::operations::cluster::status::{
     ClusterMember, ClusterStatus, HostTraffic, NameHome, Talker,
 };
 use crate::operations::sessions::listing::SessionInfo;
-use crate::runtime::health::Cause;
 
 /// The longest line either side reads.
 pub(crate) const LINE_BYTES: usize = 4 * 1024 * 1024;
@@ -28,7 +29,7 @@ pub enum Reply {
         what: String,
         /// How much of it is done.
         done: u64,
-        /// The ids of the cluster members that are missing from the result. Older versions only count them, in `done`.
+        /// The ids of the cluster members that are missing from the result.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         silent: Vec<String>,
     },
@@ -81,8 +82,7 @@ pub enum FailureKind {
     Unauthenticated,
     /// Too many attempts from the caller's address have failed. Members never send this to each other.
     Throttled,
-    /// The member that ran the request stopped before it replied, so the request may or may not have taken effect. Members of
-    /// the previous release are never sent this.
+    /// The member that ran the request stopped before it replied, so the request may or may not have taken effect.
     OutcomeUnknown,
 }
 
@@ -144,7 +144,7 @@ impl Failure {
     }
 
     /// Whether the request may have taken effect despite the failure. An unconfirmed commit is recognised by its text, because it
-    /// keeps the kind `Database` for older members.
+    /// has the kind `Database`, which version 0.6.0 sends too.
     pub fn is_outcome_unknown(&self) -> bool {
         let lost_commit = eider_storage::Error::Unknown(String::new()).to_string();
         self.kind == FailureKind::OutcomeUnknown
@@ -176,6 +176,26 @@ impl From<eider_storage::Error> for Failure {
         Self {
             stanza_error: Some(Box::new(storage_error(&e))),
             ..Self::new(kind, e.to_string()).hint("run `eider check` to diagnose the database")
+        }
+    }
+}
+
+impl From<eider_spreadsheet::Error> for Failure {
+    fn from(error: eider_spreadsheet::Error) -> Self {
+        Self {
+            hint: error.hint,
+            ..Self::usage(error.what)
+        }
+    }
+}
+
+impl From<ownership::Error> for Failure {
+    fn from(error: ownership::Error) -> Self {
+        let what = error.to_string();
+        match error {
+            ownership::Error::NewDatabase(_) => Self::new(FailureKind::Database, what),
+            ownership::Error::Undeletable(..) => Self::new(FailureKind::Failed, what),
+            ownership::Error::Storage(error) => error.into(),
         }
     }
 }
@@ -212,7 +232,7 @@ impl fmt::Debug for Password {
 /// The status of a running server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Status {
-    /// Its id in the cluster; `None` on a single server, and from older versions.
+    /// Its id in the cluster; `None` on a single server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
     /// `starting`, `ready`, `degraded`, `draining`, `stopped`.

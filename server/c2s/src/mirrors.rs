@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::{HashMap, VecDeque};
 
-use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
+use eider_base::slots::{Run, Slot, Slots, View};
 use eider_core::peers::Repeats;
 use eider_core::peers::messages::{Handover, MirrorShared, MirrorUpdate, PaidPositions};
 use eider_core::sessions::step::Step;
@@ -260,10 +260,8 @@ impl Mirrors {
             };
             let home = previous.home(slot);
             let is_for_this_run = [held.from, held.next_home].contains(&own);
-            is_complete &= held.from == home
-                && held.next_home != NOBODY
-                && is_for_this_run
-                && state_of(home) == RunState::Alive;
+            is_complete &=
+                held.from == home && is_for_this_run && state_of(home) == RunState::Alive;
             let is_last = held.from == home && state_of(home) != RunState::Failed;
             let is_exact = is_last && is_for_this_run;
             sessions.extend(inherit_held(held, is_last, is_exact));

@@ -6,8 +6,8 @@
 //! home needs to know after a failover. `Saved::whole` captures a session for a restart or a move. `Saved::of` captures it for a
 //! mirror, which keeps the counters and the queue up to date separately. `restore` turns either form into a `Restored`.
 //!
-//! Members of different releases read each other's sessions, and ignore fields that they do not know. A session gets a higher
-//! `version` only if ignoring one of its fields would do harm, so that all other sessions survive an upgrade or a rollback.
+//! Members of different releases read each other's sessions, and ignore fields that they do not know. `VERSION` rises only if
+//! ignoring a new field would do harm, because the previous release cannot restore a session with a higher one.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,12 +30,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::stream_management::{Sent, StreamManagement};
 
-/// The default format. Fields that older versions did not write get their defaults.
-const VERSION: u32 = 1;
-/// The format of a session with a privacy list or invisibility. An older release ends such a session, instead of revealing it.
-const VERSION_WITH_PRIVACY: u32 = 2;
-/// The format of a session that has missed stanzas (a gap). An older release ends such a session, instead of resuming it.
-const VERSION_WITH_GAP: u32 = 3;
+/// The format that is written. Formats 1 and 2 have a subset of its fields, and the others get their defaults.
+const VERSION: u32 = 3;
 
 /// One session as stored.
 #[derive(Debug, Serialize, Deserialize)]
@@ -224,18 +220,13 @@ impl Saved {
     pub(crate) fn of(handle: &SessionHandle, sm: &StreamManagement, mechanism: &str) -> Saved {
         let presence = handle.presence().zip(handle.priority());
         let privacy = handle.privacy.get().map(Arc::unwrap_or_clone);
-        let is_private = |state: &Privacy| state.is_invisible || !state.items.is_empty();
         // `sm.acknowledged_to` is zero until the client's first acknowledgement to this process. Until then, keep the value from
         // the previous restore, or else use the start of the session.
         let earlier = sm
             .restored_acknowledged_to
             .unwrap_or(Timestamp::from_system(handle.since));
         let mut saved = Saved {
-            version: if privacy.as_ref().is_some_and(is_private) {
-                VERSION_WITH_PRIVACY
-            } else {
-                VERSION
-            },
+            version: VERSION,
             jid: handle.full.as_str().to_owned(),
             mechanism: mechanism.to_owned(),
             since_micros: Timestamp::from_system(handle.since).0,
@@ -278,9 +269,7 @@ impl Saved {
 
     /// Records a gap, unless one that is at least as severe is recorded already.
     pub(crate) fn add_gap(&mut self, gap: Option<Gap>) {
-        if gap > self.gap {
-            (self.gap, self.version) = (gap, VERSION_WITH_GAP);
-        }
+        self.gap = self.gap.max(gap);
     }
 
     /// Records that the session's home has failed since this copy was made. `paid` is what its account had acknowledged.
@@ -295,7 +284,7 @@ impl Saved {
     /// `None` if the format is unknown.
     pub fn parse(json: &[u8]) -> Option<Saved> {
         let saved: Saved = serde_json::from_slice(json).ok()?;
-        (saved.version <= VERSION_WITH_GAP).then_some(saved)
+        (saved.version <= VERSION).then_some(saved)
     }
 
     /// How long the session can wait for its client from now on.

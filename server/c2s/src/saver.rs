@@ -1,4 +1,4 @@
-//! Saves sessions in batches during a graceful shutdown, or when they move while a cluster member has version 0.5 (XEP-0198 §5).
+//! Saves sessions in batches during a graceful shutdown (XEP-0198 §5).
 //!
 //! Thousands of sessions stop at once, and one transaction for each would overflow the database's queue. They wait here instead,
 //! and those that have accumulated are written together.

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_admin::cluster_recovery;
 use eider_admin::commands::{Commands, ConfigSource, not_running};
 use eider_admin::operations::integrity::{BackupPrepare, BackupReport};
 use eider_admin::operations::server::BackupWrite;
@@ -16,9 +17,9 @@ use eider_admin::operations::sessions::listing::SILENT_MEMBERS;
 use eider_admin::operations::{Caller, Needs, Operation, Request};
 use eider_admin::protocol::{Failure, FailureKind, Reply, parse_reply};
 use eider_admin::socket::ControlClient;
-use eider_admin::{cluster_recovery, directory_owner};
 use eider_base::lifecycle::DataDirectory;
 use eider_config::control_socket;
+use eider_maintenance::ownership;
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -43,12 +44,8 @@ pub(crate) fn ask_untyped(
     Box::pin(async move {
         let mut progress = Progress::new(global);
         let result = ask_with(global, request, |reply| match reply {
-            Reply::Progress { what, done, silent } if what == SILENT_MEMBERS => {
-                let members = if silent.is_empty() {
-                    done.to_string()
-                } else {
-                    silent.join(", ")
-                };
+            Reply::Progress { what, silent, .. } if what == SILENT_MEMBERS => {
+                let members = silent.join(", ");
                 output::warn(format_args!("the result is incomplete; {what}: {members}"));
             }
             Reply::Progress { what, done, .. } => progress.show(&what, done),
@@ -171,7 +168,7 @@ impl Offline {
         if needs != Needs::NewOrExistingDatabase {
             require_database(&config).await?;
         }
-        directory_owner::require_database(&config).await?;
+        ownership::require_database(&config).await?;
         if needs == Needs::NewOrExistingDatabase {
             announce_if_new(&config).await?;
         }
@@ -181,7 +178,7 @@ impl Offline {
         }
         let storage = eider_storage::open(&config.storage_config()).await?;
         if changes {
-            directory_owner::record(&*storage, &config).await?;
+            ownership::record(&*storage, &config).await?;
         }
         let config = eider_admin::hosts::offline_config(&*storage, config).await?;
         let config = ConfigSource::Fixed(Arc::new(config));

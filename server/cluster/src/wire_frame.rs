@@ -34,11 +34,11 @@ pub enum Frame {
     Back(WireId),
     /// The client can resume its session on another connection.
     Resumable(WireId),
-    /// Data that completes a write to a client, with the state of its stream after that write. Version 0.5 would drop the data.
+    /// Data that completes a write to a client, with the state of its stream after that write.
     Marked(WireId, Mark, Bytes),
     /// The resumption id of the session that the marks belong to.
     Session(WireId, Bytes),
-    /// The sender accepts a larger window, of this many bytes. Version 0.5 ignores that, and keeps to the default.
+    /// The sender accepts a larger window, of this many bytes.
     Window(WireId, u32),
 }
 

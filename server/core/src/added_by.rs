@@ -1,7 +1,7 @@
 //! Who has made somebody a member, admin or owner of a room. Any user can do that to a stranger, so it matters for trust.
 //!
 //! The record is a word among the hats of her row, and names no address. It has no colon, so no user can create a hat with that
-//! URI. Eider 0.5 keeps it without showing it. A room's creator, and members that an older version or an import has added,
+//! URI. A room's creator, and members that an older version or an import has added,
 //! have no record.
 
 use eider_storage::RoomAffiliation;

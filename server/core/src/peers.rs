@@ -553,38 +553,23 @@ impl Peers {
         }
     }
 
-    /// Sends a message to all runs, including this one. Returns whether all acknowledged it promptly.
-    pub async fn send_to_all_confirmed(&self, message: &dyn PeerMessage<Reply = ()>) -> bool {
-        let mut runs = self.other_runs();
-        runs.extend(self.0.as_ref().map(|shared| shared.own));
-        let replies = self.ask_each(runs, message, SHORT_TIMEOUT).await;
-        replies.iter().all(|reply| matches!(reply, Reply::Done))
-    }
-
     /// Sends a message to all other runs, and collects their replies.
     pub async fn ask_all<M: PeerMessage>(&self, message: &M) -> Vec<Outcome<M>> {
-        let replies = self
-            .ask_each(self.other_runs(), message, ASK_ALL_TIMEOUT)
-            .await;
+        let replies = self.ask_each(self.other_runs(), message).await;
         replies.into_iter().map(M::Reply::decode).collect()
     }
 
     /// Like [`Peers::ask_all`], but returns the run with each outcome.
     pub async fn ask_all_by_run<M: PeerMessage>(&self, message: &M) -> Vec<(Run, Outcome<M>)> {
         let runs = self.other_runs();
-        let replies = self.ask_each(runs.clone(), message, ASK_ALL_TIMEOUT).await;
+        let replies = self.ask_each(runs.clone(), message).await;
         let outcomes = replies.into_iter().map(M::Reply::decode);
         runs.into_iter().zip(outcomes).collect()
     }
 
     /// Sends a message to each of these runs, and returns their replies. A timeout yields [`Reply::Failed`].
-    async fn ask_each(
-        &self,
-        runs: Vec<Run>,
-        message: &dyn Encode,
-        time_limit: Duration,
-    ) -> Vec<Reply> {
-        let ask = |run| timeout(time_limit, self.ask_run(run, message));
+    async fn ask_each(&self, runs: Vec<Run>, message: &dyn Encode) -> Vec<Reply> {
+        let ask = |run| timeout(ASK_ALL_TIMEOUT, self.ask_run(run, message));
         let replies = join_all(runs.into_iter().map(ask)).await.into_iter();
         let received = replies.map(|reply| reply.ok().and_then(Result::ok));
         received

@@ -13,7 +13,7 @@ use crate::nick;
 
 /// The stored affiliation of a registration that awaits an admin's approval (§9.9).
 const PENDING: &str = "pending";
-/// Marks a mute among the stored hats. It is no valid URI of a hat, and Eider 0.3 keeps it without showing it.
+/// Marks a mute among the stored hats. It is no valid URI of a hat.
 const MUTED: &str = "muted";
 
 /// A room's record of an account or a domain.

@@ -178,7 +178,6 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
         Error::BadUses(max) | Error::BadValidity(max) => {
             Problem::input(texts.bad_number.with("number", max))
         }
-        Error::Upgrading => Problem::unavailable(texts, &Error::Upgrading),
         Error::BadName => Problem::input(&texts.bad_name),
         Error::NameTaken | Error::NameHasRights => Problem::input(&texts.name_taken),
         Error::ShortPassword(minimum) => {

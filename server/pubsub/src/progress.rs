@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 
 /// The subscribers who have been notified.
 ///
-/// It is stored as one JID per line, with `up_to` first. Eider 0.1 reads the whole text as one JID. It still continues after
-/// `up_to`, because a line break sorts before every character of a JID.
+/// It is stored as one JID per line, with `up_to` first.
 pub(crate) struct Progress<'a> {
     /// This JID and all that sort before it have been notified.
     pub up_to: &'a str,

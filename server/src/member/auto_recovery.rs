@@ -2,7 +2,7 @@
 //!
 //! Members that hold a lease renew the heartbeat in the database, and members that wait to join watch it. If it stops for
 //! `auto_recover_seconds`, a new cluster replaces the lost one. Recovery is *armed* unless the heartbeat shows an *obstacle*,
-//! such as a member of an older version. A *pin* is an operator's assignment of a slot to a member.
+//! such as an unidentified database. A *pin* is an operator's assignment of a slot to a member.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -20,7 +20,7 @@ use eider_base::byte_stream::Interrupted;
 use eider_base::slots::{NOBODY, Run, Slot, View};
 use eider_c2s::bind;
 use eider_cluster::{Link, RelayEnd, WireEnd};
-use eider_core::peers::{BindingGuard, FeatureLevel};
+use eider_core::peers::BindingGuard;
 use eider_core::sessions::control::StreamForwarder;
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Authenticated, Home, Transport, handover_after_failure, split_handover};
@@ -165,8 +165,7 @@ impl Member {
     /// The state with which a stream follows its session after the link to its home was lost. `None` if it cannot.
     fn state_for_next_home(&self, sent: &Sent, stream: Interrupted) -> Option<Bytes> {
         // In a partition the home keeps its slots, and the client reaches it sooner through another member.
-        let is_partition = self.election.get()?.is_partitioned_from(sent.home);
-        if is_partition || !self.peers.all_support(FeatureLevel::V0_6) {
+        if self.election.get()?.is_partitioned_from(sent.home) {
             return None;
         }
         handover_after_failure(&sent.state, stream, ARRIVAL_TIMEOUT)

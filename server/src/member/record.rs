@@ -95,7 +95,7 @@ pub(super) fn key(member: MemberId) -> Vec<u8> {
     format!("m/{member}").into_bytes()
 }
 
-/// A member's encoded record, if its run is alive and its version publishes one.
+/// A member's encoded record, if its run is alive and has published one.
 pub(super) fn stored(store: &Store, member: MemberId) -> Option<Versioned> {
     let (entry, _) = store.get(&key(member)).ok()?;
     entry.filter(|entry| !entry.orphaned)
@@ -269,10 +269,6 @@ impl OwnRecord {
                 spreads: config.cluster.spread,
                 takes: self.takes_slots_from <= Instant::now(),
                 takes_vote: true,
-                // Every supported version has these capabilities. They remain because the API shows them.
-                domains: true,
-                sasl2: true,
-                avoids_gaps: true,
                 level: Some(FeatureLevel::CURRENT.0),
                 client_address: config
                     .cluster
@@ -357,9 +353,9 @@ mod tests {
                 ..MemberDetails::default()
             })
         };
-        assert_eq!(level(4), None);
-        assert_eq!(level(5), Some(FeatureLevel(5)));
+        assert_eq!(level(5), None);
         assert_eq!(level(6), Some(FeatureLevel(6)));
+        assert_eq!(level(7), Some(FeatureLevel(7)));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use eider_admin::commands::Answers;
 use eider_base::tasks;
 use eider_cluster::{KeeperElection, Rebalancer};
-use eider_core::peers::{FeatureLevel, SHORT_TIMEOUT, messages};
+use eider_core::peers::{SHORT_TIMEOUT, messages};
 use raft_store::Store;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -126,7 +126,7 @@ impl Member {
 
     /// Lets the other members keep their caches when this run is gone. They must know that before they see it go.
     async fn announce_clean_exit(&self, rebalancer: &Rebalancer) {
-        if self.peers.all_support(FeatureLevel::V0_6) && !rebalancer.staying().is_empty() {
+        if !rebalancer.staying().is_empty() {
             let _ = timeout(SHORT_TIMEOUT, self.peers.ask_all(&messages::CleanExit {})).await;
         }
     }

@@ -1,7 +1,7 @@
 //! Keeps this version from running beside a member that is older than the previous release.
 //!
-//! `Members::open` refuses while the database still has such a member's schema. On a migrated database, and for 0.4.0, which has
-//! the schema of 0.5.0, only the member's record in the Raft store shows its version.
+//! `Members::open` refuses while the database still has such a member's schema. On a migrated database, only the member's
+//! record in the Raft store shows its version.
 //!
 //! A record belongs to the run that wrote it, so it is orphaned when that run is declared dead.
 

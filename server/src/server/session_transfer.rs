@@ -126,7 +126,7 @@ pub(crate) async fn give_away(
     stop_closed_slots(parts, &closed).await;
     moves.retain(|slot, _| closed.contains(slot));
     let (undelivered, ()) = tokio::join!(
-        delivery::deliver(parts, mirrors, &moves, &departure),
+        delivery::deliver(&parts.sessions.peers, mirrors, &moves, &departure),
         finish_writes(parts, &closed)
     );
     Pause::SessionsSaved.sleep().await;

@@ -40,7 +40,7 @@ pub enum Error {
     /// A running cluster member, named by its id or address, is too old for a rolling upgrade to this version.
     #[error(
         "a running cluster member ({0}) is too old to run beside this version: a rolling upgrade cannot skip a \
-         release, so first upgrade every member to 0.5.0, or stop all members and then start this version"
+         release, so first upgrade every member to 0.6.0, or stop all members and then start this version"
     )]
     UnsupportedMember(String),
     /// Not executed: anything else (disk full, a refused statement, a bad path).

@@ -206,7 +206,6 @@ pub(crate) fn stanza_error(error: &Error) -> StanzaError {
         Error::NotAllowed => StanzaError::new(StanzaCondition::Forbidden),
         Error::TooMany(_) => StanzaError::over("invitations").kind(ErrorType::Wait),
         Error::NameTaken | Error::NameHasRights => StanzaError::new(StanzaCondition::Conflict),
-        Error::Upgrading => StanzaError::new(StanzaCondition::FeatureNotImplemented),
         Error::BadName
         | Error::ShortPassword(_)
         | Error::BadPassword(_)

@@ -4,8 +4,7 @@
 //! it, which is its *credit*. Opening a channel grants the peer `CHANNEL_BYTES` (4 MiB), and the reader returns credit whenever
 //! it has read a quarter of that. Each frame has a six-byte header, which uses credit too.
 //!
-//! Two members normally have two connections, which `network.streams` counts. A *traffic* channel gets a third, if both sides
-//! offer it by opening the channel with `traffic_channel`.
+//! Two members normally have two connections, which `network.streams` counts. A *traffic* channel gets a third.
 //!
 //! An `Incarnation` is the number of a run, and increases with each restart. `runs_over` sets each peer's oldest valid run, so
 //! that all earlier ones count as dead.
@@ -336,16 +335,4 @@ async fn idle_connections_carry_only_keepalives() {
     let frames = *received.lock() / Control::Pong(0).frame().len();
     assert!((437..=443).contains(&frames), "{frames}");
     exchange(&mut near, &mut far).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn traffic_shares_the_connection_if_the_peer_makes_no_offer() {
-    let (network, a, b) = two_nodes(1);
-    let (mut near, mut far) = tokio::join!(
-        open_for_traffic(&a, B, RUN_OF_A),
-        open(&b, "stanzas", A, RUN_OF_B)
-    );
-    exchange(&mut near, &mut far).await;
-    sleep(SECOND).await;
-    assert_eq!(network.streams(A, B), 2);
 }

@@ -283,9 +283,6 @@ pub fn check_archive(
         .iter()
         .any(|(problem, ..)| problem.starts_with(&subject));
     let mut findings = match reply {
-        // An archive database reports the schema version 0. Any other version comes from an Eider 0.2.0 server, which describes
-        // the main database instead.
-        Ok(info) if info.schema_version != 0 => Vec::new(),
         Ok(info) => check(&info, standby),
         Err(_) if is_reported => Vec::new(),
         Err(failure) => vec![ENGINE.finding(&[

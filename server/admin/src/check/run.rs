@@ -83,7 +83,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default();
     let seconds = seconds.as_secs().cast_signed();
     findings.extend(listeners::check(config, running, seconds).await);
-    // The request fails if the server has just stopped, or runs an older version.
+    // The request fails if the server has just stopped.
     let (host, after, limit) = (None, None, None);
     let all = CertificateList { host, after, limit };
     let presented = if running {
@@ -154,7 +154,7 @@ async fn service_findings(
     findings.extend(super::backlogs::check(server, others).await);
     findings.extend(super::spam::check(server, config).await);
     let (host, after, limit) = (None, None, None);
-    // Without an answer, the server has just stopped, or is of an older version.
+    // Without an answer, the server has just stopped.
     let all = server.call(HookList { host, after, limit }).await;
     let all = all.unwrap_or_default();
     findings.extend(hooks::check(&all));
@@ -163,7 +163,7 @@ async fn service_findings(
 }
 
 async fn call_findings(server: &dyn Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
-    // Without an answer, the server has just stopped, or is of an older version.
+    // Without an answer, the server has just stopped.
     let Ok(info) = server.call(CallsShow {}).await else {
         return Vec::new();
     };
@@ -271,7 +271,7 @@ async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding>
         .collect();
     findings.extend(database::check_accounts(&empty, &disabled));
     findings.extend(super::tokens::check(server).await);
-    // Without an answer, the server has just stopped, or is of an older version.
+    // Without an answer, the server has just stopped.
     let hosts = server.call(MechanismList { host: None }).await;
     findings.extend(hosts.iter().flatten().filter_map(logins::check_keys));
     findings

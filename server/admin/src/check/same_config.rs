@@ -58,14 +58,10 @@ struct Member<'a> {
 
 /// Compares the members' self-descriptions.
 pub fn check(status: &ClusterStatus) -> Vec<Finding> {
-    // A member without a self-description is reported as running an older version.
-    let fallback = MemberDetails {
-        version: "older".to_owned(),
-        ..MemberDetails::default()
-    };
-    let member = |member| describe_member(member, &status.member, &fallback);
+    // A member that is starting has not described itself yet.
+    let member = |member| describe_member(member, &status.member);
     let up = status.members.iter().filter(|member| member.up);
-    let all: Vec<_> = up.map(member).collect();
+    let all: Vec<_> = up.filter_map(member).collect();
     let mut findings = versions(&all);
     findings.extend(clocks(&all));
     // Other versions have other options, so their configurations cannot be compared.
@@ -82,22 +78,18 @@ pub fn check(status: &ClusterStatus) -> Vec<Finding> {
     findings
 }
 
-fn describe_member<'a>(
-    member: &'a ClusterMember,
-    own: &str,
-    fallback: &'a MemberDetails,
-) -> Member<'a> {
+fn describe_member<'a>(member: &'a ClusterMember, own: &str) -> Option<Member<'a>> {
     let is_local = member.member == own;
     let name = if is_local {
         "this member".to_owned()
     } else {
         format!("the member {} ({})", member.member, member.address)
     };
-    Member {
+    Some(Member {
         name,
         is_local,
-        about: member.about.as_ref().unwrap_or(fallback),
-    }
+        about: member.about.as_ref()?,
+    })
 }
 
 /// The majority's value, and the names of the other members grouped by their value. In a tie, the local member's value wins.
@@ -322,12 +314,11 @@ mod tests {
         let (old, new) = (one("1.0"), one("1.1"));
         let expected = ["the version of the member c (c:1) is 1.1, but the other members run 1.0"];
         assert_eq!(found(vec![old.clone(), old.clone(), new]), expected);
-        let expected = [
-            "the version of the member b (b:1) and the member c (c:1) is older, but the other members run 1.0",
-        ];
-        assert_eq!(
-            found(vec![old.clone(), None, None, old.clone(), old]),
-            expected
-        );
+    }
+
+    #[test]
+    fn a_member_that_is_starting_is_not_compared() {
+        let described = || Some(about("1.0", "7", Some("2026"), 0));
+        assert!(found(vec![described(), None, described()]).is_empty());
     }
 }

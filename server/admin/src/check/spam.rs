@@ -28,7 +28,7 @@ pub(super) async fn check(server: &dyn Server, config: &Config) -> Vec<Finding> 
         let request = UserStrangers {
             host: host.name.clone(),
         };
-        // Without an answer, the server has just stopped, or is of an older version.
+        // Without an answer, the server has just stopped.
         let counts = server.call(request).await.unwrap_or_default();
         if counts.iter().map(|one| one.strangers).sum::<u64>() >= limit {
             findings.push(SHARED_LIMIT.finding(&[("host", &host.name)]));

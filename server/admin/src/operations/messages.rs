@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use eider_config::{Config, Feature};
 use eider_core::account::changes::Account;
 use eider_core::messages::recent::RecentMessages;
-use eider_core::peers::FeatureLevel;
 use eider_storage::{AccountId, Timestamp};
 use eider_xep::pep::token;
 use eider_xmpp::element::Element;
@@ -81,10 +80,6 @@ impl Operation for MessageSend {
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.from.as_deref().unwrap_or(&self.to)]
-    }
-
-    fn needed_level(&self) -> Option<FeatureLevel> {
-        (self.data.is_some() || self.describes_attachment()).then_some(FeatureLevel::V0_6)
     }
 
     /// It runs on the home of the room, or else of the sending account, or else of the recipient.

@@ -4,7 +4,6 @@
 //! limits that the operator has set.
 
 use eider_base::clock;
-use eider_core::peers::FeatureLevel;
 use eider_storage::{CreditEntry, QuotaKind, UNLIMITED_BYTES};
 use eider_xep::file_proxy::usage::month;
 use serde::{Deserialize, Serialize};
@@ -93,12 +92,9 @@ pub(crate) fn is_valid_reference(reference: &str) -> bool {
 /// # Errors
 /// `Usage` if it is no size, or too large.
 pub fn parse_size(text: &str) -> Result<i64, Failure> {
-    match eider_config::parse_size(text) {
+    match eider_base::units::parse_size(text) {
         Ok(bytes) if bytes <= SIZE_MAX => Ok(bytes.cast_signed()),
         Ok(_) => Err(Failure::usage(format!("{text:?} is more than 1024 TiB"))),
-        Err(_) if text.contains(['.', ',']) => Err(Failure::usage(format!(
-            "{text:?} must be a whole number; for example, write 1.5 GB as 1500 MB"
-        ))),
         Err(problem) => Err(Failure::usage(format!("{text:?} {problem}"))),
     }
 }
@@ -113,16 +109,6 @@ fn parse_quota(text: &str) -> Result<Option<u64>, Failure> {
             Err(failure) => Err(failure.hint("write a size, `unlimited` or `default`")),
         },
     }
-}
-
-/// A member of version 0.5.0 would not charge a credit, and would evict files by the quota of the configuration.
-fn require_upgraded_members(context: &Context) -> Result<(), Failure> {
-    let accounts = context.accounts();
-    if accounts.sessions.peers.all_support(FeatureLevel::V0_6) {
-        return Ok(());
-    }
-    let what = "quotas for one account need version 0.6.0 or later on every member of the cluster";
-    Err(Failure::new(FailureKind::Failed, what).hint("finish the upgrade, and try again"))
 }
 
 async fn show(context: &Context, address: &str) -> Result<QuotaInfo, Failure> {
@@ -186,9 +172,6 @@ impl Operation for QuotaSet {
         if let Some(text) = &self.transfer {
             changes.push((QuotaKind::Transfer, parse_quota(text)?));
         }
-        if changes.iter().any(|(_, bytes)| bytes.is_some()) {
-            require_upgraded_members(context)?;
-        }
 
         let account = context.account(&self.account)?;
         let id = context.account_id(&account).await?;
@@ -223,7 +206,6 @@ impl Operation for CreditAdd {
             let what = "a credit can change by at most 1024 TiB at once";
             return Err(Failure::usage(what));
         }
-        require_upgraded_members(context)?;
 
         let (storage, account) = (context.storage(), context.account(&self.account)?);
         let id = context.account_id(&account).await?;

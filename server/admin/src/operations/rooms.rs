@@ -9,7 +9,6 @@ use eider_config::{Config, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::conversations;
 use eider_core::hooks::room_members;
-use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
 use eider_muc::RoomConfig;
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
@@ -234,10 +233,6 @@ impl Operation for RoomCreate {
         .success("The room was created.");
     concerns!(room, owner);
 
-    fn needed_level(&self) -> Option<FeatureLevel> {
-        self.data.is_some().then_some(FeatureLevel::V0_6)
-    }
-
     fn audit(&self) -> Value {
         let mut arguments =
             audited_change(&self.room, &self.fields, &self.affiliations, self.subscribe);
@@ -292,10 +287,6 @@ impl Operation for RoomSet {
         .title("Change room")
         .success("The room was changed.");
     concerns!(room);
-
-    fn needed_level(&self) -> Option<FeatureLevel> {
-        self.data.is_some().then_some(FeatureLevel::V0_6)
-    }
 
     fn audit(&self) -> Value {
         let mut arguments =

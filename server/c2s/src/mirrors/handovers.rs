@@ -9,13 +9,12 @@ use eider_base::slots::{Run, Slot, Slots};
 use eider_core::peers::messages::{DepartedSession, Handover};
 use tokio::time::Instant;
 
-/// Copies are dropped after this time even if no home has reported them as outdated, which version 0.5 never does.
+/// Copies are dropped after this time even if no home has reported them as outdated.
 const RETENTION: Duration = Duration::from_secs(600);
 
 /// The sessions from a slot's latest move.
 pub(super) struct HeldSlot {
     pub from: Run,
-    /// `NOBODY` if the copies are only those of anonymous sessions, and the others are in the database.
     pub next_home: Run,
     /// The revision of the slot table at which `from` got the slot. A later move has a higher one, and replaces this entry.
     pub epoch: u64,

@@ -7,7 +7,6 @@
 
 use bytes::Bytes;
 use eider_base::byte_stream::{InputPosition, Mark};
-use eider_core::peers::FeatureLevel;
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Continuation, MovedSession};
 use eider_storage::Timestamp;
@@ -30,10 +29,7 @@ impl Session {
     /// Ends the pending output with a mark. Returns false if the stream cannot follow the session, and so gets none.
     pub(super) fn mark_output(&mut self) -> bool {
         let is_forwarded = (self.stream.as_ref()).is_some_and(|stream| stream.can_give_back());
-        if !is_forwarded
-            || self.mirrored.is_none()
-            || !self.parts.sessions.peers.all_support(FeatureLevel::V0_6)
-        {
+        if !is_forwarded || self.mirrored.is_none() {
             return false;
         }
         let Some(input) = self.note_handled_input() else {

@@ -27,7 +27,7 @@ pub struct Schedule {
 
 impl Schedule {
     /// Finds this database's backups. Unless it is doubtful, deletes those beyond the newest `keep`, which makes room after
-    /// `keep` was lowered. Without `conditions`, which a server of an older version does not report, none counts as its own.
+    /// `keep` was lowered. Without `conditions`, none counts as its own.
     pub fn begin(
         directory: &Path,
         name: &str,

@@ -21,7 +21,7 @@ pub struct Heartbeat {
     pub(super) cluster: [u8; 16],
     /// Counts up, so that each renewal changes the record.
     renewals: u64,
-    /// Whether all members support automatic recovery. Earlier releases stored false beside a member older than 0.3.0.
+    /// Always written as true. Version 0.6.0 recovers no cluster otherwise.
     is_supported: bool,
     /// The PostgreSQL database that the cluster uses. A recovery compares it with its own, to detect a copy.
     database: DatabaseIdentity,
@@ -62,8 +62,6 @@ pub struct Recovered {
 pub enum RecoveryObstacle {
     #[error("the cluster has not run with cluster.auto_recover")]
     NoHeartbeat,
-    #[error("not all members are known to run version 0.3.0 or later")]
-    OlderMember,
     #[error("cluster.join_secret is not the one that the cluster used")]
     OtherSecret,
     #[error("the database does not report its system identifier and timeline")]
@@ -95,10 +93,8 @@ impl Heartbeat {
 
     /// Why no member could recover this cluster. `None` if automatic recovery is armed.
     pub fn obstacle(&self) -> Option<RecoveryObstacle> {
-        if self.database.system == 0 || self.database.timeline == 0 {
-            return Some(RecoveryObstacle::UnknownDatabase);
-        }
-        (!self.is_supported).then_some(RecoveryObstacle::OlderMember)
+        let is_unknown = self.database.system == 0 || self.database.timeline == 0;
+        is_unknown.then_some(RecoveryObstacle::UnknownDatabase)
     }
 
     /// Why a member with this database and join secret must not recover this cluster.
@@ -275,10 +271,6 @@ mod tests {
         assert_eq!(
             obstacle(|h| h.secret_digest.push(0)),
             Some(RecoveryObstacle::OtherSecret)
-        );
-        assert_eq!(
-            obstacle(|h| h.is_supported = false),
-            Some(RecoveryObstacle::OlderMember)
         );
     }
 

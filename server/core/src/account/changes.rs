@@ -199,7 +199,7 @@ impl From<ChangeError> for Error {
             ChangeError::Exists(account) => Error::Exists(account),
             ChangeError::Missing(account) => Error::Missing(account),
             ChangeError::Password(why) => Error::Password(why),
-            // Older members must be able to decode this error, so `HostFull` has no variant of its own and is sent as text.
+            // Version 0.6.0 must be able to decode this error, so `HostFull` has no variant of its own and is sent as text.
             ChangeError::Failed(why) if why == Error::HostFull.to_string() => Error::HostFull,
             ChangeError::Failed(why) => Error::Failed(why),
             ChangeError::Unavailable(why) => eider_storage::Error::Unavailable(why).into(),

@@ -36,7 +36,6 @@ use self::newcomer::Newcomer;
 pub use self::own::{Allowance, LinkRequest};
 use crate::account::changes::{self, Account, AccountChanges, Change, Mark};
 use crate::account::profile;
-use crate::peers::FeatureLevel;
 
 /// The creator of the link that a new server prints for its first account.
 pub const FIRST_LINK_CREATOR: &str = "first start";
@@ -106,11 +105,6 @@ pub enum Error {
     /// The validity is not between one hour and this maximum.
     #[error("the validity must be between 1 and {0} hours")]
     BadValidity(u32),
-    /// An older member would end the link at its first use.
-    #[error(
-        "a link for several people cannot have an inviter until all cluster members are upgraded"
-    )]
-    Upgrading,
     /// The name is not a valid localpart.
     #[error("this is not a valid user name")]
     BadName,
@@ -233,9 +227,6 @@ impl Invitations {
         if !is_enabled(&config, new.host, new.kind) {
             return Err(Error::NotAllowed);
         }
-        if terms.extra_uses > 0 && new.inviter.is_some() && !self.supports_several_invitees() {
-            return Err(Error::Upgrading);
-        }
         let named = new.name.map(|name| address(name, new.host)).transpose()?;
         if let Some(named) = &named {
             Account::of(named).check_is_local(&config)?;
@@ -286,11 +277,6 @@ impl Invitations {
         let (id, kind, inviter) = (&record.id, record.kind, record.inviter.as_deref());
         tracing::info!(id, ?kind, inviter, "invitation created");
         Ok(with_token(&config, record, &token))
-    }
-
-    /// Whether a link with an inviter may have several uses.
-    fn supports_several_invitees(&self) -> bool {
-        self.changes.sessions.peers.all_support(FeatureLevel::V0_6)
     }
 
     /// Checks the name that an administrator has chosen for an invitee.

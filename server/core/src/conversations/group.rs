@@ -10,7 +10,7 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 
 use crate::added_by::AddedBy;
-use crate::peers::{FeatureLevel, messages};
+use crate::peers::messages;
 use crate::sessions::Sessions;
 use crate::sessions::mailbox::Delivery;
 
@@ -45,11 +45,11 @@ pub fn report_room(sessions: &Sessions, room: &BareJid, accounts: Vec<BareJid>) 
     let peers = &sessions.peers;
     for account in accounts {
         match peers.remote_slot(&account.to_jid()) {
-            Some(slot) if peers.all_support(FeatureLevel::V0_6) => {
+            Some(slot) => {
                 let room = room.clone();
                 peers.tell(slot, &messages::EntryChanged { account, room });
             }
-            _ => report_room_locally(sessions, room, &account),
+            None => report_room_locally(sessions, room, &account),
         }
     }
 }

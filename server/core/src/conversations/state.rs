@@ -1,9 +1,9 @@
 //! The state of a user's conversations: which she has left, muted, archived, pinned, deleted or marked unread. The list,
 //! the badge, push notifications and archive queries all ask here.
 //!
-//! The choices are three lists in the account's private XML (XEP-0049), so they are backed up, exported and erased with it. Version
-//! 0.2 reads two of them. A choice that ends with the next message names the end of the archive at that time, so a message needs
-//! no write to end it. Bookmarks add the settings of XEP-0492 and XEP-0469.
+//! The choices are three lists in the account's private XML (XEP-0049), so they are backed up, exported and erased with it.
+//! A choice that ends with the next message names the end of the archive at that time, so a message needs no write to end it.
+//! Bookmarks add the settings of XEP-0492 and XEP-0469.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -51,7 +51,7 @@ impl Definition {
     pub(super) fn all(config: &Config, added: &[Added]) -> Vec<Definition> {
         let configured = config.hooks.iter().map(|hook| Definition {
             hook: hook.clone(),
-            // A bot must not get the events that were stored for this name under another configuration, or by an older member.
+            // A bot must not get the events that were stored for this name under another configuration.
             queue: match &hook.account {
                 Some(account) => format!("{}/{account}", hook.name),
                 None => hook.name.clone(),

@@ -511,7 +511,6 @@ fn sessions(lines: &mut Lines) {
     lines.acked(messages::Reopened {
         slots: [slot(1), slot(300)].into(),
     });
-    lines.acked(messages::Anonymous { session: moving() });
     lines.acked(handover());
     lines.acked(messages::HandoverDone {
         slots: [slot(300)].into(),

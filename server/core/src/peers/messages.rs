@@ -146,18 +146,6 @@ pub struct DepartedSession {
     pub saved_json: String,
 }
 
-/// An anonymous session whose slot is moving to another member, while a member has version 0.5.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct MovingSession {
-    pub slot: Slot,
-    /// See [`SessionDescriptor::epoch`].
-    pub epoch: u64,
-    /// The id by which its stream finds it at the next home.
-    pub id: String,
-    /// The saved session.
-    pub state: String,
-}
-
 protocol::messages! {
     /// A message stanza that has passed the sender's stages of the pipeline.
     0 => Message {
@@ -328,8 +316,7 @@ protocol::messages! {
     /// The receiver delays its reply until its queue to this remote domain is half empty, which slows down a busy sender.
     38 => HalfEmpty { domain: String } -> ();
 
-    /// An anonymous session, for whichever run gets its slot.
-    39 => Anonymous { session: MovingSession } -> ();
+    // Number 39 is retired.
 
     /// An administrator lists, retries or closes a run's streams with remote servers.
     40 => Federation { #[serde(with = "payload::json")] request: payload::FederationRequest }
@@ -459,7 +446,7 @@ protocol::messages! {
     /// An IQ request that a room forwards to a client. The reply is whether its session has accepted it.
     79 => Relayed { stanza: Stanza } -> Json<bool>, route: |m| Route::by(m.stanza.from()).without_author();
 
-    /// A room's entry in an account's conversation list may have changed. It needs `FeatureLevel::V0_6`.
+    /// A room's entry in an account's conversation list may have changed.
     80 => EntryChanged { account: BareJid, room: BareJid } -> ();
 
     /// The sessions of a slot that the sender has closed, or some of them. It goes to `next_home`, and to the runs that take over

@@ -34,7 +34,7 @@ pub enum Presence {
 /// The effects of a subscription stanza for its sender: the automatic reply, and the recipient's presence to send to it.
 pub type SenderEffects = (Option<Request>, Presence);
 
-/// What an administrator does to a room.
+/// What an administrator does to a room. Only version 0.6.0 sends `Set` and `Subscribe`, which `Mute` includes.
 #[derive(Serialize, Deserialize)]
 pub enum Order {
     /// Destroys it: until when its name is reserved (in Unix microseconds), the alternative address, and the reason.
@@ -56,7 +56,7 @@ pub enum Order {
         subscriptions: Vec<(String, Option<String>)>,
         mutes: Vec<(String, bool)>,
     },
-    /// Like `Mute`, and also replaces the room's JSON. It needs `FeatureLevel::V0_6`.
+    /// Like `Mute`, and also replaces the room's JSON.
     Data {
         fields: Vec<(String, String)>,
         affiliations: Vec<(String, String)>,

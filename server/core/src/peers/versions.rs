@@ -9,10 +9,9 @@ use super::Peers;
 pub struct FeatureLevel(pub u32);
 
 impl FeatureLevel {
-    pub const V0_5: Self = Self(5);
     pub const V0_6: Self = Self(6);
     /// The oldest version that can run beside this one: the previous release.
-    pub const OLDEST: Self = Self::V0_5;
+    pub const OLDEST: Self = Self::V0_6;
     /// The level of this binary. It rises only with a new message or format.
     pub const CURRENT: Self = Self::V0_6;
 }

@@ -68,19 +68,11 @@ impl From<RoomOrder> for Order {
                 mutes: change.mutes,
                 data: change.data.unwrap_or_default(),
             },
-            RoomOrder::Set(change) if !change.mutes.is_empty() => Order::Mute {
+            RoomOrder::Set(change) => Order::Mute {
                 fields: change.fields,
                 affiliations: change.affiliations,
                 subscriptions: change.subscriptions,
                 mutes: change.mutes,
-            },
-            RoomOrder::Set(change) if change.subscriptions.is_empty() => {
-                Order::Set(change.fields, change.affiliations)
-            }
-            RoomOrder::Set(change) => Order::Subscribe {
-                fields: change.fields,
-                affiliations: change.affiliations,
-                subscriptions: change.subscriptions,
             },
         }
     }

@@ -13,20 +13,13 @@ use super::Push;
 use super::devices::Device;
 use super::select::Wake;
 use super::summary::{Answered, CALL_ID_MAX, MessageDetails, Proposal, Summary};
-use crate::peers::FeatureLevel;
 
 impl Push {
-    /// Version 0.5.0 would announce an answered call as missed.
-    fn knows_answers(&self) -> bool {
-        self.sessions.peers.all_support(FeatureLevel::V0_6)
-    }
-
     /// Whether a device that is sent this notification needs another one if nobody answers or hangs up.
     pub(super) fn follows_call(&self, device: &Device, sent: &Summary) -> bool {
         sent.is_ringing(eider_base::clock::timestamp())
             && sent.is_between_two()
             && device.replaces_calls()
-            && self.knows_answers()
     }
 
     /// Ends the ringing on the devices of `client`'s account, because `client` has answered the call `id` from `caller`.
@@ -42,7 +35,7 @@ impl Push {
         };
         // Dino sends a second rejection to its own account.
         let is_copy = caller.as_str() == client.bare_str();
-        if is_copy || id.len() > CALL_ID_MAX || !self.knows_answers() {
+        if is_copy || id.len() > CALL_ID_MAX {
             return;
         }
 

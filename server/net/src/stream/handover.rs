@@ -77,7 +77,7 @@ pub struct MovedSession {
     pub is_resumable: bool,
     /// Whether the client has declared itself inactive (XEP-0352).
     pub is_inactive: bool,
-    /// `None` for an anonymous user, and from version 0.5. The stream then cannot follow its session after a failover.
+    /// `None` for an anonymous user. The stream then cannot follow its session after a failover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub continuation: Option<Box<Continuation>>,
 }

@@ -4,10 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::slots::{NOBODY, Slots};
+use eider_base::slots::Slots;
 use eider_c2s::mirrors::Mirrors;
-use eider_core::peers::messages::DepartedSession;
-use eider_core::peers::{FeatureLevel, Handle, Peers, Receipt, Source, messages};
+use eider_core::peers::{Handle, Peers, Receipt, Source, messages};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::control::Control;
 use tokio::time::sleep;
@@ -42,9 +41,7 @@ pub(crate) async fn finish_handover(
 ) {
     sleep(2 * RENEWAL_TIME).await;
     mirrors.finish_handover(&slots, revision);
-    if peers.all_support(FeatureLevel::V0_6) {
-        peers.notify_all(|| Some(messages::HandoverDone { slots, revision }));
-    }
+    peers.notify_all(|| Some(messages::HandoverDone { slots, revision }));
 }
 
 impl Handle<Dispatcher> for messages::Mirror {
@@ -80,25 +77,6 @@ impl Handle<Dispatcher> for messages::Handover {
 impl Handle<Dispatcher> for messages::HandoverDone {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         (dispatcher.mirrors).finish_handover(&self.slots, self.revision);
-        receipt.done();
-    }
-}
-
-impl Handle<Dispatcher> for messages::Anonymous {
-    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let session = DepartedSession {
-            key: 0,
-            id: self.session.id,
-            account: None,
-            saved_json: self.session.state,
-        };
-        let handover = messages::Handover {
-            slot: self.session.slot,
-            epoch: self.session.epoch,
-            next_home: NOBODY,
-            sessions: vec![session],
-        };
-        dispatcher.mirrors.hold(source.run, handover);
         receipt.done();
     }
 }

@@ -1,52 +1,29 @@
 //! Sends the last copies of moving sessions to the members that need them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use eider_base::slots::{NOBODY, Slot, Slots};
 use eider_c2s::mirrors::Mirrors;
-use eider_c2s::saved::Saved;
-use eider_c2s::session::SessionParts;
 use eider_cluster::{Destination, Moves};
-use eider_core::peers::messages::{self, DepartedSession, Handover, MovingSession};
-use eider_core::peers::{FeatureLevel, Peers};
+use eider_core::peers::Peers;
+use eider_core::peers::messages::{DepartedSession, Handover};
 use eider_core::sessions::control::Departure;
-use eider_storage::AccountId;
-use futures_util::future::{BoxFuture, join_all};
-use tokio::time::sleep;
+use futures_util::future::BoxFuture;
 
 use super::STEP_TIMEOUT;
 
 /// The most sessions in one message. A host that is kept together can have all of them in one slot.
 const MESSAGE_SESSIONS_MAX: usize = 128;
-const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Sends the sessions that have stopped for a move, and then lets their streams follow. Returns the slots that must stay.
 pub(super) async fn deliver(
-    parts: &SessionParts,
+    peers: &Peers,
     mirrors: &Mirrors,
     moves: &Moves,
     departure: &Departure,
 ) -> Slots {
     let _delivered = departure.delivered.clone().drop_guard();
     let sessions = std::mem::take(&mut *departure.sessions.lock());
-    let peers = &parts.sessions.peers;
-    if peers.all_support(FeatureLevel::V0_6) {
-        return send_copies(peers, mirrors, moves, sessions).await;
-    }
-
-    let storing = sessions
-        .into_iter()
-        .map(|(slot, session)| store_for_version_0_5(parts, slot, session));
-    join_all(storing).await.into_iter().flatten().collect()
-}
-
-async fn send_copies(
-    peers: &Peers,
-    mirrors: &Mirrors,
-    moves: &Moves,
-    sessions: Vec<(Slot, DepartedSession)>,
-) -> Slots {
     let mut by_slot = BTreeMap::<Slot, Vec<DepartedSession>>::new();
     for (slot, session) in sessions {
         by_slot.entry(slot).or_default().push(session);
@@ -99,35 +76,4 @@ fn send(
         }
     }
     (!peers.is_own(destination.home)).then(|| peers.hand_over(handover, STEP_TIMEOUT))
-}
-
-/// Version 0.5 expects a moving session in the database. An anonymous one has no row there, and is sent to all members. Returns
-/// the slot if it must stay.
-async fn store_for_version_0_5(
-    parts: &SessionParts,
-    slot: Slot,
-    session: DepartedSession,
-) -> Option<Slot> {
-    let peers = &parts.sessions.peers;
-    let Some(account) = session.account else {
-        let session = MovingSession {
-            slot,
-            epoch: peers.epoch_of_slot(slot),
-            id: session.id,
-            state: session.saved_json,
-        };
-        let message = messages::Anonymous { session };
-        let is_confirmed = peers.send_to_all_confirmed(&message).await;
-        return (!is_confirmed).then_some(slot);
-    };
-
-    // No member could open the slot without the database either, and the session keeps its mirror meanwhile.
-    let saved = Saved::parse(session.saved_json.as_bytes())?;
-    while !(parts.saver)
-        .save(saved.stored(session.id.clone(), AccountId(account))?)
-        .await
-    {
-        sleep(RETRY_DELAY).await;
-    }
-    None
 }

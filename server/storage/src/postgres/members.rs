@@ -34,9 +34,9 @@ const ANNOUNCEMENT_LIFETIME: &str = "2 minutes";
 const ANNOUNCEMENTS_MAX: i64 = 100;
 /// The number of rows that [`Members::meta_page`] reads.
 const META_PAGE_ROWS: i64 = 100;
-/// The schema of 0.5.0, the oldest version that can run beside this one. Version 0.4.0 has the same schema, so only the feature
-/// level in its member record keeps it out (`server/src/member/unsupported.rs`).
-const OLDEST_RUNNING_SCHEMA: i64 = 45;
+/// The schema of 0.6.0, the oldest version that can run beside this one. In a database that is already migrated, only the feature
+/// level in its record keeps an older member out (`server/src/member/unsupported.rs`).
+const OLDEST_RUNNING_SCHEMA: i64 = 47;
 
 /// The cluster's records in PostgreSQL: its live runs, its members' addresses, and the founding record. That record also names
 /// the member that may create (*found*) the cluster.

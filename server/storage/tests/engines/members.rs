@@ -360,11 +360,11 @@ async fn an_old_schema_is_migrated_only_once_its_members_have_stopped() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_schema_of_0_3_0_is_not_migrated_beside_its_members() {
+async fn the_schema_of_0_5_0_is_not_migrated_beside_its_members() {
     let server = server();
     let old = open(&server, FIRST).await;
-    // Schema 43 counts as that of 0.3.0. Only the recorded version matters, and 0.5.0 is the oldest that may run beside this one.
-    let downgrade = "DELETE FROM schema_migration WHERE version > 43";
+    // Schema 45 counts as that of 0.5.0. Only the recorded version matters, and 0.6.0 is the oldest that may run beside this one.
+    let downgrade = "DELETE FROM schema_migration WHERE version > 45";
     server.sql("eider", downgrade).expect("downgrades");
     let refused = Members::open(&config(&server, "eider")).await.err();
     assert!(

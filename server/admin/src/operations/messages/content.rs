@@ -46,7 +46,7 @@ fn is_reserved(child: &Element) -> bool {
 }
 
 impl MessageSend {
-    pub(super) fn describes_attachment(&self) -> bool {
+    fn describes_attachment(&self) -> bool {
         self.attachment_name.is_some()
             || self.attachment_type.is_some()
             || self.attachment_size.is_some()

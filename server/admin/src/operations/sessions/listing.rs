@@ -11,7 +11,7 @@ use eider_core::sessions::{SessionHandle, Sessions};
 
 use crate::operations::Context;
 
-/// Labels the progress reply that names the members missing from a result. Older versions would reject a new kind of reply.
+/// Labels the progress reply that names the members missing from a result. Version 0.6.0 would reject a new kind of reply.
 pub const SILENT_MEMBERS: &str = "cluster members that did not answer";
 
 /// The sessions of one account (bare JID) on all members that answer, ordered by JID.

@@ -122,13 +122,8 @@ impl Invitations {
             .invitation_places_left(id, limit, clock::timestamp())
             .await?;
 
-        let uses_max = if self.supports_several_invitees() {
-            USES_MAX
-        } else {
-            1
-        };
         Ok(Allowance {
-            uses: places.min(uses_max),
+            uses: places.min(USES_MAX),
             valid_hours: config.invitations.valid_hours,
         })
     }

@@ -9,8 +9,8 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
 use crate::peers::messages::{
-    DepartedSession, Handover, MirrorState, MirrorUpdate, MovingSession, PaidPositions,
-    PossibleResend, SenderCopy, SentStanza, SessionDescriptor,
+    DepartedSession, Handover, MirrorState, MirrorUpdate, PaidPositions, PossibleResend,
+    SenderCopy, SentStanza, SessionDescriptor,
 };
 use crate::peers::payload::*;
 
@@ -110,16 +110,6 @@ pub fn handover() -> Handover {
         epoch: 2,
         next_home: 3,
         sessions: vec![session],
-    }
-}
-
-/// An anonymous session that moves to another member with its slot.
-pub fn moving() -> MovingSession {
-    MovingSession {
-        slot: slot(300),
-        epoch: 2,
-        id: "id".into(),
-        state: "{}".into(),
     }
 }
 
