@@ -16,9 +16,6 @@ use eider_tests::scripts::client::{Client, Transport};
 const ANNA: (&str, &str) = ("anna", "long-enough");
 /// A query for the oldest 20 messages of the account's archive.
 const HISTORY: &str = "<query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><max>20</max></set></query>";
-/// The statements that version 0.1.0 runs when it starts. That version cannot read archive databases, so a trigger in the main
-/// database refuses the insert while any owner is assigned to one.
-const OLDER_START: &str = "SET eider.reads_compact = 'on'; INSERT INTO meta VALUES ('stanza_id_key', '') ON CONFLICT DO NOTHING";
 
 struct Service {
     server: Server,
@@ -130,8 +127,7 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     assert_eq!(ask(&mut anna, "set", HISTORY).await?, before);
     let inbox = ask(&mut anna, "get", "<inbox xmlns='urn:xmpp:inbox:1'/>").await?;
     ensure!(inbox.contains(">old 30<"), "{inbox}");
-    // Version 0.1.0 is now refused, and `eider check` warns about `fsync=off` in the archive database.
-    ensure!(service.main.sql("eider", OLDER_START).is_err());
+    // `eider check` warns about `fsync=off` in the archive database.
     let report = service.check()?;
     ensure!(
         report.contains("archive database a0, commits do not survive"),
@@ -160,8 +156,6 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     ensure!(service.server.json_rows(&["archive-db", "list"])?[0]["state"] == "drained");
     service.archives.server.kill();
     assert_eq!(ask(&mut anna, "set", HISTORY).await?, before);
-    // The drain has returned all rows to the main database, so version 0.1.0 may start again.
-    service.main.sql("eider", OLDER_START)?;
     Ok(())
 }
 

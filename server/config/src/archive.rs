@@ -21,9 +21,6 @@ section! {
         pub page_max_messages: u32 = 250,
         /// Whether the archive supports full-text search (XEP-0431).
         pub full_text: bool = true,
-        /// Whether new messages are stored in the compact format on PostgreSQL, which takes less space and CPU time. Early
-        /// 0.1.0 cannot read them, so switch this off for as long as you may want to roll back to it.
-        pub compact: bool = true,
         /// Whether administrators can read users' archived messages, with `eider archive` or the API. Each request needs a reason
         /// and is recorded in the audit log.
         pub admin_access: bool = false,

@@ -300,9 +300,7 @@ fn archive_writer(deps: &CoreParts, delivery: &Arc<LocalDelivery>) -> (Writer, W
         limits.archive_queue_stanzas as usize,
         limits.archive_queue_bytes,
     );
-    let config = deps.config.clone();
     task.is_member = deps.peers.is_member();
-    task.is_compact = Box::new(move || config.borrow().archive.compact);
     (writer, task)
 }
 

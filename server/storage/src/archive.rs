@@ -167,8 +167,8 @@ pub struct Commit {
     pub complete_events: Option<crate::CompleteEvents>,
     /// For imported messages, the old id of each row; otherwise empty. An id that its owner already has fails the commit.
     pub imported_ids: Vec<String>,
-    /// Whether PostgreSQL stores compact rows, which contain their own compressed stanza and search words. Versions before schema
-    /// 32 cannot read them. It has no effect on SQLite, or on imported history.
+    /// Whether PostgreSQL stores compact rows, which contain their own compressed stanza and search words. It has no effect on
+    /// SQLite, or on imported history.
     pub is_compact: bool,
 }
 

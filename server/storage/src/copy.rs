@@ -52,6 +52,11 @@ const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 /// clock was ahead.
 const RESTORE_ADVANCE: i64 = 1 << 32;
 
+/// Deletes the copies of reported messages that Eider 0.3 kept when it closed a report. Migration 48 does the same, but the rows
+/// of an older source arrive after the migrations.
+const DELETE_COPIES_OF_CLOSED_REPORTS: &str = "DELETE FROM reported_message
+     WHERE report IN (SELECT id FROM abuse_report WHERE closed_at IS NOT NULL)";
+
 /// Copies a database into another, which must be empty or hold an unfinished copy of the same source. No server may use either.
 /// Compares the row count and checksum of every table, and returns them with the rows that the target rejected.
 pub async fn copy(
@@ -368,7 +373,8 @@ impl Side {
     /// transaction.
     async fn finish_copy(&mut self, final_statements: &[String]) -> Result<(), Error> {
         let unmark = format!("DELETE FROM meta WHERE key IN ('{UNFINISHED_KEY}', '{DAMAGE_KEY}')");
-        let statements: Vec<_> = final_statements.iter().cloned().chain([unmark]).collect();
+        let mut statements = final_statements.to_vec();
+        statements.extend([DELETE_COPIES_OF_CLOSED_REPORTS.to_owned(), unmark]);
         self.transaction(statements).await
     }
 

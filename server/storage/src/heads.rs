@@ -7,7 +7,6 @@
 //! writer stores so that searches examine each row between its two times.
 
 use std::collections::{HashMap, HashSet};
-use std::time::Instant;
 
 use crate::{AccountId, Position, Timestamp};
 
@@ -32,9 +31,6 @@ pub(crate) struct Heads {
     recent: HashMap<AccountId, Head>,
     older: HashMap<AccountId, Head>,
     backward_step: Option<BackwardStep>,
-    /// When the PostgreSQL writer last recorded in the table `meta` that compact rows exist, a row format that older versions
-    /// cannot read. It is unrelated to the heads, and only keeps `note_compact` from writing that marker for every commit.
-    pub compact_noted_at: Option<Instant>,
 }
 
 /// A backward step of the clock: `from` is the latest row time before the step, and `to` the earliest after it.
@@ -115,7 +111,6 @@ impl Heads {
         self.recent.clear();
         self.older.clear();
         self.backward_step = None;
-        self.compact_noted_at = None;
     }
 }
 

@@ -149,8 +149,7 @@ pub trait Reports: Sql {
         self.select(statement!(sql, id)).await?.all(read_copy)
     }
 
-    /// Deletes at most `limit` copies of a host's messages from before a time, and returns their number. It includes those of
-    /// closed reports, which Eider 0.3 leaves behind.
+    /// Deletes at most `limit` copies of a host's messages from before a time, and returns their number.
     async fn report_copies_expire(
         &self,
         host: &str,
@@ -159,8 +158,7 @@ pub trait Reports: Sql {
         _cause: Cause,
     ) -> Result<u64, Error> {
         let sql = "DELETE FROM reported_message WHERE (report, stanza_id) IN
-                   (SELECT report, stanza_id FROM reported_message WHERE host = $1 AND (at < $2 OR EXISTS
-                    (SELECT 1 FROM abuse_report r WHERE r.id = reported_message.report AND r.closed_at IS NOT NULL)) LIMIT $3)";
+                   (SELECT report, stanza_id FROM reported_message WHERE host = $1 AND at < $2 LIMIT $3)";
         let transaction = Transaction::of([statement!(sql, host, before, limit)]);
         self.transact(transaction.for_maintenance()).await
     }

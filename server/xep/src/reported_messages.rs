@@ -274,18 +274,15 @@ pub async fn read(
 ) -> Result<Vec<Disclosed>, Error> {
     let mut all = archived(storage, ids, report).await?;
 
-    // Eider 0.3 closes a report without deleting its copies.
-    if report.closed_at.is_none() {
-        for version in storage.report_copies(&report.id).await? {
-            let copy = from_copy(version);
-            match all
-                .iter()
-                .position(|one| one.version.stanza_id == copy.version.stanza_id)
-            {
-                Some(index) if all[index].is_retracted => all[index] = copy,
-                Some(index) => all[index].reporter_text = copy.reporter_text,
-                None => all.push(copy),
-            }
+    for version in storage.report_copies(&report.id).await? {
+        let copy = from_copy(version);
+        match all
+            .iter()
+            .position(|one| one.version.stanza_id == copy.version.stanza_id)
+        {
+            Some(index) if all[index].is_retracted => all[index] = copy,
+            Some(index) => all[index].reporter_text = copy.reporter_text,
+            None => all.push(copy),
         }
     }
 

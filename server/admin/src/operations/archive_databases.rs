@@ -60,7 +60,7 @@ pub struct ArchiveDb {
     pub waiting: u64,
     /// Its size on disk, if it answers.
     pub size_bytes: Option<u64>,
-    /// Whether it stores compressed blocks, which versions before 0.4.0 cannot read.
+    /// Whether it stores compressed blocks.
     #[serde(default)]
     pub compressed: bool,
 }

@@ -171,9 +171,6 @@ pub struct WriterTask {
     /// they are older than those in the ledgers.
     paid: Vec<(AccountId, Acknowledged)>,
     ledger_period: Duration,
-    /// Decides [`Commit::is_compact`] for each commit: whether PostgreSQL uses the compressed rows that older versions cannot
-    /// read.
-    pub is_compact: Box<dyn Fn() -> bool + Send + Sync>,
     /// Whether other members write to the same database, so that commits are spaced out under load.
     pub is_member: bool,
     heartbeat: Arc<Heartbeat>,
@@ -197,7 +194,6 @@ impl Writer {
             deliver,
             paid: Vec::new(),
             ledger_period: LEDGER_PERIOD,
-            is_compact: Box::new(|| false),
             is_member: false,
             heartbeat: heartbeat.clone(),
             queue: queue.clone(),
@@ -493,7 +489,7 @@ impl WriterTask {
             }));
         }
 
-        commit.is_compact = (self.is_compact)();
+        commit.is_compact = true;
         commit.watermarks = batch
             .paid
             .iter()

@@ -86,11 +86,9 @@ impl Setup {
                 .disable_statement_logging()
         })?;
         // Keepalives make PostgreSQL release the locks of a vanished client quickly.
-        // The `eider.reads_*` settings satisfy the triggers that refuse older versions, which cannot read newer archives.
         let mut settings = format!(
             "SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 2;
-             SET tcp_keepalives_count = 3; SET tcp_user_timeout = 10000; SET jit = off; SET eider.reads_compact = 'on';
-             SET eider.reads_archive_databases = 'on'; SET eider.reads_archive_blocks = 'on';
+             SET tcp_keepalives_count = 3; SET tcp_user_timeout = 10000; SET jit = off;
              SET default_transaction_isolation = 'read committed'; {TIMEOUTS_OFF}"
         );
         match config.synchronous_commit.as_deref() {

@@ -165,7 +165,7 @@ pub(super) async fn drop_sparse(pooled: &mut PooledConnection) -> Result<(), Err
 }
 
 /// Waits briefly for the transactions that are reading now, and returns whether they have ended. Their snapshots may still see the
-/// moved rows in the old partition. They may not have locked it yet: `archive_scan` and the backups of 0.1.0 lock late.
+/// moved rows in the old partition. They may not have locked it yet: `archive_scan` locks late.
 pub(super) async fn wait_for_older_snapshots(pooled: &mut PooledConnection) -> Result<bool, Error> {
     let clock = sqlx::query(AssertSqlSafe(format!("SELECT {NOW_US}")));
     let now: i64 = get(&pooled.one(clock).await?, 0)?;

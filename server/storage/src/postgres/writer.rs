@@ -32,7 +32,7 @@ use super::failover::PrimaryWatch;
 use super::outbox::ClearedCache;
 use super::statement::{self, Allocation};
 use super::writer_lock::{LockHolder, Locked, Locker, Locking};
-use super::writer_queries::{Probe, is_stored, load_heads, note_compact, record_clock_step};
+use super::writer_queries::{Probe, is_stored, load_heads, record_clock_step};
 use crate::commit_outcomes::CommitOutcomes;
 use crate::heads::Heads;
 use crate::{AccountId, Commit, CommitError, Error, Position, Unknown};
@@ -491,9 +491,6 @@ impl Task {
             uncached_owners.dedup();
             load_heads(connection, &mut self.heads, uncached_owners, self.claimed).await?;
         }
-        // Compact rows contain their own compressed stanza, and older versions cannot read them. If the batch has any, record
-        // that first, so that such a version refuses to start.
-        note_compact(connection, &mut self.heads, batch).await?;
         let needed = batch.messages.len() as i64;
         // A batch gets consecutive message ids. If the rest of the block is too small, it is skipped, and a new block is
         // reserved.

@@ -1,14 +1,12 @@
 //! The archive writer's queries other than the commit itself. Before a commit, `load_heads` finds out where each archive
-//! continues, and `note_compact` and `record_clock_step` store what readers must know about the new rows. After a commit whose
-//! outcome is unknown, `is_stored` finds out whether it succeeded.
+//! continues, and `record_clock_step` stores what readers must know about the new rows. After a commit whose outcome is unknown,
+//! `is_stored` finds out whether it succeeded.
 //!
 //! An owner's watermark is stored in `acked_up_to`, and the blocks of its search index in `archive_words`.
 //!
-//! Two statements call `set_config('synchronous_commit', 'off', true)`, so that they do not wait for the disk. That is safe,
-//! because the commit of the rows that depend on them comes later in the WAL, and flushes them too. The setting lasts until the
-//! end of the transaction, so these statements must never share a transaction with that commit.
-
-use std::time::{Duration, Instant};
+//! `load_heads` calls `set_config('synchronous_commit', 'off', true)`, so that it does not wait for the disk. That is safe,
+//! because the commit of the rows that depend on it comes later in the WAL, and flushes it too. The setting lasts until the end of
+//! the transaction, so that statement must never share a transaction with that commit.
 
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
@@ -41,30 +39,6 @@ pub(super) async fn record_clock_step(
         .execute(connection)
         .await
         .map_err(error)?;
-    }
-    Ok(())
-}
-
-/// How often [`note_compact`] writes its marker again. The script `unpack-archive.sql`, which converts compact rows for a
-/// downgrade, deletes the marker and then waits longer than this. If the marker is back, a server still writes compact rows.
-const COMPACT_NOTE_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Sets the marker `compact_archive` in `meta` before compact rows are written. The old build 5b4d526 cannot read such rows, and
-/// would drop undelivered ones. While the marker exists, a trigger from migration 32 keeps that build from starting.
-pub(super) async fn note_compact(
-    connection: &mut PgConnection,
-    heads: &mut Heads,
-    batch: &Commit,
-) -> Result<(), Error> {
-    let is_recent = |at: Instant| at.elapsed() < COMPACT_NOTE_INTERVAL;
-    let is_noted = heads.compact_noted_at.is_some_and(is_recent);
-    if batch.is_compact && !batch.rows.is_empty() && !is_noted {
-        let sql =
-            "INSERT INTO meta (key, value) VALUES ('compact_archive', '1') ON CONFLICT DO NOTHING
-             RETURNING set_config('synchronous_commit', 'off', true)";
-        let now = Instant::now();
-        sqlx::query(sql).execute(connection).await.map_err(error)?;
-        heads.compact_noted_at = Some(now);
     }
     Ok(())
 }

@@ -350,6 +350,37 @@ async fn an_older_backup_is_restored() {
     s.close().await;
 }
 
+/// Version 0.3 closed a report without deleting its copies of the reported messages.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_open_reports_keep_their_copies_after_an_upgrade_or_a_restore() {
+    let directory = Directory::new();
+    let old = directory.file("old");
+    let file = rusqlite::Connection::open(&old).expect("makes a file");
+    let migrations = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/migrations/sqlite"));
+    let mut migrations = Vec::from_iter(migrations.unwrap().map(|entry| entry.unwrap().path()));
+    migrations.sort();
+    for path in &migrations[..47] {
+        let sql = std::fs::read_to_string(path).expect("reads");
+        file.execute_batch(&sql).expect("migrates");
+    }
+    let rows = "PRAGMA user_version = 47;
+        INSERT INTO abuse_report (id, host, at, reporter, reported, reason, content, messages, closed_at)
+        VALUES ('open', 'h', 1, 'a@h', 'b@h', '', '', '', NULL), ('closed', 'h', 1, 'a@h', 'b@h', '', '', '', 2);
+        INSERT INTO reported_message SELECT id, 'm', 'h', 'b@h', 1, 0, '<message/>' FROM abuse_report";
+    file.execute_batch(rows).expect("fills it");
+    drop(file);
+
+    let restored = Config::Sqlite(SqliteConfig::new(directory.file("restored")));
+    let restoring = eider_storage::restore(&old, &restored, &|_, _| {}).await;
+    restoring.expect("restores");
+    for config in [restored, Config::Sqlite(SqliteConfig::new(&old))] {
+        let s = eider_storage::open(&config).await.expect("opens");
+        assert_eq!(s.report_copies("open").await.unwrap().len(), 1);
+        assert!(s.report_copies("closed").await.unwrap().is_empty());
+        s.close().await;
+    }
+}
+
 /// Version 0.1 cannot read an exemption in the column `contact_policy`. It is therefore stored in `policy_exempt`, and the old
 /// column must stay empty.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

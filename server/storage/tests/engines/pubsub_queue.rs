@@ -101,38 +101,6 @@ async fn publications_during_a_backup_skip_the_deleted_events() {
     assert!((PUBLICATIONS..one_scan_each).contains(&read), "{read}");
 }
 
-/// Version 0.2.0 knows no reservations, and uses `item_seq` directly. Items and events must stay in order all the same, and a
-/// subscriber must get exactly the events after the number in its `since`.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn reserved_numbers_work_beside_an_older_member() {
-    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
-    let s = open(&server).await;
-    let node = create(&server, &s, "news").await;
-    let sql = |sql: &str| server.sql("eider", sql).expect("runs");
-    // Make the node busy, so that the next publication reserves numbers.
-    sql("UPDATE pubsub_node SET item_seq = 500");
-    publish(&s, node, 1).await;
-    // These are the statements with which version 0.2.0 subscribes and publishes. Each ends the reservation: a subscription
-    // through a trigger, and a publication by changing `item_seq`.
-    sql(
-        "INSERT INTO pubsub_subscription (node, jid, subid, state, options, since)
-         SELECT id, 'cat@x', '', 'subscribed', '', item_seq FROM pubsub_node",
-    );
-    publish(&s, node, 2).await;
-    sql("UPDATE pubsub_node SET item_seq = item_seq + 1;
-         INSERT INTO pubsub_item SELECT id, 'old', item_seq, 'alice@x', 'payload', 0 FROM pubsub_node");
-    publish(&s, node, 3).await;
-    let items = "SELECT string_agg(id, ' ' ORDER BY seq) FROM pubsub_item";
-    assert_eq!(sql(items), "old 3");
-    let bytes = s.pubsub_bytes(SERVICE).await.expect("reads");
-    assert_eq!(bytes, "payload<tune>3</tune>".len() as u64);
-    let for_cat =
-        "SELECT string_agg(convert_from(message, 'UTF8'), ' ' ORDER BY seq) FROM pubsub_event
-                   WHERE seq > (SELECT since FROM pubsub_subscription WHERE jid = 'cat@x')";
-    assert_eq!(sql(for_cat), "2 3");
-    s.close().await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn floors_hide_neither_other_nodes_nor_reused_numbers() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");

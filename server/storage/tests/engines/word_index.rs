@@ -1,24 +1,19 @@
-//! Compact rows on PostgreSQL: their search index, backups, and the conversion for a rollback.
+//! Compact rows on PostgreSQL: their search index and backups.
 //!
-//! `fill` stores 1,100 rows, of which 100 are not compact. "The script" is `unpack-archive.sql`, which converts compact rows to
-//! the format of older versions.
+//! `fill` stores 1,100 rows, of which 100 are not compact.
 //!
 //! The rows of a block without hashes are searched directly. `store_tombstone` retracts the row at a position, and `delete_up_to`
 //! deletes rows as retention does. `check_searches` asserts that searches find only rows whose position passes its predicate.
 //! `forward` and `backward` request a page, by anchor position and limit.
 
-use std::sync::Arc;
-
 use eider_storage::{ArchiveFilter, Cause, Commit, Config, PostgresConfig, SqliteConfig};
 
 use crate::conformance::archive::{BOB, backward, forward};
 use crate::conformance::compact::{check_searches, delete_up_to, fill};
-use crate::conformance::{ARCHIVED, account, at_second, commit_of, message, row, store_tombstone};
+use crate::conformance::{ARCHIVED, account, at_second, message, row, store_tombstone};
 use crate::server::Postgres;
 use crate::sqlite::Directory;
 use crate::waiting::{OtherClient, until};
-
-const PHRASES: &str = include_str!("../../src/packing/phrases.txt");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_index_forgets_deleted_words_and_survives_a_restore() {
@@ -114,56 +109,6 @@ async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
     s.close().await;
 }
 
-/// Runs the script. It needs the table of phrases, with which stanzas are packed, in a psql variable.
-fn unpack(server: &Postgres) {
-    let directory = Directory::new();
-    let input = directory.file("input");
-    let phrases = PHRASES.trim_end().replace('\'', "''").replace('\n', "\\n");
-    let script = include_str!("../../unpack-archive.sql");
-    let script = format!("\\set phrases '{phrases}'\n{script}");
-    std::fs::write(&input, script).unwrap();
-    let input = std::fs::File::open(input).unwrap();
-    server.load("eider", input).expect("the script runs");
-}
-
-/// The script moves each row's text into a new row of `message`. A retraction that ran at the same time would not see that row
-/// and would leave the text in it, so the script must make the retraction wait.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_retraction_during_the_script_leaves_no_text_behind() {
-    let server = Arc::new(Postgres::start(&["fsync=off"]).expect("PostgreSQL starts"));
-    let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
-    let s = eider_storage::open(&config).await.unwrap();
-    let alice = account(&s, "alice").await;
-    let rows = vec![row(alice, 0, BOB, ARCHIVED, at_second(0)); 2];
-    let commit = Commit {
-        is_compact: true,
-        ..commit_of("secret", rows)
-    };
-    s.archive_commit(commit).await.unwrap();
-
-    // Another client locks the second row, so that the script stops there, with the table and the first row locked.
-    let second = "SELECT 1 FROM archive WHERE pos = 2 FOR UPDATE";
-    let mut other = OtherClient::holding(&server, "eider", second).await;
-    let shared = server.clone();
-    let script = tokio::task::spawn_blocking(move || unpack(&shared));
-    other.until_blocking(1).await;
-    // The script is released once two locks are awaited: its own, and that of the retraction of the first row.
-    let release = async {
-        let waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted";
-        until("the retraction waits", async || {
-            other.count(waiting).await == 2
-        })
-        .await;
-        other.commit().await;
-    };
-    tokio::join!(store_tombstone(&s, alice, 1), release);
-    script.await.unwrap();
-    // Only the second row's message is still referenced.
-    let kept = "SELECT count(*) FROM message WHERE owners > 0";
-    assert_eq!(server.sql("eider", kept).unwrap(), "1");
-    s.close().await;
-}
-
 /// The other client plays retention, which deletes rows and then changes their blocks. If a retraction locked a block while it
 /// waits for a deleted row, the two would deadlock. `NOWAIT` makes the test fail if any block is locked.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -185,54 +130,5 @@ async fn a_retraction_locks_nothing_while_it_waits_for_retention() {
         other.commit().await;
     };
     tokio::join!(store_tombstone(&s, alice, 603), retention);
-    s.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_script_for_rollbacks_converts_all_compact_rows() {
-    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
-    let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
-    let s = eider_storage::open(&config).await.unwrap();
-    let (alice, bob) = (account(&s, "alice").await, account(&s, "bob").await);
-    // The version at commit 5b4d526, which cannot read compact rows, runs this statement at each start. A trigger makes it fail
-    // while the database may have compact rows, which keeps that version from starting.
-    let key =
-        "INSERT INTO meta (key, value) VALUES ('stanza_id_key', 'a') ON CONFLICT (key) DO NOTHING";
-    let start_older = || server.sql("eider", key);
-    start_older().expect("there are no compact rows yet");
-    fill(&s, alice).await;
-    let refusal = start_older().unwrap_err().to_string();
-    assert!(refusal.contains("unpack-archive.sql"), "{refusal}");
-    // The current version reads the same key at its start, and must not be refused.
-    assert_eq!(s.meta_init("stanza_id_key", b"b").await.unwrap(), b"a");
-    // The script has its own implementation of unpacking. This text has what packing encodes specially: repeated strings, UUIDs
-    // in both cases, Base64, a control character and the phrases.
-    let text = format!(
-        "<a b='anna@example.org' to=\"bert@example.org\" id='0f8fad5b-d9cb-469f-a165-70867728950e' \
-         c='7C9E6679-7425-40DE-944B-E07FC1F90AE7'>{}= \u{1} grüße{}",
-        "QU+D".repeat(300),
-        PHRASES
-    );
-    let commit = Commit {
-        is_compact: true,
-        ..commit_of(&text, vec![row(bob, 0, BOB, ARCHIVED, at_second(0))])
-    };
-    s.archive_commit(commit).await.unwrap();
-
-    unpack(&server);
-    start_older().expect("the rows are converted");
-    let compact = "SELECT count(*) FROM archive WHERE message IS NULL OR own_bytes IS NOT NULL";
-    assert_eq!(server.sql("eider", compact).unwrap(), "0");
-    check_searches(&s, alice, |_| true).await;
-    let (all, request) = (ArchiveFilter::default(), forward(None, 9));
-    let page = s.archive_query(bob, &all, &request).await.unwrap();
-    assert_eq!(page.rows[0].bytes, message(&text).bytes);
-
-    let late = Commit {
-        is_compact: true,
-        ..commit_of("late", vec![row(bob, 0, BOB, ARCHIVED, at_second(0))])
-    };
-    s.archive_commit(late).await.unwrap();
-    start_older().expect_err("a server that was not reloaded has written a compact row");
     s.close().await;
 }

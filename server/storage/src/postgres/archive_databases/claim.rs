@@ -34,7 +34,7 @@ const KEY: &str = "SELECT extract(epoch FROM pg_postmaster_start_time())::text |
 pub(super) const CLAIMED: &str = "servers with another main database have claimed it, so this server changes nothing in it. If \
      this main database replaces the other one, stop those servers, and run `eider storage adopt`";
 
-/// Older versions ignore this table. The location is empty until a server of this version has had the claim.
+/// The location is empty until a server has had the claim.
 const HOLDER_TABLE: &str = "CREATE TABLE IF NOT EXISTS archive_holder (
                             id boolean PRIMARY KEY DEFAULT true CHECK (id), location text NOT NULL DEFAULT '');
                             INSERT INTO archive_holder DEFAULT VALUES ON CONFLICT DO NOTHING";

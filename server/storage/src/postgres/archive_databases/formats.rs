@@ -17,7 +17,7 @@ pub enum ArchiveFormat {
     /// Like the main database.
     #[default]
     Rows,
-    /// Compressed blocks, which versions before 0.4.0 cannot read.
+    /// Compressed blocks.
     Blocks,
 }
 
@@ -41,8 +41,7 @@ impl ArchiveFormat {
         include_str!("schema.sql").to_owned() + own
     }
 
-    /// The id as the archive database stores it. Because of the suffix, an older version takes a database with blocks for another
-    /// installation's, and assigns nobody to it.
+    /// The id as the archive database stores it. The suffix tells the format.
     pub(super) fn stored_id(self, id: &str) -> String {
         match self {
             ArchiveFormat::Rows => id.to_owned(),

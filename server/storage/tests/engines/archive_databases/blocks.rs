@@ -11,11 +11,6 @@ use super::twins::{Side, Twins, days_ago, page};
 use super::{GRACE, UNMOVED_ROWS, problem, remove_first_owner};
 use crate::conformance::{ARCHIVED, commit_of, row};
 
-/// The statements that version 0.3.0 runs when it starts.
-const OLDER_START: &str =
-    "SET eider.reads_compact = 'on'; SET eider.reads_archive_databases = 'on';
-    INSERT INTO meta VALUES ('stanza_id_key', '') ON CONFLICT DO NOTHING";
-
 /// Flips a bit in the first owner's block with this position, which a second call undoes. Returns the block's positions.
 fn flip_bit(twins: &Twins, database: &str, pos: i64) -> Vec<i64> {
     let sql = format!(
@@ -41,22 +36,10 @@ async fn positions_after(twins: &Twins, after: i64) -> Result<Vec<i64>, Error> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn blocks_keep_older_versions_out() {
+async fn citus_gets_rows_instead_of_blocks() {
     let twins = Twins::start().await;
     twins.configure(&[("a", "a")]);
-
-    // An older version may still start while the database is unused.
-    twins.run_mover(1_000, GRACE, 1).await;
-    twins.server.sql("main", OLDER_START).unwrap();
-
     twins.run_mover(170, Duration::ZERO, 100).await;
-    let refusal = twins.server.sql("main", OLDER_START).unwrap_err();
-    assert!(
-        refusal
-            .to_string()
-            .contains("compressed archive databases (a)"),
-        "{refusal}"
-    );
 
     // Eider recognises Citus by this name.
     twins.configure(&[("a", "a"), ("b", "b")]);
@@ -67,7 +50,6 @@ async fn blocks_keep_older_versions_out() {
     twins.databases().set_draining("a", true).await.unwrap();
     twins.run_mover(170, Duration::ZERO, 100).await;
     assert_eq!(twins.count("b", "archive"), 110);
-    twins.server.sql("main", OLDER_START).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
