@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use super::UNREAD_MAX;
 use super::notices::Notices;
-use super::update::{CHATS_MAX, Room};
+use super::update::Room;
 
 /// The first byte of the stored form. A list in another format is computed again.
-const FORMAT: u8 = 3;
+const FORMAT: u8 = 4;
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 
 /// The state of one conversation.
@@ -28,8 +28,6 @@ pub(super) struct Summary {
     /// Pairs of positions: a message, and its newest correction (XEP-0308). Only the latest message and the newest unread one
     /// need an entry.
     pub edits: Vec<(i64, i64)>,
-    /// They are stored in `StoredNotices`.
-    #[serde(skip)]
     pub notices: Notices,
 }
 
@@ -144,66 +142,17 @@ pub(super) struct Cache {
     pub chats: HashMap<String, Summary>,
     /// Rooms, by id, because a room's address can be reused.
     pub rooms: HashMap<i64, (SummarisedState, Summary)>,
-    /// Whether the least recent chats are left out. It is stored as an additional byte, which version 0.3 ignores.
-    #[serde(skip)]
+    /// Whether the least recent chats are left out.
     pub is_truncated: bool,
-}
-
-/// The notices of the conversations that have any. They are the end of the stored form, which version 0.5 ignores.
-#[derive(Default, Serialize, Deserialize)]
-struct StoredNotices {
-    chats: HashMap<String, Notices>,
-    rooms: HashMap<i64, Notices>,
-}
-
-impl StoredNotices {
-    fn of(cache: &Cache) -> StoredNotices {
-        let mut stored = StoredNotices::default();
-        for (with, summary) in &cache.chats {
-            if summary.notices != Notices::default() {
-                stored.chats.insert(with.clone(), summary.notices);
-            }
-        }
-        for (id, (_, summary)) in &cache.rooms {
-            if summary.notices != Notices::default() {
-                stored.rooms.insert(*id, summary.notices);
-            }
-        }
-        stored
-    }
-
-    fn add_to(self, cache: &mut Cache) {
-        for (with, notices) in self.chats {
-            if let Some(summary) = cache.chats.get_mut(&with) {
-                summary.notices = notices;
-            }
-        }
-        for (id, notices) in self.rooms {
-            if let Some((_, summary)) = cache.rooms.get_mut(&id) {
-                summary.notices = notices;
-            }
-        }
-    }
 }
 
 impl Cache {
     pub fn decode(bytes: &[u8]) -> Option<Cache> {
-        let (mut cache, rest) =
-            postcard::take_from_bytes::<Cache>(bytes.strip_prefix(&[FORMAT])?).ok()?;
-        cache.is_truncated = match rest.first() {
-            Some(flag) => *flag != 0,
-            None => cache.chats.len() >= CHATS_MAX,
-        };
-        if let Some(Ok(notices)) = rest.get(1..).map(postcard::from_bytes::<StoredNotices>) {
-            notices.add_to(&mut cache);
-        }
-        Some(cache)
+        postcard::from_bytes(bytes.strip_prefix(&[FORMAT])?).ok()
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_extend(self, vec![FORMAT]).expect("maps know their lengths");
-        bytes.push(u8::from(self.is_truncated));
-        postcard::to_extend(&StoredNotices::of(self), bytes).expect("maps know their lengths")
+        postcard::to_extend(self, vec![FORMAT]).expect("maps know their lengths")
     }
 }
 
@@ -212,21 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn truncation_is_stored_in_a_byte_that_older_versions_ignore() {
-        let cache = Cache {
-            is_truncated: true,
-            ..Cache::default()
-        };
-        let bytes = cache.encode();
-        assert!(Cache::decode(&bytes).unwrap().is_truncated);
-        assert!(postcard::from_bytes::<Cache>(&bytes[1..]).is_ok());
-
-        let older = postcard::to_extend(&cache, vec![FORMAT]).unwrap();
-        assert!(!Cache::decode(&older).unwrap().is_truncated);
-    }
-
-    #[test]
-    fn notices_are_stored_after_all_that_older_versions_read() {
+    fn a_list_is_read_back_only_in_its_own_format() {
         let notices = Notices {
             mention: Some(7),
             reaction: Some(9),
@@ -235,15 +170,18 @@ mod tests {
             notices,
             ..Summary::default()
         };
-        let mut cache = Cache::default();
-        cache.rooms.insert(3, (SummarisedState::default(), summary));
-        let bytes = cache.encode();
-        assert_eq!(Cache::decode(&bytes).unwrap().rooms[&3].1.notices, notices);
+        let cache = Cache {
+            rooms: [(3, (SummarisedState::default(), summary))].into(),
+            is_truncated: true,
+            ..Cache::default()
+        };
+        let mut bytes = cache.encode();
+        let decoded = Cache::decode(&bytes).unwrap();
+        assert!(decoded.is_truncated);
+        assert_eq!(decoded.rooms[&3].1.notices, notices);
 
-        let mut older = postcard::to_extend(&cache, vec![FORMAT]).unwrap();
-        older.push(0);
-        assert!(bytes.starts_with(&older));
-        let decoded = Cache::decode(&older).unwrap();
-        assert_eq!(decoded.rooms[&3].1.notices, Notices::default());
+        // Version 0.6.0 writes format 3, whose summaries have other fields.
+        bytes[0] = 3;
+        assert!(Cache::decode(&bytes).is_none());
     }
 }

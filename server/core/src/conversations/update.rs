@@ -24,7 +24,7 @@ use super::scan::Scan;
 use super::{Conversations, Group, WINDOWS_MAX};
 
 /// The number of newest chats that a list keeps when it is computed, or has grown to twice this size.
-pub(super) const CHATS_MAX: usize = 10_000;
+const CHATS_MAX: usize = 10_000;
 /// The most rows that one storage call reads.
 const BATCH_ROWS: u32 = 1_000;
 /// With this many pages of new rows or more, all chats are checked instead.

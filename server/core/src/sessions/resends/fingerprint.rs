@@ -30,12 +30,10 @@ use crate::sessions::resumable::{Resumable, jid_digest};
 /// A truncated digest. That is enough, because only the account itself could gain from a collision.
 pub type Key = NonZeroU64;
 
-/// The first byte of a stored key, which identifies its format.
+/// The first byte of a stored key, which identifies its format. Number 1 is retired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum KeyFormat {
-    /// An origin-id with the whole payload. Only earlier versions write it.
-    ExactOriginId = 1,
-    /// An id with the payload. Earlier versions included chat states.
+    /// An id with the payload.
     Id = 2,
     /// An origin-id, and the readable body.
     OriginId = 3,
@@ -57,8 +55,7 @@ struct OriginIdentity {
 pub struct Sent {
     at: Timestamp,
     identity: Option<OriginIdentity>,
-    /// The digest of the payload with the plain id, if one of the `failed` sessions may have sent the message. For a stored key
-    /// in the old format `ExactOriginId`, it is the digest of the payload with the origin-id.
+    /// The digest of the payload with the plain id, if one of the `failed` sessions may have sent the message.
     exact: Option<Key>,
 }
 
@@ -75,7 +72,7 @@ impl Sent {
     /// Parses the stored key of a message that was not archived.
     pub fn key(stored: &ResendKey, failed: &[Resumable]) -> Option<Sent> {
         // The layout is the format byte, 8 bytes of key, and 8 more. For `OriginId` those are the digest of the body, or 0 if it
-        // is encrypted. For the exact formats they are the unused half of the digest.
+        // is encrypted. For `Id` they are the unused half of the digest.
         let (kind, key) = stored.key.split_first()?;
         let (key, readable) = key.split_at_checked(8)?;
         let key = Key::new(u64::from_be_bytes(key.try_into().ok()?))?;
@@ -87,8 +84,7 @@ impl Sent {
             readable: (readable.try_into().ok())
                 .and_then(|readable| Key::new(u64::from_be_bytes(readable))),
         });
-        let exact = has_format(KeyFormat::ExactOriginId)
-            || (has_format(KeyFormat::Id) && is_from_failed_session());
+        let exact = has_format(KeyFormat::Id) && is_from_failed_session();
         Sent::if_comparable(stored.at, identity, exact.then_some(key))
     }
 
@@ -115,7 +111,7 @@ impl Sent {
 pub struct Fingerprint {
     identity: Option<OriginIdentity>,
     /// Every exact digest that the original can have, each with the earliest time at which it can have been sent. There are
-    /// several, because any of the `failed` sessions may have sent it, and earlier versions stored other formats.
+    /// several, because any of the `failed` sessions may have sent it, and it may have been retracted.
     exact: SmallVec<[(Timestamp, Key); 3]>,
 }
 
@@ -123,15 +119,9 @@ impl Fingerprint {
     /// `stanza` must have `from` and `to`. `failed` lists the sessions that its stream failed to resume.
     pub fn new(stanza: &Stanza, failed: &[Resumable]) -> Fingerprint {
         let mut exact = SmallVec::new();
-        // This digest matches stored keys in the format `ExactOriginId`, whenever they were written.
-        if let Some(id) = origin_id(stanza) {
-            let digest = digest(stanza, &id, None, |_| true);
-            exact.extend(digest.map(|digest| (Timestamp(i64::MIN), short_key(digest))));
-        }
         for session in failed {
             let digests = [
                 id_digest(stanza, session.jid),
-                id_digest_with_states(stanza, session.jid),
                 tombstone_digest(stanza, session.jid),
             ];
             let keys = digests.into_iter().flatten();
@@ -277,13 +267,6 @@ fn id_digest(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
 /// The [`id_digest`] that a message has once it is retracted. The NUL, which no id can have, tells it from an empty message's.
 fn tombstone_digest(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
     digest(stanza, &format!("{}\0", stanza.id()?), Some(jid), |_| false)
-}
-
-/// The digest that earlier versions stored, which includes chat states.
-fn id_digest_with_states(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
-    let has_state = stanza.children().any(|child| child.ns == ns::CHAT_STATES);
-    let id = stanza.id().filter(|_| has_state)?;
-    digest(stanza, &id, Some(jid), |_| true)
 }
 
 /// Hashes `id`, the sender if given, `to`, `type`, and the children that `is_included` selects. Delays are always left out.
@@ -460,37 +443,5 @@ mod tests {
         for other in ["<body>y</body>", "<body>x</body><x xmlns='y'/>", ACTIVE] {
             assert!(!is_duplicate(&sent, &chat(other), &failed), "{other}");
         }
-    }
-
-    /// The keys in this test were stored by a version that included chat states in the digest.
-    #[test]
-    fn keys_of_earlier_versions_go_on_working() {
-        let sent = |id: &str, origin: &str| {
-            stanza(&format!(
-                "<message from='romeo@localhost/phone' to='juliet@localhost' type='chat' id='{id}'><body>ok</body>{ACTIVE}{origin}</message>"
-            ))
-        };
-        let phone = Resumable {
-            jid: jid_digest("romeo@localhost/phone"),
-            since: Timestamp(10),
-        };
-        let matches = |key: [u8; 17], stanza: &Stanza| {
-            let (account, at) = (AccountId(1), Timestamp(11));
-            let key = key.to_vec();
-            let sent = Sent::key(&ResendKey { account, key, at }, &[phone]);
-            sent.is_some_and(|sent| Fingerprint::new(stanza, &[phone]).is(&sent))
-        };
-        let by_origin_id = [
-            0x01, 0xbc, 0x31, 0xa4, 0xb0, 0xc7, 0x31, 0x16, 0x16, 0xf8, 0x01, 0x0e, 0x39, 0x64,
-            0x4a, 0x46, 0x1e,
-        ];
-        let by_id = [
-            0x02, 0x3e, 0x10, 0x33, 0x30, 0x10, 0x9f, 0x71, 0xe2, 0xda, 0x61, 0xa2, 0xc9, 0x9c,
-            0x0d, 0x60, 0x44,
-        ];
-        assert!(
-            matches(by_origin_id, &sent("1", ORIGIN)) && !matches(by_origin_id, &sent("2", ""))
-        );
-        assert!(matches(by_id, &sent("2", "")) && !matches(by_id, &sent("1", ORIGIN)));
     }
 }
