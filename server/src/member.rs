@@ -33,13 +33,13 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use eider_admin::commands::ClusterCommands;
 use eider_admin::operations::Caller;
-use eider_admin::runtime::health;
 use eider_admin::socket;
 use eider_base::lifecycle::{Lifecycle, Readiness};
 use eider_base::{clock, lifecycle, tasks};
 use eider_c2s::mirrors::Mirrors;
 use eider_cluster::{KeeperElection, Rebalancer, WireEnd};
 use eider_core::peers::Peers;
+use eider_maintenance::{health, ownership};
 use eider_net::access::Attempts;
 use eider_net::listener;
 use eider_net::stream::{BeforeLogin, LoginKeys, StreamParts};
@@ -202,7 +202,7 @@ async fn build_member(
 ) -> Result<(Arc<Member>, Arc<StreamParts>, Vec<listener::Bound>), Error> {
     let config = setup.reloader.current();
     let storage = server::database::open_for(&setup.reloader, joined.run).await?;
-    eider_admin::directory_owner::record(storage.as_ref(), &config).await?;
+    ownership::record(storage.as_ref(), &config).await?;
     local_ca::share(storage.as_ref(), &config, clock::now()).await?;
     server::follow_hosts(&setup, &storage).await?;
     let (tls, policy) = server::follow(&setup.reloader)?;

@@ -3,12 +3,11 @@
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use eider_admin::directory_owner;
 use eider_admin::protocol::{Failure, FailureKind};
-use eider_admin::runtime::log;
 use eider_base::lifecycle;
 use eider_cli::Global;
 use eider_config::Engine;
+use eider_maintenance::ownership;
 
 use crate::server;
 
@@ -23,7 +22,7 @@ pub fn run(global: &Global) -> Result<(), Failure> {
     // Read the binary's path now, for a restart. After an upgrade has replaced the file, the system no longer reports the path.
     let binary = std::env::current_exe();
     let config = global.load()?;
-    let log = log::start(&config.logging);
+    let log = eider_log::start(&config.logging);
     for warning in config.warnings() {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
@@ -31,7 +30,7 @@ pub fn run(global: &Global) -> Result<(), Failure> {
         tracing::warn!(target: LOG_TARGET, "ignoring ./eider.toml; to use that file, add: --config ./eider.toml");
     }
     let is_missing = config.storage.engine == Engine::Sqlite && !config.sqlite_file().exists();
-    if is_missing && !directory_owner::is_recorded(&config) {
+    if is_missing && !ownership::is_recorded(&config) {
         tracing::info!(
             target: LOG_TARGET,
             "creating a new database at {}",
@@ -64,7 +63,7 @@ pub fn run(global: &Global) -> Result<(), Failure> {
         return Err(failed(&format!("cannot restart: {error}")));
     }
     let kind = |e: &server::Error| match e {
-        server::Error::Storage(_) | server::Error::Owner(_) => FailureKind::Database,
+        server::Error::Storage(_) | server::Error::Ownership(_) => FailureKind::Database,
         _ => FailureKind::Failed,
     };
     result.map_err(|e| {

@@ -30,10 +30,8 @@ use eider_admin::commands::{
 use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::metrics::host_limits;
 use eider_admin::operations::components;
-use eider_admin::runtime::log::LogControl;
 use eider_admin::runtime::reload::Reloader;
-use eider_admin::runtime::{health, maintenance};
-use eider_admin::{directory_owner, erasure, socket};
+use eider_admin::{erasure, socket};
 use eider_base::lifecycle::{DataDirectory, Lifecycle, Readiness};
 use eider_base::metrics::Metrics;
 use eider_base::trace::Tracer;
@@ -42,6 +40,8 @@ use eider_c2s::bind;
 use eider_config::{Config, Sources};
 use eider_console::http::Internal;
 use eider_core::peers::Peers;
+use eider_log::LogControl;
+use eider_maintenance::{self as maintenance, health, ownership};
 use eider_net::access::{Attempts, Policy};
 use eider_net::calls::Calls;
 use eider_net::stream;
@@ -173,7 +173,7 @@ async fn begin(start: Start) -> Result<Setup, Error> {
     let reloader = Arc::new(Reloader::new(start.sources, config.clone(), log.clone()));
     watch_signals(&lifecycle, &reloader)?;
     let directory = lock_directory(&config.data_directory)?;
-    directory_owner::require_database(&config).await?;
+    ownership::require_database(&config).await?;
     let metrics = Arc::new(Metrics::new());
     let (commands, answers) = watch::channel(Answers::Nothing);
     tasks::spawn(alerts::run(
@@ -210,7 +210,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let Some(storage) = database::open(reloader, lifecycle).await? else {
         return Ok(());
     };
-    directory_owner::record(&*storage, &reloader.current()).await?;
+    ownership::record(&*storage, &reloader.current()).await?;
     follow_hosts(&setup, &storage).await?;
     let (tls, policy) = follow(reloader)?;
     watch_certificates(reloader, &tls, lifecycle);

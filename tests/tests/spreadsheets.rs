@@ -31,9 +31,9 @@ async fn export(server: &Server) -> Result<String> {
 }
 
 #[tokio::test]
-async fn an_uncertain_encoding_and_an_unknown_heading_must_be_named() -> Result<()> {
+async fn a_code_page_and_an_unknown_heading_must_be_named() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
-    // The name is 张伟 in GBK, which is too short for detecting the encoding. `Nimi` is a heading that the import does not know.
+    // The name is 张伟 in GBK. `Nimi` is a heading that the import does not know.
     let file = b"User,Nimi\ns1,\xd5\xc5\xce\xb0";
     let error = import(&server, file)
         .await
@@ -41,14 +41,18 @@ async fn an_uncertain_encoding_and_an_unknown_heading_must_be_named() -> Result<
         .context("imported")?
         .to_string();
     ensure!(
-        error.contains("gbk: 张伟") && error.contains("--encoding"),
+        error.contains("line 2 is not text in UTF-8")
+            && error.contains("CSV UTF-8")
+            && error.contains("--encoding"),
         "{error}"
     );
     let token = server.token("accounts --scope accounts:write").await?;
     let mut input = json!({ "host": "localhost", "file_base64": BASE64_STANDARD.encode(file), "columns": { "2": "name" } });
     let answer = server.api(&token, "user-import", input.clone()).await?;
     ensure!(
-        answer.status == 422 && answer.body.contains("gbk"),
+        answer.status == 422
+            && answer.body.contains("line 2")
+            && answer.body.contains("`encoding`"),
         "{answer:?}"
     );
     input["encoding"] = "gbk".into();
@@ -65,41 +69,6 @@ async fn an_uncertain_encoding_and_an_unknown_heading_must_be_named() -> Result<
     Ok(())
 }
 
-/// Without a column for user names, an import derives them from the names, and version 0.2 derived some differently.
-#[tokio::test]
-async fn a_list_that_version_0_2_has_imported_creates_no_second_accounts() -> Result<()> {
-    let server = Server::start(Kind::Eider, "")?;
-    // Create the accounts that version 0.2 would have created from the five files below.
-    let accounts =
-        "User,Name\n伟.张,伟 张\nप.रिया,प्रिया\nanna,Anna\nbob.stone,Bob Stone\nkueera,Kuèera";
-    import(&server, accounts.as_bytes()).await?;
-    let files = [
-        // `kueera`: the file was in Windows-1250 then, and was read as Windows-1252.
-        "Name\nKučera",
-        // `伟.张`: the first name always came first, followed by a space.
-        "Last name,First name\n张,伟",
-        // `प.रिया`: a combining mark within the name counted as a separator.
-        "Name\nप्रिया",
-        // `anna`: the heading `Familienname` was unknown.
-        "Vorname,Familienname\nAnna,Berg",
-        // `bob.stone`: the heading `SamAccountName` was unknown.
-        "SamAccountName,Name\nbstone,Bob Stone",
-    ];
-    // The first round corrects the display names. The second must still recognise the accounts.
-    for file in files.repeat(2) {
-        let printed = import(&server, file.as_bytes()).await?;
-        ensure!(printed.contains("New accounts: 0."), "{file}: {printed}");
-    }
-    // Version 0.2 would have derived `anna` here too, but that account is now Anna Berg's, so Anna Roth gets her own.
-    import(&server, b"Vorname,Familienname\nAnna,Roth").await?;
-    let list = export(&server).await?;
-    ensure!(
-        list.contains("anna,Anna Berg,\nanna.roth,") && list.contains("伟.张,张伟"),
-        "{list}"
-    );
-    Ok(())
-}
-
 #[tokio::test]
 async fn every_dialect_gives_the_same_people_and_an_export_has_no_formulas() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
@@ -107,11 +76,11 @@ async fn every_dialect_gives_the_same_people_and_an_export_has_no_formulas() -> 
     let utf16 = "\u{feff}NAME\tclass\r\nZoë Berg\t5A\r\n"
         .encode_utf16()
         .flat_map(u16::to_le_bytes);
-    // The same person in UTF-16 with tabs; in Windows-1252 with a title and empty rows; and with Excel's `sep=` line, CR as the
-    // line ending, extra spaces and an unused column.
+    // The same person in UTF-16 with tabs; with a title and empty rows; and with Excel's `sep=` line, CR as the line ending,
+    // extra spaces and an unused column.
     for file in [
         Vec::from_iter(utf16),
-        b"Pupils, by class;;\r\n\r\nLast name;First name;Class\r\n;;\r\nBerg;Zo\xeb;5a".to_vec(),
+        "Pupils, by class;;\r\n\r\nLast name;First name;Class\r\n;;\r\nBerg;Zoë;5a".into(),
         "\u{feff}sep=;\rClass;\"Name\";Born\r5a; Zoë  Berg ;2015\r"
             .as_bytes()
             .to_vec(),

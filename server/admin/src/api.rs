@@ -25,7 +25,6 @@ use utoipa::ToSchema;
 
 pub use self::arguments::{Arguments, url};
 pub use self::endpoint::{Endpoint, PAGE_MAX};
-pub use self::idempotency::sweep_keys;
 pub use self::pages::position;
 pub use self::problem::{Problem, problem};
 pub use self::stream::Line;

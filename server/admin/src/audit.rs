@@ -12,9 +12,8 @@ use std::time::{Duration, Instant};
 
 use eider_base::{clock, random, retry, tasks};
 use eider_config::Config;
-use eider_core::automatic::{AUDIT_DAYS, AUDIT_ENTRIES, Pace};
 use eider_net::access::Windows;
-use eider_storage::{AuditEntry, Cause, Error, Storage, Timestamp};
+use eider_storage::{AuditEntry, Storage, Timestamp};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -324,48 +323,9 @@ fn overwrite(object: &mut Value, fields: Value) {
     }
 }
 
-/// The id below which entries have expired.
-pub(crate) fn oldest_to_keep(pace: &Pace) -> String {
-    let cutoff = pace.cutoff(AUDIT_DAYS);
-    cutoff.map(AuditEntry::id_prefix).unwrap_or_default()
-}
-
-/// Deletes the entries beyond `admin.audit_entries`, in steps with a pause, and returns their number. The hosts with the most
-/// entries lose their oldest, so that no tenant can push another one's out.
-///
-/// # Errors
-/// If a query fails.
-pub(crate) async fn trim(
-    storage: &dyn Storage,
-    pace: &Pace,
-    step: u32,
-    pause: Duration,
-) -> Result<u64, Error> {
-    let Some(limit) = pace.limit(AUDIT_ENTRIES) else {
-        return Ok(0);
-    };
-    let mut counts = storage.audit_counts().await?;
-    counts.sort_by_key(|(_, count)| *count);
-    let (mut capacity_left, mut dropped) = (i64::from(limit), 0);
-    // Starting with the host that has the fewest entries, each keeps at most an equal share of the remaining capacity.
-    for (at, (host, count)) in counts.iter().enumerate() {
-        let kept = (capacity_left / (counts.len() - at) as i64).min(*count);
-        capacity_left -= kept;
-        let mut excess = count - kept;
-        while excess > 0 {
-            let rows = excess.min(i64::from(step));
-            dropped += storage
-                .audit_drop(host.as_deref(), rows as u32, Cause::Rule(AUDIT_ENTRIES))
-                .await?;
-            excess -= rows;
-            sleep(pause).await;
-        }
-    }
-    Ok(dropped)
-}
-
 #[cfg(test)]
 mod tests {
+    use eider_storage::Error;
     use serde_json::json;
 
     use super::*;
@@ -375,18 +335,6 @@ mod tests {
         let arguments = json!({ "account": "ä".repeat(9_000), "reason": "a court order" });
         let entry = entry("anna".to_owned(), "api", None, "test", arguments);
         assert!(entry.arguments.len() < 5_000 && entry.arguments.contains("a court order"));
-    }
-
-    #[test]
-    fn entries_expire_only_if_the_time_is_known() {
-        let config = Config::default();
-        let entry = entry("anna".to_owned(), "api", None, "test", Value::Null);
-        // By default, entries are kept for 365 days.
-        for (days, is_kept) in [(None, true), (Some(364), true), (Some(366), false)] {
-            let now = days.map(|days| crate::grant::later(entry.at, days * 86_400));
-            let oldest = oldest_to_keep(&Pace::configured(&config, now));
-            assert_eq!(entry.id >= oldest, is_kept, "{days:?}");
-        }
     }
 
     #[test]

@@ -17,6 +17,7 @@ use eider_core::messages::notices::Notices;
 use eider_core::messages::origin_ids::OriginIds;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_gateways::Components;
+use eider_log::LogControl;
 use eider_muc::Rooms;
 use eider_net::access::Attempts;
 use eider_net::calls::Calls;
@@ -39,7 +40,6 @@ use crate::operations::cluster::ClusterRecover;
 use crate::operations::messages::MessageSend;
 use crate::operations::{Caller, Context, Identity, Placement, Request, authorize, text_limit};
 use crate::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Reply, Talker};
-use crate::runtime::log::LogControl;
 use crate::runtime::reload::Reloader;
 use crate::{address, audit, grant, server_admins};
 

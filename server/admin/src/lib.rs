@@ -1,5 +1,5 @@
-//! Administration of a server: the control socket and its commands, health checks and the metrics endpoint, logging,
-//! configuration reloads, and background maintenance.
+//! Administration of a server: the operations with their control socket and HTTP API, `eider check`, alerts, import and export,
+//! and configuration reloads.
 
 pub mod account_status;
 pub mod accounts;
@@ -14,7 +14,6 @@ pub mod check;
 pub mod cluster_recovery;
 pub mod commands;
 pub mod console_links;
-pub mod directory_owner;
 pub mod erasure;
 pub mod grant;
 pub mod groups;
@@ -30,4 +29,3 @@ pub mod protocol;
 pub mod runtime;
 mod server_admins;
 pub mod socket;
-pub mod spreadsheet;

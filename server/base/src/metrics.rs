@@ -354,7 +354,7 @@ metrics! {
     pub upload_store_up: Sampled = sampled(&[]) => Min,
     /// 1 if this database holds the upload store, and 0 if its deletions wait for an adoption. Only the keeper reports this.
     pub upload_store_held: Sampled = sampled(&[]) => Min,
-    /// About how many messages, files and other records would be deleted by the large steps that wait. Only the keeper reports this.
+    /// About how many messages, files and other records wait for a large deletion. Only the keeper reports this.
     pub deletions_waiting: Sampled = sampled(&[]) => Max,
     /// Accounts that have been absent from their source, or expired there, for less than seven days. Only the keeper reports this.
     pub source_suspended_accounts: Sampled = sampled(&["host"]) => Max,

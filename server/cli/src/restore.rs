@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest;
 use clap::Args;
+use eider_admin::erasure;
 use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::backups::BackupState;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
-use eider_admin::{directory_owner, erasure};
 use eider_base::lifecycle::with_extended_timeout;
 use eider_config::{Config, Engine, UploadPlace};
+use eider_maintenance::ownership;
 use eider_storage::Storage;
 use eider_uploads::store::{Files, Folder};
 use eider_xmpp::payload::vcard::hex;
@@ -93,8 +94,8 @@ async fn finish(
     keep_erasures(global, storage, config).await?;
     alerts::forget_saved(storage).await?;
     BackupState::restart(storage).await?;
-    directory_owner::forget(config)?;
-    directory_owner::record(storage, config).await?;
+    ownership::forget(config)?;
+    ownership::record(storage, config).await?;
 
     // A restored database starts with new, empty archive databases, so only the upload store can be held by another.
     if adopt

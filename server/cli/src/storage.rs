@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use eider_admin::commands::new_file;
-use eider_admin::directory_owner;
 use eider_admin::operations::deletions::DeletionsConfirm;
 use eider_admin::operations::integrity::DatabaseVerify;
 use eider_admin::operations::stores::StorageAdopt;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
 use eider_base::lifecycle::with_extended_timeout;
 use eider_config::{Config, Engine, Sources};
+use eider_maintenance::ownership;
 use eider_storage::Location;
 use eider_uploads::store::holder;
 
@@ -96,7 +96,7 @@ async fn adopt(global: &Global, new: bool) -> Result<(), Failure> {
     if require_stopped(&config, "adopting").await.is_ok() {
         if new {
             let _directory = lock_data_directory(&config.data_directory).await?;
-            directory_owner::forget(&config)?;
+            ownership::forget(&config)?;
         } else {
             require_database(&global.load()?).await?;
         }

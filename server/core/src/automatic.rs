@@ -1,4 +1,4 @@
-//! What all changes share that the server makes by itself: the pace at which it may delete, and their entries in the audit log.
+//! Shared by the changes that the server makes by itself: the pace at which it may delete, and their entries in the audit log.
 
 use std::collections::BTreeMap;
 
@@ -24,8 +24,8 @@ pub fn retention_of(host: &str) -> String {
     format!("{RETENTION_DAYS} of {host}")
 }
 
-/// The time and the limits by which the server deletes. They follow the clock and the configuration, but a large step waits; see
-/// `admin/src/runtime/maintenance/pace.rs`. The default deletes nothing.
+/// The time and the limits by which the server deletes. They follow the clock and the configuration, but a large deletion waits;
+/// see `maintenance/src/pace.rs`. The default deletes nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Pace {
     /// `None` while the clock is not trusted.
@@ -39,7 +39,7 @@ pub struct Pace {
 pub type PaceWatch = watch::Receiver<Pace>;
 
 impl Pace {
-    /// The pace if no step waited.
+    /// The pace if no large deletion waited.
     pub fn configured(config: &Config, now: Option<Timestamp>) -> Pace {
         let of_server = [
             (QUOTA_MESSAGES, config.archive.quota_messages),

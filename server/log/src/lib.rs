@@ -1,4 +1,6 @@
 //! Logging: writes `tracing` events to standard error, as text or JSON. Levels can be changed while the server runs.
+//!
+//! A line is formatted by the task that logs it, so this is a crate of its own that the default build optimises.
 
 mod repeats;
 mod targets;

@@ -40,6 +40,8 @@ eider_core::presence eider::account::presence
 eider_core::push eider::account::push
 eider_core::spam eider::account::spam
 eider_gateways eider::gateways
+eider_log eider::log
+eider_maintenance eider::maintenance
 eider_muc eider::muc
 eider_net eider
 eider_pages eider::web::pages
@@ -49,6 +51,7 @@ eider_services eider::services
 eider_services::ban_lists eider::ban_lists::subscriber
 eider_services::pubsub eider::pubsub::service
 eider_sources eider::sources
+eider_spreadsheet eider::spreadsheet
 eider_tls eider::tls
 eider_uploads eider::uploads
 eider_xep eider::xep

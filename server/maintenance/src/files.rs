@@ -56,8 +56,9 @@ const FAILED_LOOKUPS_MAX: usize = 10;
 /// How long the row of a deleted file is kept, because it still counts towards the daily upload limit.
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
+/// Why files could not be deleted.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
     #[error(transparent)]
@@ -346,7 +347,7 @@ async fn settle_old_slots(
 
 /// Deletes files that were evicted or whose account was removed, and expired files if the clock is trusted. A file that
 /// cannot be deleted is skipped, and reported at the end.
-pub(crate) async fn remove_expired(
+pub async fn remove_expired(
     storage: &dyn Storage,
     permit: &Permit<'_>,
     now: Option<Timestamp>,

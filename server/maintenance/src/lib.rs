@@ -1,19 +1,29 @@
-//! Periodic database maintenance: applies the retention and quotas of archives (XEP-0313 §3.2), creates the partitions for the
-//! next weeks, and finishes interrupted removals. It works in small steps, so that it does not delay other queries.
+//! What the server does by itself: it deletes old data, moves old messages to archive databases, and checks its own health.
+//!
+//! Everything here that deletes by age or number follows the [`pace`]. [`ownership`] explains which server may delete in a store.
+//!
+//! [`run`] is the periodic maintenance of the database: it applies the retention and quotas of archives (XEP-0313 §3.2), creates
+//! the partitions for the next weeks, and finishes interrupted removals. It works in small *steps* of one statement, so that
+//! it does not delay other queries.
 
+pub mod archive_mover;
+mod audit;
 pub mod files;
+pub mod health;
+pub mod ownership;
 pub mod pace;
-pub(crate) mod retention;
-pub(crate) mod waiting;
+pub mod retention;
+pub mod waiting;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::metrics::history::{COARSE, FINE};
 use eider_base::{clock, retry};
 use eider_config::{Config, ConfigWatch, Host};
 use eider_core::automatic;
-use eider_core::automatic::{AUDIT_DAYS, CLIENT_DAYS, Pace, PaceWatch};
+use eider_core::automatic::{CLIENT_DAYS, Pace, PaceWatch};
 use eider_storage::{AccountId, Cause, Error, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -37,6 +47,8 @@ const CLOCK_STEADY_TIME: Duration = Duration::from_secs(3_600);
 const CLOCK_JUMP: Duration = Duration::from_secs(60);
 /// How long the keys that identify resent messages are kept. This exceeds the time during which they are checked.
 const RESEND_KEYS_SECONDS: u64 = 24 * 60 * 60;
+/// How long the API remembers an `Idempotency-Key`.
+pub const IDEMPOTENCY_KEY_SECONDS: u64 = 24 * 60 * 60;
 
 /// How many steps of [`delete_delivered`], of 64 accounts each, may find nothing in one round. On a large server, the next round
 /// continues with the remaining accounts.
@@ -137,7 +149,7 @@ async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut
 
     // The users' data, which the audit log records.
     let mut deleted: BTreeMap<&str, u64> = BTreeMap::new();
-    let swept = sweep_audit(storage, pace).await;
+    let swept = audit::sweep(storage, pace).await;
     deleted.insert(
         "audit_entries",
         rows_or_warn("deleting old audit entries", swept),
@@ -158,7 +170,8 @@ async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut
             "invitations",
             rows_or_warn("deleting expired invitations", swept),
         );
-        let swept = crate::api::sweep_keys(storage, now).await;
+        let before = now.minus_seconds(IDEMPOTENCY_KEY_SECONDS);
+        let swept = until_done(|| storage.idempotency_sweep(before, ROWS_PER_STEP)).await;
         rows += rows_or_warn("deleting expired idempotency keys", swept);
         rows += rows_or_warn("deleting old metrics", expire_metrics(storage, now).await);
     }
@@ -295,15 +308,14 @@ async fn sweep_invitations(
 
 /// Deletes the stored metrics that are too old for any chart.
 async fn expire_metrics(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
-    until_done(|| crate::monitoring::metrics::recorder::expire(storage, now, ROWS_PER_STEP)).await
-}
-
-/// Applies `admin.audit_days` and `admin.audit_entries`.
-async fn sweep_audit(storage: &dyn Storage, pace: &Pace) -> Result<u64, Error> {
-    let before = crate::audit::oldest_to_keep(pace);
-    let rows =
-        until_done(|| storage.audit_sweep(&before, ROWS_PER_STEP, Cause::Rule(AUDIT_DAYS))).await?;
-    Ok(rows + crate::audit::trim(storage, pace, ROWS_PER_STEP, PAUSE).await?)
+    let mut rows = 0;
+    for resolution in [FINE, COARSE] {
+        let step_seconds = resolution.step_seconds;
+        let before = now.minus_seconds((resolution.kept_seconds + step_seconds).into());
+        rows +=
+            until_done(|| storage.metric_rows_expire(step_seconds, before, ROWS_PER_STEP)).await?;
+    }
+    Ok(rows)
 }
 
 async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
@@ -350,7 +362,7 @@ mod tests {
 
     const DAY_US: i64 = 86_400_000_000;
 
-    /// Cleans as if no step waited.
+    /// Cleans as if no large deletion waited.
     async fn clean_at(storage: &dyn Storage, config: &Config, now: Option<Timestamp>) -> u64 {
         clean(
             storage,
@@ -507,11 +519,11 @@ mod tests {
         let (mut config, storage, anna) = with_an_account("eider-imported").await;
         config.archive.retention_days = 30;
         let now = clock::timestamp();
-        for (oldest, steps) in [(now, 0), (Timestamp(DAY_US), 1)] {
+        for (oldest, waiting) in [(now, 0), (Timestamp(DAY_US), 1)] {
             let held = pace::hold_for_import(&*storage, &config, "localhost", oldest);
             held.await.unwrap();
             let record = pace::Record::read(&*storage, &config).await.unwrap();
-            assert_eq!(record.steps().len(), steps);
+            assert_eq!(record.large_deletions().len(), waiting);
         }
         archive(&*storage, anna, 1..6).await;
 

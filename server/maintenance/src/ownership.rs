@@ -1,15 +1,23 @@
-//! The data directory names the database that it was last used with, by that database's [owner id](eider_uploads::store::owner).
-//! A lost file or a wrong DSN then stops the server, instead of giving it an empty database.
+//! Ties the data directory to its database. Three records keep a server from using or emptying the stores of another:
+//!
+//! | Term | Tells apart | Recorded in |
+//! |---|---|---|
+//! | [Database id](eider_storage::identity) | Different installations | The data directory, the upload store and backups |
+//! | Holder: the location of the database that may delete | A database and its copy | The upload store and archive databases |
+//! | Claim: a record that the holder keeps renewing | A database and its physical clone | The same stores |
+//!
+//! A store's *owner* is the database whose id it has. Holders and claims are in `uploads/src/store/holder.rs` for files, and in
+//! `storage/src/postgres/archive_databases/claim.rs` for archive databases.
+//!
+//! The data directory needs only the id. A lost file or a wrong DSN then stops the server before it creates an empty database.
 
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use eider_config::{Config, Engine};
-use eider_storage::{AccountId, Storage};
-use eider_uploads::store::{is_id, owner};
-
-use crate::protocol::{Failure, FailureKind};
+use eider_storage::{AccountId, Storage, identity};
+use eider_uploads::store::is_id;
 
 const FILE: &str = "owner";
 /// How long [`require_database`] waits for PostgreSQL. The start itself waits for longer, and reports why.
@@ -24,17 +32,10 @@ pub enum Error {
          database, run `eider storage adopt --new`"
     )]
     NewDatabase(String),
+    #[error("cannot delete {0}: {1}")]
+    Undeletable(String, io::Error),
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::Storage(error) => error.into(),
-            refusal => Failure::new(FailureKind::Database, refusal.to_string()),
-        }
-    }
 }
 
 fn path(config: &Config) -> PathBuf {
@@ -89,7 +90,7 @@ pub async fn require_database(config: &Config) -> Result<(), Error> {
 /// If the data directory names another database and this one has no accounts, or if a query fails.
 pub async fn record(storage: &dyn Storage, config: &Config) -> Result<(), Error> {
     if let Some(previous) = recorded(config) {
-        if owner::ids(storage).await?.contains(&previous) {
+        if identity::ids(storage).await?.contains(&previous) {
             return Ok(());
         }
         if storage.account_ids(AccountId(0), 1).await?.is_empty() {
@@ -101,7 +102,7 @@ pub async fn record(storage: &dyn Storage, config: &Config) -> Result<(), Error>
     }
 
     // Neither failure may stop a start, which must also work on a full disk.
-    let written = match owner::id(storage).await {
+    let written = match identity::id(storage).await {
         Ok(id) => std::fs::write(path(config), format!("{id}\n")),
         Err(error) => Err(io::Error::other(error)),
     };
@@ -115,12 +116,12 @@ pub async fn record(storage: &dyn Storage, config: &Config) -> Result<(), Error>
 ///
 /// # Errors
 /// If the file cannot be deleted.
-pub fn forget(config: &Config) -> Result<(), Failure> {
+pub fn forget(config: &Config) -> Result<(), Error> {
     match std::fs::remove_file(path(config)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            let what = format!("cannot delete {}: {error}", path(config).display());
-            Err(Failure::new(FailureKind::Failed, what))
-        }
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(Error::Undeletable(
+            path(config).display().to_string(),
+            error,
+        )),
         _ => Ok(()),
     }
 }

@@ -1,8 +1,8 @@
-//! Makes a large step wait, so that a mistyped option or a wrong clock deletes nothing before the operator has seen the alert.
+//! Makes a large deletion wait, so that a mistyped option or a wrong clock deletes nothing before the operator sees the alert.
 //!
-//! The database records the time and the limits by which the server last deleted. A *step* is a difference between those and the
-//! clock or the configuration. It is large if a cut-off would advance by over seven days, or if a limit on a number falls. The old
-//! pace then continues for 72 hours of running time, or until the operator confirms the step.
+//! The database records the *pace*: the time and the limits by which the server last deleted. A deletion is *large* if the clock
+//! or the configuration would advance a cut-off by over seven days, or lower a limit on a number. The old pace then continues for
+//! 72 hours of running time, or until the operator confirms the deletion.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,10 +24,10 @@ use tokio::time::{Instant, timeout};
 use super::{CLOCK_STEADY_TIME, ClockMonitor, waiting};
 
 const KEY: &str = "deletion_pace";
-/// The name of the clock's step, beside those of the rules.
+/// The name of the clock's wait, beside those of the rules.
 const CLOCK: &str = "the system clock";
 /// How far a cut-off may advance at once.
-const STEP_DAYS: u32 = 7;
+const ADVANCE_DAYS_MAX: u32 = 7;
 const WAIT_SECONDS: u64 = 72 * 60 * 60;
 /// How often the record is read, because a command may have changed it.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -38,7 +38,7 @@ const COUNT_INTERVAL: Duration = Duration::from_secs(3_600);
 /// How often a change of the record is tried if somebody else changes it meanwhile.
 const ATTEMPTS: usize = 5;
 
-/// A step that waits.
+/// A large deletion that waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Wait {
     /// The configured limit, or the days by which the clock is ahead.
@@ -49,7 +49,7 @@ struct Wait {
 
 /// What the database records. With the default, which replaces an unreadable record, everything waits.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Record {
+pub struct Record {
     now: Timestamp,
     limits: BTreeMap<String, u32>,
     waits: BTreeMap<String, Wait>,
@@ -58,7 +58,7 @@ pub(crate) struct Record {
 
 fn is_large(rule: &str, from: Option<u32>, to: u32) -> bool {
     let is_number = [QUOTA_MESSAGES, AUDIT_ENTRIES].contains(&rule);
-    let allowed = if is_number { 0 } else { STEP_DAYS };
+    let allowed = if is_number { 0 } else { ADVANCE_DAYS_MAX };
     from.is_none_or(|from| from.saturating_sub(to) > allowed)
 }
 
@@ -85,7 +85,7 @@ impl Record {
             confirmed_at: self.confirmed_at,
             ..Record::of(config, time)
         };
-        // A step that has grown by more than `tolerance` waits again from the start.
+        // A deletion that has grown by more than `tolerance` waits again from the start.
         let wait = |name: &str, target: u32, tolerance: u32| {
             let earlier = self.waits.get(name).copied();
             let earlier = earlier.filter(|wait| wait.target.abs_diff(target) <= tolerance);
@@ -111,8 +111,8 @@ impl Record {
         let paced = Timestamp(self.now.0.saturating_add(elapsed_us));
         let ahead_seconds = time.0.saturating_sub(paced.0).max(0).unsigned_abs() / 1_000_000;
         let ahead_days = u32::try_from(ahead_seconds / DAY_SECONDS).unwrap_or(u32::MAX);
-        if ahead_seconds > u64::from(STEP_DAYS) * DAY_SECONDS
-            && let Some(wait) = wait(CLOCK, ahead_days, STEP_DAYS)
+        if ahead_seconds > u64::from(ADVANCE_DAYS_MAX) * DAY_SECONDS
+            && let Some(wait) = wait(CLOCK, ahead_days, ADVANCE_DAYS_MAX)
         {
             next.now = paced;
             next.waits.insert(CLOCK.to_owned(), wait);
@@ -121,7 +121,7 @@ impl Record {
     }
 
     /// The pace if the clock is trusted.
-    pub(crate) fn pace(&self) -> Pace {
+    pub fn pace(&self) -> Pace {
         Pace {
             now: Some(self.now),
             limits: self.limits.clone(),
@@ -129,8 +129,8 @@ impl Record {
         }
     }
 
-    /// Describes the steps that wait.
-    pub(crate) fn steps(&self) -> Vec<String> {
+    /// Describes the large deletions that wait, each by its cause.
+    pub fn large_deletions(&self) -> Vec<String> {
         let describe = |(name, wait): (&String, &Wait)| match self.limits.get(name) {
             Some(from) => format!("{name} falls from {from} to {}", wait.target),
             None if name == CLOCK => format!("{CLOCK} has advanced by {} days", wait.target),
@@ -140,7 +140,7 @@ impl Record {
     }
 
     /// The running time until the first wait ends, in hours.
-    pub(crate) fn hours_left(&self) -> u64 {
+    pub fn hours_left(&self) -> u64 {
         let waited = self.waits.values().map(|wait| wait.seconds).max();
         waited.map_or(0, |seconds| {
             WAIT_SECONDS.saturating_sub(seconds).div_ceil(3_600)
@@ -148,7 +148,7 @@ impl Record {
     }
 
     /// The record as it is now, without storing it.
-    pub(crate) async fn read(storage: &dyn Storage, config: &Config) -> Result<Record, Error> {
+    pub async fn read(storage: &dyn Storage, config: &Config) -> Result<Record, Error> {
         let stored = storage.meta_get(KEY).await?;
         let time = clock::timestamp();
         let record = Record::decode(stored.as_deref(), config, time);
@@ -166,7 +166,7 @@ impl Record {
 }
 
 /// Ends all waits. The operator vouches for the clock too, so it is trusted at once.
-pub(crate) async fn confirm(storage: &dyn Storage, config: &Config) -> Result<(), Error> {
+pub async fn confirm(storage: &dyn Storage, config: &Config) -> Result<(), Error> {
     let time = clock::timestamp();
     let record = Record {
         confirmed_at: Some(time),
@@ -177,7 +177,7 @@ pub(crate) async fn confirm(storage: &dyn Storage, config: &Config) -> Result<()
 }
 
 /// Makes the retention and the quota wait if they could delete a message of this time, which is about to be imported.
-pub(crate) async fn hold_for_import(
+pub async fn hold_for_import(
     storage: &dyn Storage,
     config: &Config,
     host: &str,
@@ -236,8 +236,9 @@ impl Pacer {
         let elapsed = instant - self.saved_at;
         let old = Record::decode(stored.as_deref(), config, time);
         let new = old.advanced(config, time, elapsed);
-        let (old_steps, new_steps) = (old.steps(), new.steps());
-        let has_changed = stored.is_none() || old.limits != new.limits || old_steps != new_steps;
+        let (old_waiting, new_waiting) = (old.large_deletions(), new.large_deletions());
+        let has_changed =
+            stored.is_none() || old.limits != new.limits || old_waiting != new_waiting;
         if has_changed || elapsed >= SAVE_INTERVAL {
             match new.replace(storage, stored.as_deref()).await {
                 Ok(true) => self.saved_at = instant,
@@ -248,7 +249,7 @@ impl Pacer {
         }
         let has_elapsed = |wait: &Wait| wait.seconds + elapsed.as_secs() >= WAIT_SECONDS;
         if self.saved_at == instant && old.waits.values().any(has_elapsed) {
-            let details = json!({ "cause": "72 hours have passed", "steps": old_steps });
+            let details = json!({ "cause": "72 hours have passed", "steps": old_waiting });
             automatic::record(storage, None, "deletions-resumed", details).await;
         }
 
@@ -299,13 +300,13 @@ pub fn run(
             monitor: ClockMonitor::new(clock::timestamp(), Instant::now()),
             saved_at: Instant::now(),
         };
-        let (mut counted_steps, mut counted_at) = (Vec::<String>::new(), Instant::now());
+        let (mut counted_deletions, mut counted_at) = (Vec::<String>::new(), Instant::now());
         loop {
             let current = config.borrow_and_update().clone();
             // The health check reports a database that fails.
             if let Ok(Some((record, pace))) = pacer.advance(&current).await {
                 published.send_replace(pace);
-                let steps = record.steps();
+                let deletions = record.large_deletions();
                 // An import goes on after its wait has begun, so an empty result is checked again sooner.
                 let is_empty = *total.lock() == 0;
                 let interval = if is_empty {
@@ -313,10 +314,10 @@ pub fn run(
                 } else {
                     COUNT_INTERVAL
                 };
-                if steps != counted_steps || counted_at.elapsed() >= interval {
+                if deletions != counted_deletions || counted_at.elapsed() >= interval {
                     let counted = count(&*storage, &current, &record).await;
                     *total.lock() = counted;
-                    (counted_steps, counted_at) = (steps, Instant::now());
+                    (counted_deletions, counted_at) = (deletions, Instant::now());
                 }
             }
             if let Ok(Err(_)) = timeout(INTERVAL, config.changed()).await {

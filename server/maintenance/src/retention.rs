@@ -139,7 +139,7 @@ async fn retain_all(
 }
 
 /// Deletes the messages of one archive beyond `keep` in small steps, and returns their number.
-pub(crate) async fn retain(
+pub async fn retain(
     storage: &dyn Storage,
     owner: AccountId,
     keep: ArchiveRetention,

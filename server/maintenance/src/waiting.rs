@@ -1,6 +1,7 @@
-//! Counts the data that the [steps that wait](super::pace) would delete.
+//! Counts the data that the [large deletions that wait](super::pace) would delete.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use eider_base::clock;
 use eider_config::Config;
@@ -11,11 +12,11 @@ use eider_storage::{
     AccountId, Aged, ArchiveFilter, ArchiveRetention, Error, PageRequest, RoomsListed, Storage,
     Timestamp,
 };
+use serde::{Deserialize, Serialize};
 
 use super::pace::Record;
 use super::retention;
 use super::retention::OWNERS_PER_STEP;
-use crate::operations::deletions::WaitingDeletions;
 
 /// Counting stops at about this number for each kind of data.
 const COUNT_MAX: u32 = 100_000;
@@ -23,29 +24,68 @@ const COUNT_MAX: u32 = 100_000;
 const ARCHIVE_COUNT_MAX: u32 = 10_000;
 
 /// An archive, with the limits that apply and those that wait.
-struct Step {
+struct Archive {
     owner: AccountId,
     from: ArchiveRetention,
     to: ArchiveRetention,
 }
 
-/// The steps of a record, without counts.
-pub(crate) fn describe(record: &Record) -> WaitingDeletions {
+/// The deletions that wait.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct WaitingDeletions {
+    /// What has changed. It is empty if nothing waits.
+    pub steps: Vec<String>,
+    /// The running time after which the first step is taken without a confirmation.
+    pub hours_left: u64,
+    /// About how much of each kind of data would be deleted, if that could be counted in time.
+    pub counts: Option<BTreeMap<String, u64>>,
+}
+
+impl WaitingDeletions {
+    /// The causes and the counts, as one phrase.
+    pub fn summary(&self) -> String {
+        let amount = match &self.counts {
+            None => "data that has not been counted yet".to_owned(),
+            Some(counts) if counts.is_empty() => "nothing so far".to_owned(),
+            Some(counts) => {
+                let kinds = counts
+                    .iter()
+                    .map(|(kind, count)| format!("{kind}: {count}"));
+                Vec::from_iter(kinds).join(", ")
+            }
+        };
+        format!("{} (to be deleted: {amount})", self.steps.join("; "))
+    }
+}
+
+impl fmt::Display for WaitingDeletions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "deletions wait for {} hours, or for `eider storage confirm-deletions`: {}",
+            self.hours_left,
+            self.summary()
+        )
+    }
+}
+
+/// The large deletions of a record, without counts.
+pub fn describe(record: &Record) -> WaitingDeletions {
     WaitingDeletions {
-        steps: record.steps(),
+        steps: record.large_deletions(),
         hours_left: record.hours_left(),
         counts: None,
     }
 }
 
 /// The kinds of data that would be deleted, with their approximate numbers.
-pub(crate) async fn count(
+pub async fn count(
     storage: &dyn Storage,
     config: &Config,
     record: &Record,
 ) -> Result<BTreeMap<String, u64>, Error> {
     let mut counts = BTreeMap::new();
-    if record.steps().is_empty() {
+    if record.large_deletions().is_empty() {
         return Ok(counts);
     }
     let from = record.pace();
@@ -107,12 +147,12 @@ async fn messages(
                 .await?;
             let Some(last) = page.last() else { break };
             after = Some(last.localpart.clone());
-            let steps = Vec::from_iter(page.iter().map(|account| Step {
+            let archives = Vec::from_iter(page.iter().map(|account| Archive {
                 owner: account.id,
                 from: old,
                 to: new,
             }));
-            total += in_archives(storage, steps).await?;
+            total += in_archives(storage, archives).await?;
         }
 
         // A room can have a retention of its own.
@@ -129,28 +169,28 @@ async fn messages(
                 .await?;
             let Some(last) = page.last() else { break };
             after = Some(last.name.clone());
-            let steps = Vec::from_iter(page.iter().map(|room| Step {
+            let archives = Vec::from_iter(page.iter().map(|room| Archive {
                 owner: room.id,
                 from: retention::of_room(room, old, from.now),
                 to: retention::of_room(room, new, to.now),
             }));
-            total += in_archives(storage, steps).await?;
+            total += in_archives(storage, archives).await?;
         }
     }
     Ok(total)
 }
 
-async fn in_archives(storage: &dyn Storage, mut steps: Vec<Step>) -> Result<u64, Error> {
-    steps.retain(|step| step.from != step.to);
-    if steps.is_empty() {
+async fn in_archives(storage: &dyn Storage, mut archives: Vec<Archive>) -> Result<u64, Error> {
+    archives.retain(|archive| archive.from != archive.to);
+    if archives.is_empty() {
         return Ok(0);
     }
-    let owners = Vec::from_iter(steps.iter().map(|step| (step.owner, step.to)));
+    let owners = Vec::from_iter(archives.iter().map(|archive| (archive.owner, archive.to)));
     let due = storage.archive_due(&owners).await?;
-    steps.retain(|step| due.contains(&step.owner));
+    archives.retain(|archive| due.contains(&archive.owner));
 
     let mut total = 0;
-    for Step { owner, from, to } in steps {
+    for Archive { owner, from, to } in archives {
         let mut by_age = 0;
         if to.not_before > from.not_before {
             by_age = rows(storage, owner, (from.not_before, to.not_before), 0).await?;

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use eider_core::account::groups::GROUPS_MAX;
 use serde::{Deserialize, Serialize};
 
 use super::person::is_east_asian;
@@ -15,8 +16,7 @@ use super::vocabulary::{
     is_among,
 };
 use super::{COLUMNS_SHOWN, name_sets};
-use crate::groups::GROUPS_MAX;
-use crate::protocol::Failure;
+use crate::Error;
 
 /// The most columns with a meaning. An export can have one for each group.
 const COLUMNS_MAX: usize = GROUPS_MAX + 100;
@@ -139,7 +139,7 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    pub fn new(table: &Table, assignments: &Assignments, host: &str) -> Result<Self, Failure> {
+    pub fn new(table: &Table, assignments: &Assignments, host: &str) -> Result<Self, Error> {
         let (mut candidates, ignored) = candidates(&table.header, assignments)?;
         let ambiguity = name_sets::resolve(table, &mut candidates);
         candidates.retain(|mapped| is_usable(mapped, table, host));
@@ -305,14 +305,14 @@ impl Layout {
     }
 
     /// Rejects a layout in which two columns compete, or none identifies the person. Several last names are allowed.
-    pub fn check(&self, header: &Row) -> Result<(), Failure> {
+    pub fn check(&self, header: &Row) -> Result<(), Error> {
         let hint = "assign the columns, for example with --column 1=user --column 2=name --column 3=ignore";
         let refuse =
-            |what: &str| Err(Failure::usage(format!("line {}: {what}", header.line)).hint(hint));
+            |what: &str| Err(Error::new(format!("line {}: {what}", header.line)).hint(hint));
         if let Some(what) = &self.ambiguity {
             let hint = "assign the columns with their names, for example with --column 1=name, or with --column 1=first-name \
                         --column 2=last-name";
-            return Err(Failure::usage(format!("line {}: {what}", header.line)).hint(hint));
+            return Err(Error::new(format!("line {}: {what}", header.line)).hint(hint));
         }
         for (at, one) in self
             .used
@@ -371,7 +371,7 @@ pub(super) fn is_school_year(cell: &str) -> bool {
 fn candidates(
     header: &Row,
     assignments: &Assignments,
-) -> Result<(Vec<MappedColumn>, Vec<usize>), Failure> {
+) -> Result<(Vec<MappedColumn>, Vec<usize>), Error> {
     let mut unmatched = assignments.clone();
     let mut all = Vec::new();
     let mut ignored = Vec::new();
@@ -400,13 +400,13 @@ fn candidates(
         }
     }
     if let Some(name) = unmatched.keys().next() {
-        return Err(Failure::usage(format!(
+        return Err(Error::new(format!(
             "the header in line {} has no column {name:?}",
             header.line
         )));
     }
     if all.len() > COLUMNS_MAX {
-        return Err(Failure::usage(format!(
+        return Err(Error::new(format!(
             "at most {COLUMNS_MAX} columns can be used"
         )));
     }

@@ -12,7 +12,7 @@ use super::vocabulary::{
     self, CLASS_PART, GRADE_OR_OTHER, LISTED_PERSON, NAME_OR_PART, NOT_A_PERSON, OTHER_PERSON,
     OTHER_PERSON_WORDS, SECTION, has_word, is_among, listed_name,
 };
-use crate::protocol::Failure;
+use crate::Error;
 
 /// A longer cell is not taken for a name.
 const NAME_BYTES: usize = 200;
@@ -29,7 +29,7 @@ struct Doubt {
 }
 
 /// Fails with the first doubt, and names the choice.
-pub(super) fn check(table: &Table, layout: &Layout) -> Result<(), Failure> {
+pub(super) fn check(table: &Table, layout: &Layout) -> Result<(), Error> {
     let open = layout.open_columns(table);
     let in_class_parts = || {
         open.iter()
@@ -49,7 +49,7 @@ pub(super) fn check(table: &Table, layout: &Layout) -> Result<(), Failure> {
         "if it does, add {using}; otherwise add {}",
         flag(doubt.leaving)
     );
-    Err(Failure::usage(format!("line {}: {}", table.header.line, doubt.what)).hint(hint))
+    Err(Error::new(format!("line {}: {}", table.header.line, doubt.what)).hint(hint))
 }
 
 /// A column's heading. In a header of two rows, it can be in the upper one alone.

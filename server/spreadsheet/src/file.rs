@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use super::{check_size, encoding, workbook};
-use crate::protocol::Failure;
+use crate::Error;
 
 const ZIP_START: &[u8] = b"PK\x03\x04";
 const XLS_START: &[u8] = b"\xd0\xcf\x11\xe0";
@@ -18,33 +18,18 @@ pub enum Decoded {
     Ambiguous(Question),
 }
 
-/// A choice that the administrator must make before a file can be read.
+/// The administrator must choose a sheet before the workbook can be read.
 #[derive(Debug)]
 pub struct Question {
-    /// The argument that takes the answer: `encoding` or `sheet`.
-    pub argument: &'static str,
     pub reason: &'static str,
-    /// The most likely one comes first.
-    pub answers: Vec<Answer>,
-}
-
-/// An encoding or a sheet.
-#[derive(Debug)]
-pub struct Answer {
-    pub value: String,
-    /// The value, and for an encoding some words of the file. These could be passwords, so the label must not be logged.
-    pub label: String,
+    pub sheets: Vec<String>,
 }
 
 /// Reads a file. `encoding` applies to a CSV file without a byte order mark, and `sheet` to a workbook.
 ///
 /// # Errors
 /// If it is too large, damaged, or neither text nor an `.xlsx` workbook.
-pub fn decode(
-    bytes: &[u8],
-    encoding: Option<&str>,
-    sheet: Option<&str>,
-) -> Result<Decoded, Failure> {
+pub fn decode(bytes: &[u8], encoding: Option<&str>, sheet: Option<&str>) -> Result<Decoded, Error> {
     if let Some(failure) = unsupported_format(bytes) {
         return Err(failure);
     }
@@ -53,14 +38,13 @@ pub fn decode(
     if bytes.starts_with(ZIP_START) {
         workbook::decode(bytes, sheet)
     } else {
-        encoding::decode(bytes, encoding)
+        encoding::decode(bytes, encoding).map(Decoded::Text)
     }
 }
 
 /// Recognises the other formats of spreadsheet programs, and says how to convert them.
-fn unsupported_format(bytes: &[u8]) -> Option<Failure> {
-    let refuse =
-        |what: &str, hint: &str| Some(Failure::usage(what.to_owned()).hint(hint.to_owned()));
+fn unsupported_format(bytes: &[u8]) -> Option<Error> {
+    let refuse = |what: &str, hint: &str| Some(Error::new(what.to_owned()).hint(hint.to_owned()));
     let in_excel = "open it in Excel or LibreOffice, choose File > Save As, and save it as .xlsx, without a password";
     if bytes.starts_with(XLS_START) {
         return refuse(

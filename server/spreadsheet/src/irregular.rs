@@ -6,11 +6,12 @@
 
 use std::collections::HashSet;
 
+use eider_core::account::groups;
+
 use super::columns::{Column, Layout};
 use super::table::{Row, Table, plain_heading};
 use super::vocabulary::{self, TOTALS, is_among};
 use super::{PROBLEMS_SHOWN, Sheet};
-use crate::groups;
 
 /// A table with a single person can have a footer of this many rows.
 const FOOTER_ROWS: usize = 3;

@@ -4,7 +4,6 @@ mod columns;
 mod doubts;
 mod encoding;
 mod file;
-mod former;
 mod irregular;
 mod name_sets;
 mod person;
@@ -20,16 +19,15 @@ use serde::{Deserialize, Serialize};
 
 use self::columns::Layout;
 pub use self::columns::{Assignments, Column};
-pub use self::file::{Answer, Decoded, Question, decode};
-use self::former::FormerLayout;
-pub(crate) use self::person::Person;
+pub use self::encoding::CODE_PAGES;
+pub use self::file::{Decoded, Question, decode};
+pub use self::person::Person;
 use self::table::{Row, Table};
-use crate::protocol::{Failure, FailureKind};
 
 /// The largest file, and the most text in a workbook's sheet.
 pub const FILE_BYTES: usize = 900 * 1024;
 /// The most people in one file.
-pub(crate) const ROWS_MAX: usize = 10_000;
+pub const ROWS_MAX: usize = 10_000;
 /// The most columns that [`describe`] returns, and among which unused ones are examined.
 const COLUMNS_SHOWN: usize = 200;
 const PROBLEMS_SHOWN: usize = 10;
@@ -37,9 +35,34 @@ const DELIMITERS: [u8; 4] = *b",;\t|";
 /// A spreadsheet program takes a cell that starts with one of these for a formula.
 const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 
+/// Why a file cannot be imported.
+#[derive(Debug, thiserror::Error)]
+#[error("{what}")]
+pub struct Error {
+    pub what: String,
+    /// A suggested fix.
+    pub hint: Option<String>,
+}
+
+impl Error {
+    fn new(what: impl Into<String>) -> Self {
+        Self {
+            what: what.into(),
+            hint: None,
+        }
+    }
+
+    fn hint(self, hint: impl Into<String>) -> Self {
+        Self {
+            hint: Some(hint.into()),
+            ..self
+        }
+    }
+}
+
 /// How a list is read.
 #[derive(Default)]
-pub(crate) struct Options {
+pub struct Options {
     pub columns: Assignments,
     /// Whether an empty grade or group cell takes the value of the row above, as needed for merged cells.
     pub fill_down: bool,
@@ -58,7 +81,7 @@ pub struct SkippedRow {
 
 /// The content of a list.
 #[derive(Default)]
-pub(crate) struct Sheet {
+pub struct Sheet {
     pub people: Vec<Person>,
     /// The people whom the list marks as disabled. They are not imported, and their existing accounts count as having left.
     pub disabled: Vec<Person>,
@@ -86,14 +109,14 @@ pub struct ColumnInfo {
 
 /// The mistakes in a file, which are reported together.
 #[derive(Default)]
-pub(crate) struct Problems(Vec<String>);
+pub struct Problems(Vec<String>);
 
 impl Problems {
     pub fn add(&mut self, line: usize, what: &str) {
         self.0.push(format!("line {line}: {what}"));
     }
 
-    pub fn into_result(mut self) -> Result<(), Failure> {
+    pub fn into_result(mut self) -> Result<(), Error> {
         let count = self.0.len();
         if count == 0 {
             return Ok(());
@@ -103,18 +126,16 @@ impl Problems {
             self.0.push(format!("and {} more", count - PROBLEMS_SHOWN));
         }
         let lines = self.0.join("\n");
-        Err(Failure::usage(format!(
+        Err(Error::new(format!(
             "nothing was imported; correct the file and try again:\n{lines}"
         )))
     }
 }
 
-fn check_size(bytes: usize) -> Result<(), Failure> {
+fn check_size(bytes: usize) -> Result<(), Error> {
     if bytes > FILE_BYTES {
         let what = format!("the file is larger than {} KiB", FILE_BYTES / 1024);
-        return Err(
-            Failure::usage(what).hint("split it, or delete the columns that are not needed")
-        );
+        return Err(Error::new(what).hint("split it, or delete the columns that are not needed"));
     }
     Ok(())
 }
@@ -127,7 +148,7 @@ pub fn describe(
     text: &str,
     host: &str,
     assignments: &Assignments,
-) -> Result<Vec<ColumnInfo>, Failure> {
+) -> Result<Vec<ColumnInfo>, Error> {
     let table = Table::parse(text, assignments)?;
     let layout = Layout::new(&table, assignments, host)?;
     let mut all = Vec::new();
@@ -154,14 +175,17 @@ pub fn describe(
 }
 
 /// Reads the people of `host` from a CSV text.
-pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Failure> {
+///
+/// # Errors
+/// If the columns are unclear, or rows have mistakes.
+pub fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Error> {
     let mut table = Table::parse(text, &options.columns)?;
     let layout = Layout::new(&table, &options.columns, host)?;
     layout.check(&table.header)?;
     let mut sheet = Sheet::default();
     irregular::remove_notes(&mut table, &layout, &mut sheet);
     if table.rows.is_empty() {
-        return Err(Failure::usage(format!(
+        return Err(Error::new(format!(
             "the header in line {} is not followed by any person",
             table.header.line
         )));
@@ -172,15 +196,11 @@ pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, F
     doubts::check(&table, &layout)?;
     sheet.warnings = irregular::warnings(&table, &layout);
 
-    // If there is a column of user names, every row must normally fill it in. One exception is a file in which version 0.2
-    // (`former`) saw no such column: it derived the user names from the names, and the file must remain importable.
-    let former = FormerLayout::of(&table.header);
     let has_user = layout
         .find(Column::User)
         .or(layout.find(Column::Email))
         .is_some();
-    let had_user = former.as_ref().is_none_or(|former| former.user.is_some());
-    let needs_user = has_user && had_user && !options.allows_empty_user;
+    let needs_user = has_user && !options.allows_empty_user && !is_led_by_names(&table.header);
     let mut problems = Problems::default();
     // The line of each account, to report accounts that are listed twice.
     let mut lines = HashMap::new();
@@ -189,10 +209,7 @@ pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, F
             problems.add(row.line, &what);
             continue;
         }
-        let mut person = Person::read(row, &layout, host);
-        if let (Ok(person), Some(former)) = (&mut person, &former) {
-            person.former = former.read(row, host);
-        }
+        let person = Person::read(row, &layout, host);
         if let Some(reason) = irregular::why_disabled(row, &layout) {
             sheet.skip(row.line, reason);
             // `person` is a `Result`, so a mistake in a disabled row is ignored.
@@ -219,6 +236,19 @@ pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, F
     problems.into_result()?;
     sheet.ignored_columns = ignored_columns(table.header, &layout);
     Ok(sheet)
+}
+
+/// Whether the header has a basic heading for names, but none for user names. A column such as `Email` or `Student ID` is then an
+/// addition, which some rows may leave empty.
+fn is_led_by_names(header: &Row) -> bool {
+    let has_basic = |column: Column| {
+        let mut headings = header
+            .cells
+            .iter()
+            .filter_map(|cell| vocabulary::heading(cell));
+        headings.any(|one| one.column == column && one.rank <= vocabulary::FIRST_HEADINGS.len())
+    };
+    !has_basic(Column::User) && (has_basic(Column::Name) || has_basic(Column::FirstName))
 }
 
 fn ignored_columns(header: Row, layout: &Layout) -> Vec<String> {
@@ -253,7 +283,7 @@ fn looks_damaged(cell: &str) -> bool {
 }
 
 /// Whether a text is a date as spreadsheet programs write it to CSV. A class that is typed as `5-1` becomes one.
-pub(crate) fn looks_like_date(text: &str) -> bool {
+pub fn looks_like_date(text: &str) -> bool {
     let is_number = |part: &str| part.len() <= 2 && part.parse::<u8>().is_ok();
     let is_year = |part: &str| matches!(part.parse::<u16>(), Ok(1900..=2099));
     let is_month = |part: &str| vocabulary::is_among(part, vocabulary::MONTHS);
@@ -309,8 +339,7 @@ fn escape(cell: &str) -> String {
 }
 
 /// Writes a list that [`read`] accepts. Excel needs the byte order mark to recognise UTF-8.
-pub(crate) fn write(people: &[Person]) -> Result<String, Failure> {
-    let failed = |what: String| Failure::new(FailureKind::Failed, what);
+pub fn write(people: &[Person]) -> String {
     // User name, name, and one column for each group of the person with the most groups, but at least one.
     let width = 2 + people
         .iter()
@@ -319,18 +348,15 @@ pub(crate) fn write(people: &[Person]) -> Result<String, Failure> {
     let mut header = vec!["User name", "Name"];
     header.resize(width, "Group");
     let mut writer = csv::Writer::from_writer(Vec::new());
-    writer
-        .write_record(header)
-        .map_err(|e| failed(e.to_string()))?;
+    let in_memory = "rows of one width can be written to memory";
+    writer.write_record(header).expect(in_memory);
     for person in people {
         let user = person.account.split('@').next().unwrap_or_default();
         let mut cells = vec![escape(user), escape(&person.name)];
         cells.extend(person.groups.iter().map(|group| escape(group)));
         cells.resize(width, String::new());
-        writer
-            .write_record(cells)
-            .map_err(|e| failed(e.to_string()))?;
+        writer.write_record(cells).expect(in_memory);
     }
-    let bytes = writer.into_inner().map_err(|e| failed(e.to_string()))?;
-    Ok(format!("\u{feff}{}", String::from_utf8_lossy(&bytes)))
+    let bytes = writer.into_inner().expect(in_memory);
+    format!("\u{feff}{}", String::from_utf8_lossy(&bytes))
 }

@@ -4,7 +4,6 @@ use eider_xmpp::jid::{BareJid, localpart_from_name};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::columns::{Column, Layout, is_own_email};
-use super::former::LegacyRow;
 use super::table::Row;
 use super::{value, workbook};
 
@@ -14,7 +13,7 @@ const DAMAGED_PASSWORDS: [&str; 5] = [workbook::DATE, "#DIV/0!", "#NAME?", "#REF
 
 /// One row of a list. Empty texts stand for missing values.
 #[derive(Default)]
-pub(crate) struct Person {
+pub struct Person {
     /// Its line in the file.
     pub line: usize,
     /// The bare JID.
@@ -25,9 +24,6 @@ pub(crate) struct Person {
     pub name: String,
     pub groups: Vec<String>,
     pub password: String,
-    /// The addresses that Eider 0.2, which derived user names differently, may have given this person. The import looks for them
-    /// if `account` does not exist, so that nobody gets a second account.
-    pub former: Vec<LegacyRow>,
 }
 
 impl Person {
@@ -163,7 +159,7 @@ fn with_grade(grade: &str, class: &str) -> String {
 }
 
 /// The bare JID for a user name, or for a whole address, which must be on `host`.
-pub(super) fn account(user: &str, host: &str) -> Result<String, String> {
+fn account(user: &str, host: &str) -> Result<String, String> {
     if user.is_empty() {
         return Err("the user name is missing".to_owned());
     }

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use super::columns::{Assignments, Column};
 use super::{DELIMITERS, ROWS_MAX, check_size, name_sets, vocabulary};
-use crate::protocol::Failure;
+use crate::Error;
 
 /// The header must be among this many rows that are not empty.
 const HEADER_WITHIN_ROWS: usize = 20;
@@ -43,7 +43,7 @@ pub(super) struct Table {
 }
 
 impl Table {
-    pub fn parse(text: &str, assignments: &Assignments) -> Result<Self, Failure> {
+    pub fn parse(text: &str, assignments: &Assignments) -> Result<Self, Error> {
         // Remove a byte order mark and the end-of-file character of DOS, and make all line breaks the same.
         let text = text
             .trim_matches(['\u{feff}', '\u{1a}'])
@@ -51,7 +51,7 @@ impl Table {
             .replace('\r', "\n");
         check_size(text.len())?;
         let (delimiter, mut header) =
-            find_header(&text, assignments).ok_or_else(|| Failure::usage("the file is empty"))?;
+            find_header(&text, assignments).ok_or_else(|| Error::new("the file is empty"))?;
         let mut rows = rows(&text, delimiter, usize::MAX);
         let mut upper = join_header_rows(&mut header, &mut rows);
         if !upper.is_empty() {
@@ -64,7 +64,7 @@ impl Table {
                 "the file has {} rows, but can have at most {ROWS_MAX}",
                 rows.len()
             );
-            return Err(Failure::usage(what));
+            return Err(Error::new(what));
         }
         Ok(Self {
             header,

@@ -24,7 +24,7 @@ fn people(sheet: &Sheet) -> String {
     Vec::from_iter(sheet.people.iter().map(line)).join(";")
 }
 
-fn text(decoded: Result<Decoded, Failure>) -> String {
+fn text(decoded: Result<Decoded, Error>) -> String {
     match decoded.unwrap() {
         Decoded::Text(text) => text,
         Decoded::Ambiguous(question) => panic!("{question:?}"),
@@ -122,31 +122,44 @@ fn merged_cells_in_csv_are_named_and_can_be_filled() {
 }
 
 #[test]
-fn a_code_page_is_certain_or_offered() {
-    for (label, list, is_certain) in [
-        ("windows-1252", "Name\nJürgen Müller", true),
-        ("gbk", "姓名\n张伟\n郑伟", true),
-        ("big5", "姓名\n張偉", true),
-        ("shift_jis", "氏名\n山田太郎", true),
-        ("windows-1251", "ФИО\nИван Петров", true),
-        ("gbk", "Name\n张伟", false),
-        ("windows-1250", "Name\nJan Kučera", false),
-        ("windows-1254", "Name\nAyşe Yılmaz", false),
-        ("windows-1257", "Name\nKazlauskas Vasarė", false),
-        ("macintosh", "Name\nJörg Löchel", false),
+fn a_code_page_must_be_named() {
+    for (label, list) in [
+        ("windows-1252", "Name\r\nJürgen Müller"),
+        ("gbk", "Name\n张伟"),
+        ("windows-1250", "Name\nJan Kučera"),
+        ("macintosh", "Name\rJörg Löchel"),
     ] {
         let (bytes, ..) = Encoding::for_label(label.as_bytes()).unwrap().encode(list);
-        match decode(&bytes, None, None).unwrap() {
-            Decoded::Text(text) => assert!(is_certain && text == list, "{text}"),
-            Decoded::Ambiguous(question) => {
-                let is_right =
-                    |answer: &Answer| text(decode(&bytes, Some(&answer.value), None)) == list;
-                assert!(
-                    !is_certain && question.answers.iter().any(is_right),
-                    "{question:?}"
-                );
-            }
-        }
+        let what = decode(&bytes, None, None).unwrap_err().what;
+        assert!(what.starts_with("line 2 is not text in UTF-8"), "{what}");
+        assert_eq!(text(decode(&bytes, Some(label), None)), list);
+    }
+    for (label, _) in CODE_PAGES {
+        assert_eq!(text(decode(b"Name", Some(label), None)), "Name");
+    }
+}
+
+#[test]
+fn utf16_needs_a_byte_order_mark_or_its_name() {
+    let bytes = Vec::from_iter("\u{feff}Name\nAl".encode_utf16().flat_map(u16::to_le_bytes));
+    assert_eq!(text(decode(&bytes, Some("gbk"), None)), "Name\nAl");
+    assert_eq!(
+        text(decode(&bytes[2..], Some("utf-16le"), None)),
+        "Name\nAl"
+    );
+    let what = decode(&bytes[2..], None, None).unwrap_err().what;
+    assert!(what.starts_with("line 1 "), "{what}");
+}
+
+#[test]
+fn only_an_additional_column_of_user_names_may_have_gaps() {
+    assert_eq!(
+        people(&sheet("Name,Email\nAl,a1@h.test\nBo,")),
+        "a1/Al/;bo/Bo/"
+    );
+    for header in ["Name,User name", "姓名,学号"] {
+        let what = mistake(&format!("{header}\nAl,a1\nBo,"));
+        assert!(what.contains("line 3: the user name is missing"), "{what}");
     }
 }
 
@@ -245,7 +258,7 @@ fn an_exported_name_that_looks_damaged_is_imported_unchanged() {
             name: name.to_owned(),
             ..Person::default()
         };
-        let text = write(&[person]).unwrap();
+        let text = write(&[person]);
         assert_eq!(
             read(&text, "h", &Options::default()).unwrap().people[0].name,
             name

@@ -7,7 +7,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::columns::Column;
 
-/// The headings that version 0.2 knew. Do not extend these: they determine which accounts its imports created.
+/// The basic headings, which win over all others. Do not extend these: that would change which accounts a list refers to.
 #[rustfmt::skip]
 pub(super) const FIRST_HEADINGS: [(Column, &str); 8] = [
     (Column::User, "username user userid login account jid benutzername identifiant usuario"),

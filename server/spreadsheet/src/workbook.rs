@@ -8,8 +8,8 @@ use calamine::{Data, Reader as _, SheetType, SheetVisible, Xlsx};
 use quick_xml::events::Event;
 
 use super::FILE_BYTES;
-use super::file::{Answer, Decoded, Question};
-use crate::protocol::Failure;
+use super::file::{Decoded, Question};
+use crate::Error;
 
 /// Replaces each date cell, because Excel turns a class typed as `5-1` into a date. The import reports it as a damaged value
 /// if its column is used.
@@ -31,20 +31,20 @@ const ROUNDED_FROM: f64 = 1e15;
 
 type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 
-fn damaged(error: impl Display) -> Failure {
-    Failure::usage(format!("this is not a readable .xlsx workbook: {error}"))
+fn damaged(error: impl Display) -> Error {
+    Error::new(format!("this is not a readable .xlsx workbook: {error}"))
         .hint("save it again as .xlsx or \"CSV UTF-8\"")
 }
 
-fn require_at_most(size: usize, limit: usize) -> Result<(), Failure> {
+fn require_at_most(size: usize, limit: usize) -> Result<(), Error> {
     if size > limit {
         let hint = "copy only the rows and columns of the list to a new workbook";
-        return Err(Failure::usage("the workbook is too large when it is unpacked").hint(hint));
+        return Err(Error::new("the workbook is too large when it is unpacked").hint(hint));
     }
     Ok(())
 }
 
-pub(super) fn decode(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Failure> {
+pub(super) fn decode(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Error> {
     check_parts(bytes)?;
     // calamine panics at some invalid cell references.
     std::panic::catch_unwind(|| convert(bytes, sheet))
@@ -52,7 +52,7 @@ pub(super) fn decode(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Failu
 }
 
 /// Unpacks every part within the limit, because the sizes that an archive declares can be false.
-fn check_parts(bytes: &[u8]) -> Result<(), Failure> {
+fn check_parts(bytes: &[u8]) -> Result<(), Error> {
     let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).map_err(damaged)?;
     let mut total = 0;
     for index in 0..archive.len() {
@@ -71,7 +71,7 @@ fn check_parts(bytes: &[u8]) -> Result<(), Failure> {
 
 /// Limits what calamine does not: it allocates the declared number of strings, copies a link for each sheet, and parses a number
 /// format for each style.
-fn check_index(xml: &str) -> Result<(), Failure> {
+fn check_index(xml: &str) -> Result<(), Error> {
     let mut reader = quick_xml::Reader::from_str(xml);
     let mut sheets = 0;
     loop {
@@ -98,7 +98,7 @@ fn check_index(xml: &str) -> Result<(), Failure> {
     }
 }
 
-fn convert(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Failure> {
+fn convert(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Error> {
     let mut workbook = Workbook::new(Cursor::new(bytes)).map_err(damaged)?;
     let sheets = workbook.sheets_metadata().iter();
     let visible = sheets
@@ -110,18 +110,11 @@ fn convert(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Failure> {
         });
     }
     let question = |reason: &'static str| {
-        let answers = names.iter().map(|name| Answer {
-            value: name.clone(),
-            label: name.clone(),
-        });
-        Ok(Decoded::Ambiguous(Question {
-            argument: "sheet",
-            reason,
-            answers: answers.collect(),
-        }))
+        let sheets = names.clone();
+        Ok(Decoded::Ambiguous(Question { reason, sheets }))
     };
     let name = match (sheet, names.as_slice()) {
-        (_, []) => return Err(Failure::usage("the workbook is empty")),
+        (_, []) => return Err(Error::new("the workbook is empty")),
         (None, [only]) => only.as_str(),
         (None, _) => return question("the workbook has several sheets"),
         (Some(name), _) if names.iter().any(|one| one == name) => name,
@@ -140,7 +133,7 @@ struct Cells {
 }
 
 impl Cells {
-    fn read(workbook: &mut Workbook<'_>, sheet: &str) -> Result<Self, Failure> {
+    fn read(workbook: &mut Workbook<'_>, sheet: &str) -> Result<Self, Error> {
         let merged = workbook.merge_cells_by_sheet_name(sheet).map_err(damaged)?;
         let mut reader = workbook.worksheet_cells_reader(sheet).map_err(damaged)?;
         let mut cells = Self::default();
@@ -166,7 +159,7 @@ impl Cells {
         Ok(cells)
     }
 
-    fn insert(&mut self, row: u32, column: u32, text: String) -> Result<(), Failure> {
+    fn insert(&mut self, row: u32, column: u32, text: String) -> Result<(), Error> {
         if !text.is_empty() {
             self.bytes += text.len() + 1;
             self.rows.entry(row).or_default().insert(column, text);
@@ -174,7 +167,7 @@ impl Cells {
         require_at_most(self.bytes, FILE_BYTES)
     }
 
-    fn to_csv(&self) -> Result<String, Failure> {
+    fn to_csv(&self) -> Result<String, Error> {
         let columns = self.rows.values().flat_map(BTreeMap::keys);
         let last_column = columns.max().copied().unwrap_or_default();
         let last_row = self.rows.keys().max().copied().unwrap_or_default();

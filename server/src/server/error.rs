@@ -21,7 +21,7 @@ pub enum Error {
     Storage(#[from] eider_storage::Error),
     /// The data directory belongs to a database, but the configured one is new.
     #[error(transparent)]
-    Owner(#[from] eider_admin::directory_owner::Error),
+    Ownership(#[from] eider_maintenance::ownership::Error),
     /// The certificates cannot be loaded.
     #[error(transparent)]
     Tls(#[from] eider_tls::Error),

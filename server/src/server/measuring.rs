@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use eider_admin::monitoring::metrics::recorder;
-use eider_admin::runtime::{archive_databases, health};
 use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_base::{clock, tasks};
 use eider_config::Config;
+use eider_maintenance::{archive_mover, health};
 use eider_storage::disk::{self, Disk};
 use eider_tls::{TlsContext, acme};
 use eider_uploads::store::Files;
@@ -84,7 +84,7 @@ fn watch_archive_databases(setup: &Setup, core: &Core) {
             .is_none_or(|store| record::all_have_archive_database(store, name))
     });
 
-    let running = archive_databases::run(
+    let running = archive_mover::run(
         core.parts.storage.clone(),
         setup.reloader.watch(),
         setup.metrics.clone(),

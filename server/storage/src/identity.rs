@@ -1,4 +1,5 @@
-//! Where a database is. A copy or a restored backup has the same content as its original, but usually another location.
+//! Which database this is. Its *id* is random, and the data directory, the upload store and the backups record it. Every copy and
+//! every backup has the same id, so the id tells only different installations apart. A copy usually has another [`Location`].
 
 use std::fmt;
 use std::fs::File;
@@ -6,7 +7,16 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use crate::postgres::{self, Postgres};
-use crate::{Config, Error};
+use crate::{Config, Error, Storage};
+
+/// The keys of `meta` that can have an id, in the order of [`ids`].
+pub const KEYS: [&str; 2] = [ID_KEY, MARKER_KEY];
+/// The key with the id, unless the database had a marker file in an upload store before it needed one.
+pub const ID_KEY: &str = "owner";
+/// The key with the name of the upload store's marker file.
+pub const MARKER_KEY: &str = "uploads_store";
+/// The prefix of the marker file's name. The id follows.
+pub const MARKER: &str = "mark-";
 
 /// The empty file beside an SQLite database whose inode and time are the location.
 const FILE: &str = "location";
@@ -14,6 +24,47 @@ const SQLITE: &str = "sqlite ";
 const POSTGRES: &str = "postgres ";
 /// Stands for a system identifier that the provider hides.
 const HIDDEN: &str = "0";
+
+/// The id in the value of one of the [`KEYS`].
+pub fn id_in(value: &[u8]) -> String {
+    let text = String::from_utf8_lossy(value);
+    text.trim_start_matches(MARKER).to_owned()
+}
+
+/// The ids that stand for this database; none if it is new. They differ only if a version before 0.6 wrote the marker file.
+///
+/// # Errors
+/// If the database cannot be read.
+pub async fn ids(storage: &dyn Storage) -> Result<Vec<String>, Error> {
+    let mut ids = Vec::new();
+    for key in KEYS {
+        ids.extend(storage.meta_get(key).await?.as_deref().map(id_in));
+    }
+    Ok(ids)
+}
+
+/// The database's id, which is created if it has none.
+///
+/// # Errors
+/// If the database cannot be read or written.
+pub async fn id(storage: &dyn Storage) -> Result<String, Error> {
+    if let Some(id) = ids(storage).await?.into_iter().next() {
+        return Ok(id);
+    }
+
+    let mut random = [0; 16];
+    aws_lc_rs::rand::fill(&mut random).expect("the system has randomness");
+    let new = format!("{:032x}", u128::from_be_bytes(random));
+    Ok(id_in(&storage.meta_init(ID_KEY, new.as_bytes()).await?))
+}
+
+/// Records the name of the marker file, unless the database has one. Returns the recorded name.
+///
+/// # Errors
+/// If the database cannot be read or written.
+pub async fn record_marker(storage: &dyn Storage, name: &str) -> Result<Vec<u8>, Error> {
+    storage.meta_init(MARKER_KEY, name.as_bytes()).await
+}
 
 /// The location of a database, as one line of text. A failover to a physical standby keeps it, and so does a disk snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]

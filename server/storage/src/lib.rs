@@ -36,9 +36,9 @@ mod groups;
 mod heads;
 mod hooks;
 mod idempotency;
+pub mod identity;
 mod imports;
 mod invitations;
-mod location;
 mod maintenance;
 mod metric_history;
 mod missing_keys;
@@ -109,11 +109,11 @@ pub use error::Error;
 pub use groups::{GroupPerson, GroupProgress, Groups, SharedGroup};
 pub use hooks::{CompleteEvents, HookBacklog, HookCursor, HookEvent, HookEventHead, HookEvents};
 pub use idempotency::{Attempt, EarlierAttempt, Idempotency};
+pub use identity::Location;
 pub use imports::{ImportMark, ImportPlace, Imports, NO_OWNER};
 pub use invitations::{
     InvitationKind, InvitationLimit, InvitationRecord, InvitationTerms, Invitations, PendingContact,
 };
-pub use location::Location;
 pub use maintenance::{
     Description, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState, Progress, TableCount,
 };

@@ -22,6 +22,7 @@ pub use bucket::Bucket;
 pub use directory::{Folder, Part};
 use eider_config::{Config, Engine, Host, UploadPlace};
 use eider_storage::disk::Disk;
+use eider_storage::identity::MARKER;
 use eider_storage::{Storage, Upload};
 pub use holder::{Claim, Permit, Refusal};
 use parking_lot::Mutex;
@@ -29,8 +30,6 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The prefix of the marker file's name. A random id follows.
-const MARKER: &str = "mark-";
 /// The most that is read of one of the server's own files.
 const NOTE_BYTES_MAX: u64 = 4_096;
 

@@ -71,10 +71,11 @@ function save(name, content) {
   return path;
 }
 
-async function preview(path) {
+async function preview(path, choices = {}) {
   await admin.go("Accounts");
   await admin.open("Import spreadsheet");
   await admin.upload("Spreadsheet", path);
+  await admin.fill(choices);
   await admin.go("Preview");
 }
 
@@ -291,10 +292,10 @@ await step("a part of a Chinese name finds the pupil", async () => {
   );
 });
 await step("the administrator chooses the encoding and the columns of a CSV file", async () => {
-  await preview(save("guests.csv", Buffer.from("No;Guest\r\ng1;\xd5\xc5\xce\xb0", "latin1")));
-  await admin.sees("school-encoding", "ÕÅÎ°");
-  await admin.fill({ "gbk: 张伟": true });
-  await admin.go("Preview");
+  const guests = save("guests.csv", Buffer.from("No;Guest\r\ng1;\xd5\xc5\xce\xb0", "latin1"));
+  await preview(guests);
+  await admin.sees("school-encoding", "Line 2 is not text in UTF-8");
+  await preview(guests, { "Encoding of a CSV file": "Simplified Chinese (gbk)" });
   await admin.sees("school-columns", "张伟");
   await admin.fill({ "1. No": "User name", "2. Guest": "Whole name" });
   await admin.go("Update preview");

@@ -10,7 +10,8 @@ use axum::http::header::{AUTHORIZATION, RETRY_AFTER};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use eider_base::clock;
-use eider_storage::{Attempt, EarlierAttempt, Error, Storage, Timestamp};
+use eider_maintenance::IDEMPOTENCY_KEY_SECONDS;
+use eider_storage::{Attempt, EarlierAttempt, Error, Storage};
 use eider_tls::Seal;
 use eider_xmpp::payload::vcard::hex;
 use serde_json::json;
@@ -23,8 +24,6 @@ use crate::protocol::{Failure, FailureKind};
 
 /// The longest key.
 pub(super) const KEY_BYTES: usize = 255;
-/// How long a key is remembered.
-const LIFETIME_SECONDS: u64 = 24 * 3_600;
 /// The most keys per token. The oldest are forgotten first.
 const KEYS_PER_TOKEN: u32 = 10_000;
 /// The largest response that is stored.
@@ -36,8 +35,6 @@ const RUNNING_SECONDS: u64 = 120;
 const REPEATABLE_RUNNING_SECONDS: u64 = 5;
 /// The byte after the hash of a repeatable request. A request from before an upgrade lacks it, and never runs again.
 const REPEATABLE: u8 = 1;
-/// Keys that one statement deletes.
-const SWEEP_ROWS: u32 = 500;
 
 type Outcome = Result<Success, Failure>;
 
@@ -140,7 +137,7 @@ impl Key {
     /// releasing the key: only keys without a response can be released.
     async fn reserve(&self, storage: &dyn Storage) -> Result<Option<EarlierAttempt>, Error> {
         let now = self.attempt.started_at;
-        let expired = now.minus_seconds(LIFETIME_SECONDS);
+        let expired = now.minus_seconds(IDEMPOTENCY_KEY_SECONDS);
         let earlier = storage.idempotency_begin(&self.attempt, expired).await?;
         let Some(abandoned) = earlier.as_ref().filter(|earlier| {
             self.is_same_repeatable(earlier)
@@ -231,22 +228,10 @@ fn stored_form(outcome: &Outcome) -> String {
     json!(Outcome::Err(Failure::new(FailureKind::Exists, what))).to_string()
 }
 
-/// Deletes expired keys, and returns their number.
-///
-/// # Errors
-/// If the database fails.
-pub async fn sweep_keys(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
-    let (mut rows, before) = (0, now.minus_seconds(LIFETIME_SECONDS));
-    loop {
-        match storage.idempotency_sweep(before, SWEEP_ROWS).await? {
-            0 => return Ok(rows),
-            swept => rows += swept,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use eider_storage::Timestamp;
+
     use super::*;
 
     #[test]

@@ -1,10 +1,11 @@
 //! Reports what the running server knows about its own health, so that `eider check` agrees with the alerts and the console.
 
+use eider_maintenance::health::Cause;
+
 use super::database::UNREACHABLE;
 use super::{Finding, Kind, Severity, Symptom};
 use crate::monitoring::alerts::Alert;
 use crate::protocol::Status;
-use crate::runtime::health::Cause;
 
 const LOCKED: Kind = Kind {
     id: "database-locked",

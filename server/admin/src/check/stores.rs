@@ -1,10 +1,10 @@
 //! Checks that the data directory and the upload store belong to the database, and that the store has the database's files.
 
 use eider_config::Config;
+use eider_maintenance::ownership;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;
-use crate::directory_owner;
 use crate::operations::stores::{StoreSurvey, UploadSurvey};
 
 /// The time for comparing the upload store with the database. `eider storage verify` compares all of it.
@@ -60,7 +60,7 @@ const MISSING: Kind = Kind {
 pub const KINDS: &[&Kind] = &[&NO_DATABASE, &NOT_ADOPTED, &SHARED, &UNKNOWN, &MISSING];
 
 pub(super) async fn check(server: &dyn Server, config: &Config, is_running: bool) -> Vec<Finding> {
-    if !is_running && directory_owner::require_database(config).await.is_err() {
+    if !is_running && ownership::require_database(config).await.is_err() {
         let directory = config.data_directory.display();
         return vec![NO_DATABASE.finding(&[("directory", &directory)])];
     }

@@ -4,12 +4,12 @@ use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
 use eider_core::messages::notices::{Notices, Texts};
 use eider_core::peers::messages;
+use eider_maintenance::files;
 use eider_storage::{Cause, ErasedRooms, RoomsListed, Storage, Timestamp};
 use tokio::sync::Mutex;
 
 use crate::operations::Context;
 use crate::protocol::{Failure, FailureKind, Reply};
-use crate::runtime::maintenance::files;
 
 /// Accounts, rooms or nodes per query, and other rows per transaction.
 const BATCH: u32 = 100;

@@ -2,13 +2,13 @@
 
 use eider_base::clock;
 use eider_core::conversations;
+use eider_maintenance::retention::retain;
 use eider_storage::{ArchiveRetention, Cause, RoomFound};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement, rooms};
 use crate::acting;
 use crate::protocol::{Failure, FailureKind};
-use crate::runtime::maintenance::retention::retain;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UserClearHistory>(),

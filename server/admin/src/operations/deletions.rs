@@ -1,10 +1,11 @@
 //! Operations on what Eider leaves to the operator: large deletions that wait, and decisions that are still open.
 
-use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 
 use eider_config::{Config, Host};
+use eider_maintenance::pace::Record;
+use eider_maintenance::waiting::WaitingDeletions;
+use eider_maintenance::{pace, waiting};
 use eider_storage::{AccountFilter, AccountSource, Error, Storage};
 use eider_uploads::quota;
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,6 @@ use tokio::time::timeout;
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::protocol::Failure;
-use crate::runtime::maintenance::pace::Record;
-use crate::runtime::maintenance::{pace, waiting};
 
 /// How long a command waits for the counts. The alert gets them later.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -33,45 +32,6 @@ inputs! {
 
     /// Lists the decisions that Eider does not make by itself.
     pub struct DecisionList {}
-}
-
-/// The deletions that wait.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
-pub struct WaitingDeletions {
-    /// What has changed. It is empty if nothing waits.
-    pub steps: Vec<String>,
-    /// The running time after which the first step is taken without a confirmation.
-    pub hours_left: u64,
-    /// About how much of each kind of data would be deleted, if that could be counted in time.
-    pub counts: Option<BTreeMap<String, u64>>,
-}
-
-impl WaitingDeletions {
-    /// The steps and their counts, as one phrase.
-    pub fn summary(&self) -> String {
-        let amount = match &self.counts {
-            None => "data that has not been counted yet".to_owned(),
-            Some(counts) if counts.is_empty() => "nothing so far".to_owned(),
-            Some(counts) => {
-                let kinds = counts
-                    .iter()
-                    .map(|(kind, count)| format!("{kind}: {count}"));
-                Vec::from_iter(kinds).join(", ")
-            }
-        };
-        format!("{} (to be deleted: {amount})", self.steps.join("; "))
-    }
-}
-
-impl fmt::Display for WaitingDeletions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "deletions wait for {} hours, or for `eider storage confirm-deletions`: {}",
-            self.hours_left,
-            self.summary()
-        )
-    }
 }
 
 /// What the operator still has to decide.

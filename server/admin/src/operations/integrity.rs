@@ -3,8 +3,8 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use eider_storage::AccountId;
-use eider_uploads::store::{self, Refusal, owner};
+use eider_storage::{AccountId, identity};
+use eider_uploads::store::{self, Refusal};
 use rustix::fs::Access;
 use serde::{Deserialize, Serialize};
 
@@ -86,9 +86,9 @@ impl Operation for BackupPrepare {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         // The backup must have an id, even if no server of this version has run on the database.
-        owner::id(context.storage()).await?;
+        identity::id(context.storage()).await?;
         let doubt = doubt(context).await?.map(str::to_owned);
-        let owners = owner::ids(context.storage()).await?;
+        let owners = identity::ids(context.storage()).await?;
 
         let directory = Path::new(&self.directory);
         let writable = rustix::fs::access(directory, Access::WRITE_OK);

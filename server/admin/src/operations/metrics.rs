@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use eider_base::metrics::charts::{CHARTS, Chart, Group};
-use eider_base::metrics::history::HOUR_SECONDS;
+use eider_base::metrics::history::{COARSE, HOUR_SECONDS};
 use eider_base::metrics::{Sample, Values, describe};
 
 use super::{Context, Declaration, Entry, Operation};
-use crate::monitoring::metrics::recorder::COARSE;
 use crate::monitoring::metrics::{History, MemberValues, MetricValue, cluster_values, history};
 use crate::protocol::{Failure, FailureKind};
 

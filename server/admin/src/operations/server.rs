@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use eider_base::metrics::resident_bytes;
 use eider_base::tasks;
 use eider_config::{Config, Level};
+use eider_maintenance::health::Cause;
 use eider_net::access::RepeatedFailures;
 use rustix::process::{Resource, getrlimit};
 use serde_json::{Value, json};
@@ -20,7 +21,6 @@ use crate::commands::new_file;
 use crate::protocol::{
     DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Status, Tables, WrongPasswords,
 };
-use crate::runtime::health::Cause;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ServerStatus>(),

@@ -28,6 +28,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eider_base::{random, tasks};
 use eider_config::{Feature, Host};
+use eider_spreadsheet::{Column, Decoded, Options, Person, ROWS_MAX, Sheet};
 use eider_xmpp::jid::{localpart_from_name, prepare_localpart};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -38,8 +39,7 @@ use super::groups::GroupList;
 use super::users::UserList;
 use super::{Context, Declaration, Entry, Needs, Operation, Request, authorize, parse_output};
 use crate::protocol::{Failure, Reply};
-use crate::spreadsheet::{Column, Decoded, Options, Person, ROWS_MAX, Sheet};
-use crate::{groups, server_admins, spreadsheet};
+use crate::{groups, server_admins};
 
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<UserImport>(), Entry::of::<UserExport>()];
 
@@ -55,7 +55,7 @@ inputs! {
         /// An `.xlsx` or CSV file in Base64, instead of `text`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub file_base64: Option<String>,
-        /// The encoding of that CSV file, such as `gbk`. By default, it is detected, and an uncertain file is refused.
+        /// The encoding of that CSV file, such as `gbk`. The default is UTF-8, and a byte order mark overrides it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub encoding: Option<String>,
         /// The sheet of that workbook, if it has several.
@@ -201,7 +201,7 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
 }
 
 impl UserImport {
-    /// Returns the list as CSV text, or a question if the file's encoding or sheet is ambiguous. This can take a second.
+    /// Returns the list as CSV text, or a question if the sheet is ambiguous. This can take a second.
     ///
     /// # Errors
     /// If the file cannot be read.
@@ -216,20 +216,18 @@ impl UserImport {
         }
         let bytes = BASE64_STANDARD.decode(file.replace(['\r', '\n'], ""));
         let bytes = bytes.map_err(|_| Failure::usage("`file_base64` is not valid Base64"))?;
-        spreadsheet::decode(&bytes, self.encoding.as_deref(), self.sheet.as_deref())
+        Ok(eider_spreadsheet::decode(
+            &bytes,
+            self.encoding.as_deref(),
+            self.sheet.as_deref(),
+        )?)
     }
 
     fn read(self) -> Result<Sheet, Failure> {
         let text = match self.decode()? {
             Decoded::Text(text) => text,
             Decoded::Ambiguous(question) => {
-                let values =
-                    Vec::from_iter(question.answers.into_iter().map(|answer| answer.value));
-                let hint = format!(
-                    "set `{}` to one of: {}",
-                    question.argument,
-                    values.join(", ")
-                );
+                let hint = format!("set `sheet` to one of: {}", question.sheets.join(", "));
                 return Err(Failure::usage(question.reason).hint(hint));
             }
         };
@@ -238,7 +236,7 @@ impl UserImport {
             fill_down: self.fill_down,
             allows_empty_user: self.match_groups,
         };
-        spreadsheet::read(&text, &self.host, &options)
+        Ok(eider_spreadsheet::read(&text, &self.host, &options)?)
     }
 
     /// Whether the request confirms any groups or leavers by name.
@@ -338,7 +336,7 @@ impl Operation for UserExport {
             ..Person::default()
         });
         let people = Vec::from_iter(people);
-        let text = tasks::compute(move || spreadsheet::write(&people)).await?;
+        let text = tasks::compute(move || eider_spreadsheet::write(&people)).await;
         Ok(ExportedUsers {
             text,
             groups_withheld,

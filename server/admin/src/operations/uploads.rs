@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use eider_base::clock;
 use eider_config::Config;
+use eider_maintenance::files::remove_expired;
 use eider_storage::disk::MIB;
 use eider_storage::{Cause, Storage, Upload};
 use eider_uploads::store::Files;
@@ -19,7 +20,6 @@ use crate::accounts::date;
 use crate::acting;
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
-use crate::runtime::maintenance::files::remove_expired;
 
 /// The content of the test file that `eider check` uploads.
 pub const CONTENT: &str = "eider check\n";

@@ -4,11 +4,10 @@
 use std::sync::Arc;
 
 use eider_config::{Changes, Config, ConfigWatch, Error, ExternalComponent, Problem, Sources};
+use eider_log::LogControl;
 use eider_storage::{StoredHostList, StoredHostState};
 use parking_lot::Mutex;
 use tokio::sync::watch;
-
-use super::log::LogControl;
 
 /// Applies a configuration, and returns warnings.
 type ReloadCallback = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
@@ -245,7 +244,6 @@ pub(crate) fn with_components(mut config: Config, added: &[ExternalComponent]) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runtime::log;
 
     fn reloader_of(file: &std::path::Path) -> Reloader {
         let sources = Sources {
@@ -253,7 +251,7 @@ mod tests {
             ..Sources::default()
         };
         let config = sources.load().unwrap();
-        let log = log::start(&config.logging);
+        let log = eider_log::start(&config.logging);
         Reloader::new(sources, config, log)
     }
 

@@ -22,6 +22,26 @@ pub const HOUR_SECONDS: u32 = 3_600;
 /// A limit above the number of samples in two hours. It is reached only if the system clock is changed.
 const ROWS_MAX: usize = 800;
 
+/// A series of stored rows.
+#[derive(Debug, Clone, Copy)]
+pub struct Resolution {
+    /// The longest time that one row covers.
+    pub step_seconds: u32,
+    /// How long its rows are kept.
+    pub kept_seconds: u32,
+}
+
+/// Five minutes for two days. Rows of both resolutions are written at this interval.
+pub const FINE: Resolution = Resolution {
+    step_seconds: 300,
+    kept_seconds: 2 * 86_400,
+};
+/// One hour for 30 days.
+pub const COARSE: Resolution = Resolution {
+    step_seconds: HOUR_SECONDS,
+    kept_seconds: 30 * 86_400,
+};
+
 /// This member's samples of the last one to two hours, oldest first, with the values of [`all_series`].
 #[derive(Debug, Default)]
 pub struct Recent(Mutex<VecDeque<Row>>);

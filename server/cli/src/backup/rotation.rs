@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
-use eider_uploads::store::owner;
+use eider_storage::identity;
 use time::format_description::StaticFormatDescription;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime};
@@ -80,9 +80,9 @@ fn owners_of(backup: &Path) -> io::Result<Vec<String>> {
     }
 
     let mut owners = Vec::new();
-    for key in owner::KEYS {
+    for key in identity::KEYS {
         let value = eider_storage::backup_meta(backup, key).map_err(io::Error::other)?;
-        owners.extend(value.as_deref().map(owner::id_in));
+        owners.extend(value.as_deref().map(identity::id_in));
     }
     Ok(owners)
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args, ValueEnum as _};
 use eider_admin::operations::spreadsheets::{ImportedUsers, UserExport, UserImport};
 use eider_admin::protocol::Failure;
-use eider_admin::spreadsheet::{Column, Decoded, FILE_BYTES, decode};
+use eider_spreadsheet::{Column, Decoded, FILE_BYTES, decode};
 
 use crate::request::ask;
 use crate::{Global, output};
@@ -26,7 +26,7 @@ pub struct Import {
     /// Create new groups without a room
     #[arg(long)]
     no_rooms: bool,
-    /// The encoding of a CSV file, for example gbk or windows-1250; by default, it is detected
+    /// The encoding of a CSV file, for example gbk or windows-1250; the default is UTF-8
     #[arg(long)]
     encoding: Option<String>,
     /// The sheet to read, if the workbook has several
@@ -104,10 +104,8 @@ fn read_text(arguments: &Import) -> Result<String, Failure> {
     )? {
         Decoded::Text(text) => Ok(text),
         Decoded::Ambiguous(question) => {
-            let labels = Vec::from_iter(question.answers.into_iter().map(|answer| answer.label));
-            let what = format!("{}:\n  {}", question.reason, labels.join("\n  "));
-            Err(Failure::usage(what)
-                .hint(format!("name the right one with --{}", question.argument)))
+            let what = format!("{}:\n  {}", question.reason, question.sheets.join("\n  "));
+            Err(Failure::usage(what).hint("name the right one with --sheet"))
         }
     }
 }

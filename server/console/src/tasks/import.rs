@@ -1,6 +1,6 @@
 //! Imports accounts from a spreadsheet. The preview carries the file in its forms, so the server keeps nothing in between.
 //!
-//! Every step posts to `run`. It asks which sheet or encoding to use if that is ambiguous, and then shows a dry run as the
+//! Every step posts to `run`. It asks which sheet to use if that is ambiguous, and then shows a dry run as the
 //! preview. Only the preview's form has the field `confirmed`, which makes it import.
 //!
 //! With `match_groups`, the import also changes existing groups and disables leavers. The administrator confirms each of these in
@@ -8,8 +8,8 @@
 
 use eider_admin::operations::spreadsheets::{GroupChangeKind, ImportedUsers, UserImport};
 use eider_admin::protocol::{Failure, FailureKind};
-use eider_admin::spreadsheet::{self, Column, ColumnInfo, Decoded, Question};
 use eider_base::tasks;
+use eider_spreadsheet::{CODE_PAGES, Column, ColumnInfo, Decoded, Question};
 use serde_json::json;
 
 use super::{Outcome, SubmittedForm, TaskForm};
@@ -41,6 +41,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
             .control("file")
             .required()
             .help(help),
+        encoding(),
         Field::checkbox("rooms", "Give each new group its own chat room", true),
         match_groups(false),
     ];
@@ -49,6 +50,14 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
         visit.host()
     );
     Ok(TaskForm::new("Import spreadsheet", summary, fields).submit("Preview"))
+}
+
+fn encoding() -> Field {
+    let mut choices = vec![("utf-8".to_owned(), "Unicode (UTF-8)".to_owned())];
+    choices.extend(
+        CODE_PAGES.map(|(label, languages)| (label.to_owned(), format!("{languages} ({label})"))),
+    );
+    Field::new("encoding", "Encoding of a CSV file", "utf-8").select(choices)
 }
 
 fn match_groups(is_on: bool) -> Field {
@@ -103,7 +112,8 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         Decoded::Ambiguous(question) => return show(ask(visit, entered, question)),
     };
     let (host, assigned) = (input.host.clone(), input.columns.clone());
-    let columns = tasks::compute(move || spreadsheet::describe(&csv, &host, &assigned)).await?;
+    let columns =
+        tasks::compute(move || eider_spreadsheet::describe(&csv, &host, &assigned)).await?;
     let mut reading = reading_form(visit, entered, &columns);
     match visit.call(input).await {
         Ok(result) => {
@@ -149,16 +159,9 @@ fn next_step(visit: &Visit, entered: &SubmittedForm, submit: &str, mut fields: V
 }
 
 fn ask(visit: &Visit, entered: &SubmittedForm, question: Question) -> Page {
-    let label = match question.argument {
-        "sheet" => "Which sheet has the list?",
-        _ => "In which line are the names spelled correctly?",
-    };
-    let answers = question
-        .answers
-        .into_iter()
-        .map(|answer| (answer.value, answer.label));
-    let field = Field::new(question.argument, label, "")
-        .select(answers.collect())
+    let sheets = question.sheets.into_iter().map(|name| (name.clone(), name));
+    let field = Field::new("sheet", "Which sheet has the list?", "")
+        .select(sheets.collect())
         .control("radios");
     let form = next_step(visit, entered, "Preview", vec![field]);
     Page::new(

@@ -1,61 +1,25 @@
-//! The *owner* is a random id in the database, which the data directory, the upload store and the backups record. Every copy and
-//! every backup of a database has its id, so the id tells only different installations apart.
+//! A store's *owner* is the database whose [id](eider_storage::identity) is in the name of the store's marker file.
 
 use eider_storage::Storage;
+use eider_storage::identity::{MARKER, MARKER_KEY, id, record_marker};
 
-use super::{BlobStore, Error, MARKER, is_id, new_id};
-
-/// The database entry with the id, unless the database had marked a store before it needed one.
-const OWNER_KEY: &str = "owner";
-/// The database entry with the name of the store's marker file.
-const MARKER_KEY: &str = "uploads_store";
-
-/// The database entries that can have an id, in the order of [`ids`].
-pub const KEYS: [&str; 2] = [OWNER_KEY, MARKER_KEY];
-
-/// The id in the value of one of the [`KEYS`].
-pub fn id_in(value: &[u8]) -> String {
-    let text = String::from_utf8_lossy(value);
-    text.trim_start_matches(MARKER).to_owned()
-}
+use super::{BlobStore, Error, is_id};
 
 /// The id in a file's name, if that is the name of a marker file.
 pub fn id_of_marker(name: &str) -> Option<&str> {
     name.strip_prefix(MARKER).filter(|id| is_id(id))
 }
 
-/// The ids that stand for this database; none if it is new. They differ only if an older version has marked the store.
-///
-/// # Errors
-/// If the database cannot be read.
-pub async fn ids(storage: &dyn Storage) -> Result<Vec<String>, eider_storage::Error> {
-    let mut ids = Vec::new();
-    for key in KEYS {
-        ids.extend(storage.meta_get(key).await?.as_deref().map(id_in));
-    }
-    Ok(ids)
-}
-
 /// Whether a version before 0.6 has stored the database's first files. Later ones create an id before they mark a store.
 pub(crate) async fn is_upgraded(storage: &dyn Storage) -> Result<bool, eider_storage::Error> {
-    Ok(storage.meta_get(OWNER_KEY).await?.is_none()
+    Ok(storage
+        .meta_get(eider_storage::identity::ID_KEY)
+        .await?
+        .is_none()
         && storage.meta_get(MARKER_KEY).await?.is_some())
 }
 
-/// The database's id, which is created if it has none.
-///
-/// # Errors
-/// If the database cannot be read or written.
-pub async fn id(storage: &dyn Storage) -> Result<String, eider_storage::Error> {
-    if let Some(id) = ids(storage).await?.into_iter().next() {
-        return Ok(id);
-    }
-
-    let new = new_id();
-    Ok(id_in(&storage.meta_init(OWNER_KEY, new.as_bytes()).await?))
-}
-
-/// The name of the database's marker file, if it has marked a store.
+/// The name of the database's marker file, if it has written one.
 pub(super) async fn marker(storage: &dyn Storage) -> Result<Option<String>, Error> {
     let name = storage.meta_get(MARKER_KEY).await?;
     Ok(name.map(|name| String::from_utf8_lossy(&name).into_owned()))
@@ -71,7 +35,7 @@ async fn markers_except(store: &dyn BlobStore, own: &str) -> Result<Vec<String>,
         .collect())
 }
 
-/// Whether another database has marked the store too, which older versions allowed.
+/// Whether another database has a marker file in the store too, which older versions allowed.
 ///
 /// # Errors
 /// If the store or the database fails.
@@ -81,10 +45,14 @@ pub async fn is_shared(store: &dyn BlobStore, storage: &dyn Storage) -> Result<b
 }
 
 /// Creates a marker file, and returns the name that the database has recorded.
-async fn mark(store: &dyn BlobStore, storage: &dyn Storage, name: &str) -> Result<String, Error> {
+async fn write_marker(
+    store: &dyn BlobStore,
+    storage: &dyn Storage,
+    name: &str,
+) -> Result<String, Error> {
     let unusable = |error| Error::Store(store.place(), error);
     store.write_note(name, "").await.map_err(unusable)?;
-    let recorded = storage.meta_init(MARKER_KEY, name.as_bytes()).await?;
+    let recorded = record_marker(storage, name).await?;
     // A member with an older version has recorded its marker first.
     if recorded != name.as_bytes() {
         store.remove(name).await.map_err(unusable)?;
@@ -102,7 +70,7 @@ pub(super) async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Resu
             if !markers_except(store, &name).await?.is_empty() {
                 return Err(Error::OtherOwner(store.place()));
             }
-            mark(store, storage, &name).await?
+            write_marker(store, storage, &name).await?
         }
     };
 
@@ -123,7 +91,7 @@ pub(super) async fn take(store: &dyn BlobStore, storage: &dyn Storage) -> Result
         Some(name) => name,
         None => format!("{MARKER}{}", id(storage).await?),
     };
-    let own = mark(store, storage, &name).await?;
+    let own = write_marker(store, storage, &name).await?;
 
     for other in markers_except(store, &own).await? {
         let removed = store.remove(&other).await;

@@ -12,6 +12,7 @@ use eider_base::clock;
 use eider_core::messages::message::kind;
 use eider_core::sessions::ledger::Holders;
 use eider_import::record::Message;
+use eider_maintenance::pace;
 use eider_muc::importing::ImportedOccupantIds;
 use eider_storage::{
     Commit, CommitError, Error, ImportMark, ImportPlace, NewMessage, OwnerRow, Position, RowFlags,
@@ -27,7 +28,6 @@ use super::convert::{self, address, check_xml_text};
 use super::merge::{Key, digest_of, encode};
 use super::owner::{Owner, Values};
 use crate::operations::import::ImportOutcome;
-use crate::runtime::maintenance::pace;
 
 /// The limit on an old id.
 const ID_BYTES_MAX: usize = 256;

@@ -6,14 +6,14 @@ use std::time::Duration;
 use eider_base::clock;
 use eider_base::metrics::charts::{Chart, Series, Unit};
 use eider_base::metrics::history::{
-    HOUR_SECONDS, Period, Row, SAMPLE_SECONDS, combine, downsample,
+    COARSE, FINE, HOUR_SECONDS, Period, Row, SAMPLE_SECONDS, combine, downsample,
 };
 use eider_core::peers::messages;
 use eider_storage::{MetricRow, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::recorder::{COARSE, FINE, decode, unix_seconds};
+use super::recorder::{decode, unix_seconds};
 use crate::operations::Context;
 use crate::protocol::{Failure, FailureKind};
 

@@ -7,30 +7,10 @@ use std::time::Duration;
 use eider_base::clock;
 use eider_base::metrics::Metrics;
 use eider_base::metrics::charts::all_series;
-use eider_base::metrics::history::{HOUR_SECONDS, Period, Row, SAMPLE_SECONDS};
-use eider_storage::{Error, MetricRow, Storage, Timestamp};
+use eider_base::metrics::history::{COARSE, FINE, Period, Resolution, Row, SAMPLE_SECONDS};
+use eider_storage::{MetricRow, Storage, Timestamp};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
-
-/// A series of stored rows.
-#[derive(Debug, Clone, Copy)]
-pub struct Resolution {
-    /// The longest time that one row covers.
-    pub step_seconds: u32,
-    /// How long its rows are kept.
-    pub kept_seconds: u32,
-}
-
-/// Five minutes for two days. Rows of both resolutions are written at this interval.
-pub(crate) const FINE: Resolution = Resolution {
-    step_seconds: 300,
-    kept_seconds: 2 * 86_400,
-};
-/// One hour for 30 days.
-pub(crate) const COARSE: Resolution = Resolution {
-    step_seconds: HOUR_SECONDS,
-    kept_seconds: 30 * 86_400,
-};
 
 /// The timeout for storing rows. A write must end before the next sample is due.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -122,23 +102,4 @@ pub(super) fn decode(stored: &MetricRow, keys: &[String]) -> Row {
             .map(|key| values.get(key.as_str()).copied())
             .collect(),
     }
-}
-
-/// Deletes up to `limit` rows of each resolution that no chart shows any more. Returns their number.
-///
-/// # Errors
-/// If a query fails.
-pub(crate) async fn expire(
-    storage: &dyn Storage,
-    now: Timestamp,
-    limit: u32,
-) -> Result<u64, Error> {
-    let mut rows = 0;
-    for resolution in [FINE, COARSE] {
-        let before = now.minus_seconds((resolution.kept_seconds + resolution.step_seconds).into());
-        rows += storage
-            .metric_rows_expire(resolution.step_seconds, before, limit)
-            .await?;
-    }
-    Ok(rows)
 }

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use eider_core::account::profile;
 use eider_net::access::Rules;
+use eider_spreadsheet::Sheet;
 use eider_storage::AccountFilter;
 use eider_xmpp::jid::BareJid;
 
@@ -13,7 +13,6 @@ use super::call;
 use crate::operations::Context;
 use crate::operations::users::UserList;
 use crate::protocol::{AccountInfo, Failure};
-use crate::spreadsheet::{Person, Problems, Sheet};
 
 /// The most accounts of a host, including disabled ones, that `--match-groups` compares with a list.
 const ACCOUNTS_MAX: u32 = 20_000;
@@ -45,62 +44,19 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
     }))
 }
 
-/// Finds a row's account. Version 0.2 derived other addresses from some names (`person.former`). If one of those exists, belongs
-/// to no other row, and has the person's name in either version's spelling, it replaces the row's address.
-async fn find_person(
-    context: &Context,
-    person: &mut Person,
-    listed: &HashSet<String>,
-) -> Result<Option<ExistingAccount>, Failure> {
-    if let Some(own) = find(context, &person.account).await? {
-        return Ok(Some(own));
-    }
-    for former in person
-        .former
-        .iter()
-        .filter(|former| !listed.contains(&former.account))
-    {
-        let names = [&former.name, &person.name].map(|name| profile::named(name).name);
-        if let Some(found) = find(context, &former.account).await?
-            && names.contains(&Some(found.name.clone()))
-        {
-            person.account.clone_from(&former.account);
-            person.is_found_by_name = true;
-            return Ok(Some(found));
-        }
-    }
-    Ok(None)
-}
-
 /// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account.
 pub(super) async fn identify(
     context: &Context,
     sheet: &mut Sheet,
 ) -> Result<HashMap<String, ExistingAccount>, Failure> {
-    let listed = sheet
-        .people
-        .iter()
-        .chain(&sheet.disabled)
-        .map(|person| person.account.clone())
-        .collect();
-    // Rows that the list marks as disabled are not imported. They only need their addresses corrected.
-    for person in &mut sheet.disabled {
-        find_person(context, person, &listed).await?;
-    }
     let mut all = HashMap::new();
-    let mut problems = Problems::default();
-    for mut person in std::mem::take(&mut sheet.people) {
-        let Some(existing) = find_person(context, &mut person, &listed).await? else {
+    for person in std::mem::take(&mut sheet.people) {
+        let Some(existing) = find(context, &person.account).await? else {
             sheet.people.push(person);
             continue;
         };
         let (account, is_disabled) = (&person.account, existing.is_disabled);
-        if all.insert(account.clone(), existing).is_some() {
-            let what = format!(
-                "{account} has the name of several rows; put it in the right row of a column \"User name\""
-            );
-            problems.add(person.line, &what);
-        }
+        all.insert(account.clone(), existing);
         if is_disabled && person.is_found_by_name {
             let reason = format!(
                 "{account} has this name but is disabled; enable it, or give a newcomer a \"User name\""
@@ -116,7 +72,6 @@ pub(super) async fn identify(
         }
         sheet.people.push(person);
     }
-    problems.into_result()?;
     Ok(all)
 }
 

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use eider_core::account::profile;
+use eider_spreadsheet::Person;
 
 use super::accounts::ExistingAccount;
 use super::{Group, succession};
-use crate::spreadsheet::Person;
 
 /// The most warnings of one kind.
 const WARNINGS_MAX: usize = 20;

@@ -16,12 +16,13 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use eider_spreadsheet::{Person, Sheet};
+
 use super::accounts::HostAccounts;
 use super::outcome::{GroupChange, GroupChangeKind, ImportedUsers, Leaver};
 use super::succession::{self, Listed};
 use super::{Group, UserImport};
 use crate::protocol::Failure;
-use crate::spreadsheet::{Person, Sheet};
 
 /// The effect of a list on the existing groups. The vectors have an entry for each group.
 struct Matching<'a> {

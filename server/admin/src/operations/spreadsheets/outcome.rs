@@ -1,8 +1,7 @@
 //! The result of an import, which is also its preview.
 
+use eider_spreadsheet::SkippedRow;
 use serde::{Deserialize, Serialize};
-
-use crate::spreadsheet::SkippedRow;
 
 /// The changes of an import.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, utoipa::ToSchema)]

@@ -16,6 +16,7 @@ use eider_base::{clock, random, tasks};
 use eider_config::Host;
 use eider_config::sources::SourceKind;
 use eider_core::account::profile;
+use eider_spreadsheet::{Person, Problems, Sheet, looks_like_date};
 use eider_xmpp::sasl::prepare_password;
 use time::OffsetDateTime;
 use unicode_normalization::UnicodeNormalization as _;
@@ -33,7 +34,6 @@ use crate::operations::text_limit::TEXT_BYTES_MAX;
 use crate::operations::users::{UserAdd, UserEnable};
 use crate::operations::{Context, Request};
 use crate::protocol::{Failure, Password};
-use crate::spreadsheet::{Person, Problems, Sheet, looks_like_date};
 
 /// The most warnings about spellings, and the most spellings in each.
 const SPELLINGS_SHOWN: usize = 10;

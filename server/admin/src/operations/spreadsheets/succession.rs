@@ -11,8 +11,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use eider_spreadsheet::Person;
+
 use super::Group;
-use crate::spreadsheet::Person;
 
 /// The accounts in each group of a list.
 pub(super) type Listed = BTreeMap<String, HashSet<String>>;
