@@ -259,7 +259,7 @@ async fn a_full_quota_refuses_until_the_user_deletes_a_file() -> Result<()> {
     ensure!(slot(&mut anna, "film.mp4", 2_000, "").await.is_err());
 
     let page = crate::pages::log_in(&bench.server, "anna", "pencil").await?;
-    page.expect(200, &["photo.jpg", "2.0 kB / 3.0 kB"]);
+    page.expect(200, &["photo.jpg", "2 KiB / 2.9 KiB"]);
     let delete = format!(
         "delete_file&file={}",
         page.between("name='file' value='", '\'')?

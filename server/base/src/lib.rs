@@ -18,3 +18,4 @@ pub mod slots;
 pub mod tasks;
 pub mod text;
 pub mod trace;
+pub mod units;

@@ -63,6 +63,7 @@ use std::process::ExitCode;
 pub use arguments::{Cli, main};
 use clap::Args;
 use eider_admin::protocol::{Failure, FailureKind};
+use eider_base::units::parse_duration;
 use eider_config::{Config, Secrets, Sources};
 
 /// The end of `eider --help`.
@@ -189,40 +190,9 @@ fn key_value(text: &str) -> Result<(String, String), String> {
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
-/// Parses a duration such as `30s`, `10m`, `2h` or `7d`.
-///
-/// # Errors
-/// A message for the user if the text is not a duration.
-pub fn parse_duration(text: &str) -> Result<std::time::Duration, String> {
-    let invalid = || format!("\"{text}\" is not a duration such as 30s, 10m, 2h or 7d");
-    let unit = text.chars().last().ok_or_else(invalid)?;
-    let seconds: u64 = match unit {
-        's' => 1,
-        'm' => 60,
-        'h' => 3_600,
-        'd' => 86_400,
-        _ => return Err(invalid()),
-    };
-    let number: u64 = text[..text.len() - 1].parse().map_err(|_| invalid())?;
-    let seconds = number
-        .checked_mul(seconds)
-        .filter(|s| *s > 0)
-        .ok_or_else(invalid)?;
-    Ok(std::time::Duration::from_secs(seconds))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_are_parsed() {
-        assert_eq!(parse_duration("10m").unwrap().as_secs(), 600);
-        assert_eq!(parse_duration("2h").unwrap().as_secs(), 7_200);
-        for invalid in ["", "m", "10", "-1s", "0s", "10ä", "99999999999999999999h"] {
-            assert!(parse_duration(invalid).is_err(), "{invalid}");
-        }
-    }
 
     #[test]
     fn an_override_is_split_at_the_first_equals_sign() {

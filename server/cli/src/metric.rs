@@ -8,6 +8,7 @@ use eider_admin::monitoring::metrics::{ChartHistory, History, MemberValues};
 use eider_admin::operations::metrics::{MetricHistory, MetricValues};
 use eider_admin::protocol::Failure;
 use eider_base::metrics::charts::Unit;
+use eider_base::units;
 use eider_storage::Timestamp;
 
 use crate::request::ask;
@@ -150,9 +151,8 @@ fn format_value(value: Option<f32>, unit: Unit) -> String {
         Unit::PerSecond => format!("{value:.2}/s"),
         Unit::Bytes => output::bytes(value as u64),
         Unit::BytesPerSecond => format!("{}/s", output::bytes(value as u64)),
-        Unit::Seconds if value < 0.0 => format!("-{}", output::seconds(-value as u64)),
-        Unit::Seconds if value < 10.0 => format!("{:.1} ms", value * 1_000.0),
-        Unit::Seconds => output::seconds(value as u64),
+        Unit::Seconds if value < 0.0 => format!("-{}", units::duration((-value).into())),
+        Unit::Seconds => units::duration(value.into()),
         Unit::Cores => format!("{value:.3} cores"),
         Unit::Ratio => format!("{:.1}%", value * 100.0),
     }

@@ -6,7 +6,9 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use eider_admin::protocol::{Failure, FailureKind};
+use eider_base::units;
 use serde::Serialize;
+use unicode_width::UnicodeWidthStr as _;
 
 use crate::Global;
 
@@ -121,7 +123,7 @@ fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
         let cells = rows
             .iter()
             .filter_map(|row| row.get(i))
-            .map(|cell| cell.chars().count())
+            .map(|cell| cell.width())
             .filter(|width| *width <= COLUMN_WIDTH_MAX);
         cells.chain([heading[i].len()]).max().unwrap_or(0)
     };
@@ -129,7 +131,7 @@ fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
     let aligned = |cells: &mut dyn Iterator<Item = &str>| {
         let padded: Vec<_> = cells
             .zip(&widths)
-            .map(|(cell, width)| format!("{cell:<width$}"))
+            .map(|(cell, width)| cell.to_owned() + &" ".repeat(width.saturating_sub(cell.width())))
             .collect();
         format!("{}\n", padded.join("  ").trim_end())
     };
@@ -142,30 +144,12 @@ fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
 
 /// Formats a size, for example as `12.3 MiB`.
 pub fn bytes(bytes: u64) -> String {
-    let units = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let mut value = bytes as f64;
-    let mut unit = 0;
-    while value >= 1024.0 && unit + 1 < units.len() {
-        value /= 1024.0;
-        unit += 1;
-    }
-    if unit == 0 {
-        format!("{bytes} B")
-    } else {
-        format!("{value:.1} {}", units[unit])
-    }
+    units::size(bytes as f64)
 }
 
-/// Formats a duration, for example as `3d 4h` or `5m 10s`.
+/// Formats a duration, for example as `5 min` or `3 days`.
 pub fn seconds(seconds: u64) -> String {
-    let (days, hours) = (seconds / 86_400, seconds / 3_600 % 24);
-    let (minutes, rest) = (seconds / 60 % 60, seconds % 60);
-    match (days, hours, minutes) {
-        (0, 0, 0) => format!("{rest}s"),
-        (0, 0, _) => format!("{minutes}m {rest}s"),
-        (0, _, _) => format!("{hours}h {minutes}m"),
-        _ => format!("{days}d {hours}h"),
-    }
+    units::duration(seconds as f64)
 }
 
 /// The time between two progress lines if standard error is not a terminal.
@@ -220,12 +204,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_and_durations_are_formatted_with_units() {
-        assert_eq!(bytes(12), "12 B");
-        assert_eq!(bytes(12_900_000), "12.3 MiB");
-        assert_eq!(seconds(59), "59s");
-        assert_eq!(seconds(310), "5m 10s");
-        assert_eq!(seconds(3 * 86_400 + 4 * 3_600), "3d 4h");
+    fn wide_characters_take_two_columns() {
+        let rows = [["张伟", "5a"], ["Berg", "5b"]].map(|row| row.map(str::to_owned).to_vec());
+        assert_eq!(
+            table_text(&["n", "class"], &rows),
+            "n     class\n张伟  5a\nBerg  5b\n"
+        );
     }
 
     #[test]

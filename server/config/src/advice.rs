@@ -3,7 +3,7 @@
 
 use figment::value::Value;
 
-use crate::layers::{distance, join};
+use crate::layers::join;
 use crate::schema::{Field, Shape};
 
 /// Section names that other programs use, each with Eider's name for it.
@@ -80,7 +80,7 @@ impl Syntax {
         }
         let closest = fields
             .iter()
-            .map(|field| (distance(field.name, name), field.name));
+            .map(|field| (strsim::levenshtein(field.name, name), field.name));
         match closest.min() {
             Some((distance, closest)) if distance <= 2.max(closest.len() / 3) => {
                 return format!("; did you mean \"{closest}\"?");

@@ -120,7 +120,6 @@ pub use tls::{Tls, TlsVersion};
 pub use together::{KEEP_TOGETHER, domains_kept_together};
 pub use traffic::{COMPONENTS, OverRate, SERVERS, Traffic, TrafficAssignment, TrafficClass};
 pub use uploads::{Addressing, Bucket, UploadPlace, Uploads};
-pub use values::parse_size;
 pub use web::Web;
 
 /// A handle to the current configuration, which changes on reload. `borrow().clone()` returns the [`Arc`].

@@ -3,10 +3,10 @@
 
 use std::net::IpAddr;
 
+use eider_base::units::{self, Unit};
 use figment::value::{Num, Value};
 use ipnet::{IpNet, Ipv4Net};
 
-use crate::layers::distance;
 use crate::schema::Shape;
 
 /// Converts a value to its shape. Accepts quoted numbers and booleans, "10 minutes" for seconds, an address for a network, and
@@ -99,7 +99,7 @@ fn choice<'a>(value: Value, words: impl Iterator<Item = &'a str> + Clone) -> Res
         .clone()
         .map(|word| {
             (
-                distance(&word.to_lowercase(), &written.to_lowercase()),
+                strsim::levenshtein(&word.to_lowercase(), &written.to_lowercase()),
                 word,
             )
         })
@@ -164,123 +164,17 @@ fn network(value: &Value) -> Result<Value, String> {
 
 fn number(key: &str, value: Value, max: u64) -> Result<Value, String> {
     let name = key.rsplit('.').next().unwrap_or(key);
-    let unit = Unit::ALL
-        .iter()
-        .find(|unit| name.split('_').any(|word| word == unit.name));
+    let unit = Unit::of_option(name);
     let number = match &value {
         Value::Num(_, Num::F32(_) | Num::F64(_)) => {
             return Err(format!("must be a whole number, not {}", unquoted(&value)));
         }
         Value::Num(_, number) => number.to_u128_lossy().ok_or("must be 0 or more")?,
-        Value::String(_, text) => quantity(text, unit)?,
-        _ => return Err(expected(unit)),
+        Value::String(_, text) => units::parse(text, unit)?,
+        _ => return Err(units::expected(unit)),
     };
     match u64::try_from(number) {
         Ok(number) if number <= max => Ok(number.into()),
         _ => Err(format!("must be at most {max}")),
-    }
-}
-
-/// The unit in an option's name, such as `seconds` in `idle_seconds`, with the units that can be converted to it.
-struct Unit {
-    name: &'static str,
-    /// Its size in milliseconds or bytes.
-    size: u128,
-    example: &'static str,
-    others: &'static [(&'static [&'static str], u128)],
-}
-
-const TIMES: &[(&[&str], u128)] = &[
-    (&["ms", "millisecond", "milliseconds"], 1),
-    (&["s", "sec", "second", "seconds"], 1_000),
-    (&["m", "min", "minute", "minutes"], 60_000),
-    (&["h", "hour", "hours"], 3_600_000),
-    (&["d", "day", "days"], 86_400_000),
-    (&["w", "week", "weeks"], 604_800_000),
-];
-
-/// Only unambiguous units: a bare `M` can be decimal or binary.
-const SIZES: &[(&[&str], u128)] = &[
-    (&["b", "byte", "bytes"], 1),
-    (&["kb"], 1_000),
-    (&["mb"], 1_000_000),
-    (&["gb"], 1_000_000_000),
-    (&["tb"], 1_000_000_000_000),
-    (&["kib"], 1 << 10),
-    (&["mib"], 1 << 20),
-    (&["gib"], 1 << 30),
-    (&["tib"], 1 << 40),
-];
-
-impl Unit {
-    const ALL: &'static [Unit] = &[
-        Unit::new("ms", 1, "\"2 seconds\"", TIMES),
-        Unit::new("seconds", 1_000, "\"10 minutes\"", TIMES),
-        Unit::new("hours", 3_600_000, "\"2 days\"", TIMES),
-        Unit::new("days", 86_400_000, "\"2 weeks\"", TIMES),
-        Unit::new("bytes", 1, "\"16 MiB\" or \"16 MB\"", SIZES),
-    ];
-
-    const fn new(
-        name: &'static str,
-        size: u128,
-        example: &'static str,
-        others: &'static [(&'static [&'static str], u128)],
-    ) -> Self {
-        Unit {
-            name,
-            size,
-            example,
-            others,
-        }
-    }
-}
-
-fn expected(unit: Option<&Unit>) -> String {
-    match unit {
-        Some(unit) => format!(
-            "must be a number of {}, or have a unit, for example {}",
-            unit.name, unit.example
-        ),
-        None => "must be a number".to_owned(),
-    }
-}
-
-/// Parses a size as options have it, such as "1024" or "16 MiB".
-///
-/// # Errors
-/// The end of a sentence about the text, which says how to write a size.
-pub fn parse_size(text: &str) -> Result<u64, String> {
-    let unit = Unit::ALL.iter().find(|unit| unit.name == "bytes");
-    u64::try_from(quantity(text, unit)?).map_err(|_| "is too large".to_owned())
-}
-
-/// Parses a string such as "600" or "10 minutes", and converts it to the option's unit.
-fn quantity(text: &str, unit: Option<&Unit>) -> Result<u128, String> {
-    let text = text.trim();
-    let end = text
-        .find(|c: char| !c.is_ascii_digit() && c != '_')
-        .unwrap_or(text.len());
-    let (digits, written) = text.split_at(end);
-    let number: u128 = digits
-        .replace('_', "")
-        .parse()
-        .map_err(|_| expected(unit))?;
-    let written = written.trim().to_ascii_lowercase();
-    if written.is_empty() {
-        return Ok(number);
-    }
-    let unit = unit.ok_or_else(|| expected(unit))?;
-    let other = unit
-        .others
-        .iter()
-        .find(|(names, _)| names.contains(&written.as_str()));
-    let (_, size) = other.ok_or_else(|| expected(Some(unit)))?;
-    let all = number
-        .checked_mul(*size)
-        .ok_or_else(|| expected(Some(unit)))?;
-    match all % unit.size {
-        0 => Ok(all / unit.size),
-        _ => Err(format!("must be a whole number of {}", unit.name)),
     }
 }

@@ -35,6 +35,12 @@ pub fn hex(text: &str) -> Option<Vec<u8>> {
     hex::decode(text.trim()).ok()
 }
 
+/// The path of a URL, without a final slash. A URL parser would refuse a bare path, and ejabberd's `https://@HOST@:5443/upload`.
+pub(crate) fn url_path(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest[rest.find('/').unwrap_or(rest.len())..].trim_end_matches('/')
+}
+
 /// Parses a whole number, also one written as `4096.0`, `4.096e3` or `0004096`.
 pub fn integer(text: &str) -> Option<i64> {
     /// Floating-point numbers are exact up to 2^53.

@@ -16,6 +16,7 @@ use std::io::{self, BufRead};
 use std::path::{Path, PathBuf};
 
 use eider_xmpp::{Element, datetime, ns};
+use percent_encoding::percent_decode_str;
 
 use self::document::Document;
 use crate::files;
@@ -183,7 +184,12 @@ impl<'a> Reader<'a> {
             return Err(io::Error::other("it is not a relative path"));
         }
         let beside = from.place().file.parent().unwrap_or(root);
-        let first = beside.join(unescape(href).as_deref().unwrap_or(href));
+        let first = beside.join(
+            percent_decode_str(href)
+                .decode_utf8()
+                .as_deref()
+                .unwrap_or(href),
+        );
         let found = [first.clone(), beside.join(href), root.join(href)]
             .into_iter()
             .find(|path| path.exists());
@@ -322,18 +328,6 @@ impl<'a> Reader<'a> {
         );
         self.sink.skip(document.place(), host, Kind::Other, &reason)
     }
-}
-
-/// Decodes the `%XX` of a URI.
-fn unescape(href: &str) -> Option<String> {
-    let mut parts = href.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (digits, rest) = part.split_at_checked(2)?;
-        bytes.extend(crate::values::hex(digits)?);
-        bytes.extend(rest.as_bytes());
-    }
-    String::from_utf8(bytes).ok()
 }
 
 fn optional(element: &Element, name: &str) -> Option<String> {

@@ -1,8 +1,9 @@
 //! The account page's list of a user's largest files, which she can delete to make room in her upload quota.
 
 use eider_base::clock;
+use eider_base::units::size;
 use eider_storage::{AccountId, Cause, Error, UNLIMITED_BYTES, Upload};
-use eider_uploads::quota::{self, size_text};
+use eider_uploads::quota;
 
 use crate::html::{Html, html};
 use crate::language::Texts;
@@ -52,8 +53,8 @@ pub async fn list(
 
     let config = pages.config();
     let usage = match quota::of_account(&**storage, &config, account).await? {
-        UNLIMITED_BYTES => size_text(used),
-        max => format!("{} / {}", size_text(used), size_text(max)),
+        UNLIMITED_BYTES => size(used as f64),
+        max => format!("{} / {}", size(used as f64), size(max as f64)),
     };
     let body = html!(
         "<p>{usage}</p><ul class='devices'>{items}</ul><p><small>{hint}</small></p>",
@@ -69,7 +70,7 @@ fn fields(upload: &Upload) -> Html {
         "<input type='hidden' name='file' value='{id}'><p><b>{name}</b><br><small>{size}, {time}</small></p>",
         id = upload.id,
         name = upload.name,
-        size = size_text(upload.size),
+        size = size(upload.size as f64),
         time = layout::time(upload.made_at),
     )
 }

@@ -23,6 +23,7 @@ pub use orderer::run;
 pub use orders::{Answer, Issued, Record};
 pub use published::Published;
 pub use records::{Error, PURPOSE, Records, Rows, Vault, Versioned, own_seal};
+use url::Url;
 
 use crate::ascii;
 
@@ -88,7 +89,10 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
         return Vec::new();
     };
     let mut names = vec![ascii(&host.name)];
-    let upload_domain = host.upload_address.as_deref().and_then(domain_of);
+    let upload_url = host
+        .upload_address
+        .as_deref()
+        .and_then(|address| Url::parse(address).ok());
     let further = host.additional_names.iter().map(String::as_str);
     // Only the first host's certificate gets `public_name`, the name that all hosts share.
     let is_first = config
@@ -101,7 +105,7 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
         public
             .into_iter()
             .chain(further)
-            .chain(upload_domain)
+            .chain(upload_url.as_ref().and_then(Url::host_str))
             .map(ascii),
     );
     // Remote servers trust a service only if the certificate has the service's own name.
@@ -113,14 +117,6 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
     let mut seen = HashSet::new();
     names.retain(|name| seen.insert(name.clone()));
     names
-}
-
-/// The domain in a URL such as `https://upload.example.org:5443`.
-fn domain_of(address: &str) -> Option<&str> {
-    let (_, rest) = address.split_once("://")?;
-    rest.split([':', '/'])
-        .next()
-        .filter(|name| !name.is_empty())
 }
 
 #[cfg(test)]

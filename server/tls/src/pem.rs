@@ -19,13 +19,14 @@ pub(crate) struct Contents {
 /// Reads PEM, or a single certificate or key in DER.
 ///
 /// # Errors
-/// If the file is corrupt or in UTF-16.
+/// If the file is corrupt, or is PEM with a zero byte, as in UTF-16.
 pub(crate) fn read(bytes: &[u8]) -> Result<Contents, String> {
     if let [0x30, 0x80..=0xff, ..] = bytes {
         return der(bytes);
     }
-    if text::is_utf16(bytes) {
-        return Err(text::decode(bytes.to_vec()).err().unwrap_or_default());
+    // The comments around the blocks may be in any code page, but zeros mean that the blocks are unreadable too.
+    if bytes.contains(&0) {
+        text::decode(bytes.to_vec())?;
     }
     let pem = lines(bytes);
     let mut contents = Contents {

@@ -44,13 +44,3 @@ pub(crate) async fn eviction_limit(
         Ok(u64::MAX)
     }
 }
-
-/// A size as users read it, for example `3.5 MB`.
-pub fn size_text(bytes: u64) -> String {
-    let (unit, name) = match bytes {
-        0..1_000_000 => (1e3, "kB"),
-        1_000_000..1_000_000_000 => (1e6, "MB"),
-        _ => (1e9, "GB"),
-    };
-    format!("{:.1} {name}", bytes as f64 / unit)
-}

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use eider_base::clock;
 use eider_base::errors::storage_error;
 use eider_base::metrics::Metrics;
+use eider_base::units;
 use eider_config::{Config, Feature, Host};
 use eider_core::messages::file_use;
 use eider_core::spec::{Component, Spec, Status, Target};
@@ -319,8 +320,8 @@ async fn reserve(
         Ok(Reserved::OverQuota(used)) => {
             let text = format!(
                 "This file exceeds your upload quota: you have used {} of {}. You can delete files on your account page",
-                quota::size_text(used),
-                quota::size_text(limits.bytes_max)
+                units::size(used as f64),
+                units::size(limits.bytes_max as f64)
             );
             let usage = Element::new("quota", ns::EIDER_UPLOAD)
                 .with_attr("used", used.to_string())

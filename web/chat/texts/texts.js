@@ -26,13 +26,11 @@ export async function loadLanguage() {
 /** Replaces placeholders such as `{name}`. @param {string} text @param {Record<string, string | number>} values */
 export const fill = (text, values) => text.replace(/\{(\w+)\}/g, (_, key) => String(values[key]));
 
-/** @param {number} bytes */
+/** A size in the units that the server shows. `Intl` has only decimal ones. @param {number} bytes */
 export function sizeText(bytes) {
-    const [unit, size] =
-        bytes < 1e6 ? ['kilobyte', Math.ceil(bytes / 1e3)] : ['megabyte', bytes / 1e6];
-    return size.toLocaleString(LOCALE, {
-        style: 'unit',
-        unit,
-        maximumFractionDigits: size < 10 ? 1 : 0,
-    });
+    const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+    const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1);
+    const size = bytes / 1024 ** power;
+    const number = size.toLocaleString(LOCALE, { maximumFractionDigits: size < 100 ? 1 : 0 });
+    return `${number}\u00a0${units[power]}`;
 }

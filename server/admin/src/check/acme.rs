@@ -6,15 +6,16 @@ use std::fmt::Display;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use axum::http::Uri;
+use axum::http::{Request, header};
 use eider_base::dns::Dns;
 use eider_config::{Config, Proof};
 use eider_tls::acme;
 use hickory_resolver::proto::rr::{RData, RecordType};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use url::{Position, Url};
 
+use super::browser::{self, Answer};
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::handshake::{XMPP, handshake};
 use crate::operations::certificates::CertificateInfo;
@@ -195,66 +196,45 @@ async fn connect(addresses: &[IpAddr], port: u16) -> Option<(IpAddr, Result<TcpS
     last
 }
 
-/// Requests `url` over `socket`, follows redirects, and returns the last response. Like Let's Encrypt, it follows redirects to
+/// Requests `url` over `socket`, follows redirects, and returns the last body. Like Let's Encrypt, it follows redirects to
 /// ports 80 and 443 only, and accepts any certificate.
-async fn follow(dns: &Dns, mut socket: TcpStream, mut url: Uri) -> Option<String> {
+async fn follow(dns: &Dns, mut socket: TcpStream, mut url: Url) -> Option<String> {
     for _ in 0..=REDIRECTS {
-        let answer = match url.scheme_str()? {
-            "https" => {
-                get(
-                    handshake(socket, url.host()?, Some("http/1.1"))
-                        .await
-                        .ok()?
-                        .0,
-                    &url,
-                )
-                .await?
-            }
-            _ => get(socket, &url).await?,
+        let host = url.host_str()?;
+        let request = Request::get(&url[Position::BeforePath..Position::AfterQuery]);
+        let request = request
+            .header(header::HOST, host)
+            .body(String::new())
+            .ok()?;
+        let answer = if url.scheme() == "https" {
+            let (socket, _) = handshake(socket, host, Some("http/1.1")).await.ok()?;
+            browser::send(socket, request).await.ok()?
+        } else {
+            browser::send(socket, request).await.ok()?
         };
         let Some(next) = redirect(&answer, &url) else {
-            return Some(answer);
+            return Some(answer.body);
         };
-        let port = match (next.scheme_str()?, next.port_u16()) {
-            ("http" | "https", Some(port @ (80 | 443))) => port,
-            ("http", None) => 80,
-            ("https", None) => 443,
-            _ => return None,
+
+        let ("http" | "https", Some(port @ (80 | 443))) =
+            (next.scheme(), next.port_or_known_default())
+        else {
+            return None;
         };
-        let addresses = dns.addresses(next.host()?).await.ok()?;
+        let addresses = dns.addresses(next.host_str()?).await.ok()?;
         socket = connect(&addresses, port).await?.1.ok()?;
         url = next;
     }
     None
 }
 
-async fn get(mut socket: impl AsyncRead + AsyncWrite + Unpin, url: &Uri) -> Option<String> {
-    let request = format!(
-        "GET {} HTTP/1.0\r\nHost: {}\r\n\r\n",
-        url.path_and_query()?,
-        url.host()?
-    );
-    socket.write_all(request.as_bytes()).await.ok()?;
-    socket.flush().await.ok()?;
-    let mut answer = Vec::new();
-    // Many servers close TLS without notice. What has arrived by then is the response.
-    let _ = socket.take(16_384).read_to_end(&mut answer).await;
-    Some(String::from_utf8_lossy(&answer).into_owned())
-}
-
 /// Where a response to a request for `url` redirects to, if it does.
-fn redirect(answer: &str, url: &Uri) -> Option<Uri> {
-    let mut head = answer.lines().take_while(|line| !line.is_empty());
-    // Only a 3xx status redirects.
-    head.next()?.split(' ').nth(1)?.strip_prefix('3')?;
-    let mut fields = head.filter_map(|line| line.split_once(':'));
-    let (_, location) = fields.find(|(name, _)| name.eq_ignore_ascii_case("location"))?;
-    match location.trim() {
-        path if path.starts_with('/') => format!("{}://{}{path}", url.scheme()?, url.authority()?)
-            .parse()
-            .ok(),
-        whole => whole.parse().ok(),
+fn redirect(answer: &Answer, url: &Url) -> Option<Url> {
+    if !answer.status.is_redirection() {
+        return None;
     }
+    url.join(answer.headers.get(header::LOCATION)?.to_str().ok()?)
+        .ok()
 }
 
 /// The issuers that the closest CAA records of a name allow (RFC 8659 §3). The only key is the domain of those records, and the
@@ -303,6 +283,7 @@ fn check_caa(
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncWriteExt as _;
     use tokio::net::TcpListener;
 
     use super::*;
@@ -357,12 +338,21 @@ mod tests {
 
     #[test]
     fn redirects_are_read() {
-        let url: Uri = "http://a.example/x".parse().unwrap();
-        let next = |answer| redirect(answer, &url).map(|url| url.to_string());
-        let absolute = next("HTTP/1.1 301 Moved\r\nLocation: https://b.example/y\r\n\r\n");
-        assert_eq!(absolute.as_deref(), Some("https://b.example/y"));
-        let relative = next("HTTP/1.1 302 Found\r\nlocation: /y\r\n\r\n");
-        assert_eq!(relative.as_deref(), Some("http://a.example/y"));
-        assert_eq!(next("HTTP/1.1 200 OK\r\nLocation: /y\r\n\r\n"), None);
+        let url: Url = "http://a.example/x/x".parse().unwrap();
+        for (status, location, expected) in [
+            (301_u16, "https://b.example/y", Some("https://b.example/y")),
+            (302, "/y", Some("http://a.example/y")),
+            (302, "y", Some("http://a.example/x/y")),
+            (200, "/y", None),
+        ] {
+            let answer = Answer {
+                status: status.try_into().unwrap(),
+                headers: [(header::LOCATION, location.parse().unwrap())]
+                    .into_iter()
+                    .collect(),
+                body: String::new(),
+            };
+            assert_eq!(redirect(&answer, &url).as_ref().map(Url::as_str), expected);
+        }
     }
 }

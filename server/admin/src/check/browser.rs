@@ -8,6 +8,7 @@ use eider_base::dns::Dns;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -148,24 +149,31 @@ impl Browser<'_> {
         if let Some(fault) = presented.fault(host, self.now) {
             return Err(format!("its certificate {fault}"));
         }
-        let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
-            .await
-            .map_err(|error| text(&error))?;
-        let answered = async move {
-            let answer = sender.send_request(request).await;
-            let (head, body) = answer.map_err(|error| text(&error))?.into_parts();
-            let body = Limited::new(body, BODY_BYTES).collect().await;
-            let body = body.map_err(|error| error.to_string())?.to_bytes();
-            Ok::<_, String>(Answer {
-                status: head.status,
-                headers: head.headers,
-                body: String::from_utf8_lossy(&body).into_owned(),
-            })
-        };
-        // The connection closes when the sender is dropped.
-        let (answer, _) = tokio::join!(answered, connection);
-        answer
+        send(socket, request).await
     }
+}
+
+/// Sends one request over a new connection.
+pub(super) async fn send(
+    socket: impl AsyncRead + AsyncWrite + Unpin,
+    request: Request<String>,
+) -> Result<Answer, String> {
+    let opened = http1::handshake(TokioIo::new(socket)).await;
+    let (mut sender, connection) = opened.map_err(|error| error.to_string())?;
+    let answered = async move {
+        let answer = sender.send_request(request).await;
+        let (head, body) = answer.map_err(|error| error.to_string())?.into_parts();
+        let body = Limited::new(body, BODY_BYTES).collect().await;
+        let body = body.map_err(|error| error.to_string())?.to_bytes();
+        Ok::<_, String>(Answer {
+            status: head.status,
+            headers: head.headers,
+            body: String::from_utf8_lossy(&body).into_owned(),
+        })
+    };
+    // The connection closes when the sender is dropped.
+    let (answer, _) = tokio::join!(answered, connection);
+    answer
 }
 
 fn with_path(address: &Uri, path: &str) -> Option<Uri> {

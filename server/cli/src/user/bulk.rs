@@ -21,15 +21,14 @@ pub struct Accounts {
 
 /// Reads the account addresses from standard input. All are validated first, so that wrong input changes nothing.
 fn read_names() -> Result<Vec<String>, Failure> {
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     let mut input = std::io::stdin().take(INPUT_BYTES_MAX + 1);
-    let read = input.read_to_string(&mut text);
-    let bytes = read.map_err(|e| Failure::usage(format!("cannot read standard input: {e}")))?;
-    if bytes as u64 > INPUT_BYTES_MAX {
+    let unreadable = |why: String| Failure::usage(format!("cannot read standard input: {why}"));
+    let read = input.read_to_end(&mut bytes);
+    if read.map_err(|error| unreadable(error.to_string()))? as u64 > INPUT_BYTES_MAX {
         return Err(Failure::usage("standard input is longer than 16 MiB"));
     }
-    // Windows programs start a file with a byte order mark.
-    let text = text.trim_start_matches('\u{feff}');
+    let text = eider_base::text::decode(bytes).map_err(unreadable)?;
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let name = |line: &str| match BareJid::parse(&eider_admin::address::normal_form(line)) {
         Ok(jid) if jid.localpart().is_some() => Ok(line.to_owned()),

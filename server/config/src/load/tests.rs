@@ -322,7 +322,7 @@ fn listeners_that_cannot_both_be_opened_are_named() {
 fn byte_order_marks_are_accepted_and_utf16_is_reported() {
     let folder = folder("marks");
     let path = folder.join("eider.toml");
-    let text = "\u{feff}data_directory = \"data\"\r\n\u{feff}[storage]\r\nengine = \"postgres\"\r\ndsn_file = \"dsn\"\r\n";
+    let text = "\u{feff}data_directory = \"data\"\r\n[storage]\r\nengine = \"postgres\"\r\ndsn_file = \"dsn\"\r\n";
     std::fs::write(&path, text).unwrap();
     std::fs::write(folder.join("dsn"), "\u{feff}postgres://db/eider\r\n").unwrap();
     let sources = Sources {
@@ -352,6 +352,9 @@ fn byte_order_marks_are_accepted_and_utf16_is_reported() {
         text.contains("storage.dsn") && text.contains("UTF-16"),
         "{text}"
     );
+    std::fs::write(folder.join("storage.dsn"), "postgres://db/\0eider").unwrap();
+    let text = credential.load().unwrap_err().to_string();
+    assert!(text.contains("line 1 is not text"), "{text}");
     std::fs::write(&path, wide).unwrap();
     assert!(sources.load().unwrap_err().to_string().contains("UTF-16"));
     std::fs::remove_dir_all(folder).unwrap();

@@ -2,30 +2,25 @@
 
 use eider_admin::operations::quotas::{CreditAdd, QuotaSet, QuotaShow, parse_size};
 use eider_admin::protocol::{Failure, FailureKind};
+use eider_base::units;
 
 use super::{Outcome, SubmittedForm, TaskForm};
 use crate::field::Field;
 use crate::visit::Visit;
 
-/// A quota as it is entered. Its unit is the largest one that needs no rounding.
+/// A quota as it is entered. It has no unit if that would round it, because saving the form must not change it.
 fn entered_form(bytes: Option<u64>, is_default: bool) -> String {
     let bytes = match bytes {
         _ if is_default => return "default".to_owned(),
         None => return "unlimited".to_owned(),
         Some(bytes) => bytes,
     };
-    let units: [(u64, &str); 4] = [
-        (1 << 30, "GiB"),
-        (1_000_000_000, "GB"),
-        (1 << 20, "MiB"),
-        (1_000_000, "MB"),
-    ];
-    for (unit, name) in units {
-        if bytes >= unit && bytes.is_multiple_of(unit) {
-            return format!("{} {name}", bytes / unit);
-        }
+    let shown = units::size(bytes as f64);
+    if units::parse_size(&shown) == Ok(bytes) {
+        shown
+    } else {
+        bytes.to_string()
     }
-    bytes.to_string()
 }
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {

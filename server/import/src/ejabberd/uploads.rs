@@ -113,7 +113,12 @@ impl Reader<'_> {
                 "its directory could belong to several accounts; if their hosts differ, add --host",
             )));
         }
-        let prefix = url_path(self.source.upload_url.as_deref());
+        let prefix = crate::values::url_path(
+            self.source
+                .upload_url
+                .as_deref()
+                .unwrap_or(DEFAULT_URL_PATH),
+        );
         Ok(describe(root, path).map(|(file, size, at)| {
             let upload = Upload {
                 url_path: format!("{prefix}/{}", names.join("/")),
@@ -144,12 +149,4 @@ fn describe(root: &Path, path: &Path) -> io::Result<(PathBuf, u64, i64)> {
     let age = metadata.modified()?.duration_since(UNIX_EPOCH);
     let at = i64::try_from(age.unwrap_or_default().as_micros()).unwrap_or_default();
     Ok((file, metadata.len(), at))
-}
-
-/// The path of a URL, without a final slash. A path may be given instead of the URL.
-fn url_path(url: Option<&str>) -> &str {
-    let url = url.unwrap_or(DEFAULT_URL_PATH);
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let path = rest.find('/').map_or("", |start| &rest[start..]);
-    path.trim_end_matches('/')
 }

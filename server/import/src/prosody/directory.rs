@@ -7,7 +7,7 @@ use eider_xmpp::datetime;
 
 use super::{Entry, ReadLocation, Reader, stanzas, stores, string, time};
 use crate::lua::{self, Value};
-use crate::{Error, Kind, Owner, Place, Sink, files, values};
+use crate::{Error, Kind, Owner, Place, Sink, files};
 
 /// A directory with one file for each user, or the file of a host.
 pub(super) struct Store {
@@ -92,15 +92,9 @@ fn file_name(path: &Path) -> String {
 
 /// Decodes the `%xx` in a file name.
 pub(super) fn decode(name: &str) -> String {
-    let mut parts = name.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        match part.get(..2).and_then(values::hex).as_deref() {
-            Some([byte]) => bytes.extend([*byte].iter().chain(&part.as_bytes()[2..])),
-            _ => bytes.extend(b"%".iter().chain(part.as_bytes())),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_encoding::percent_decode_str(name)
+        .decode_utf8_lossy()
+        .into_owned()
 }
 
 /// Encodes a part of a file name as Prosody does.

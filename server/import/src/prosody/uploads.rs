@@ -70,9 +70,7 @@ impl Reader<'_> {
 
     /// The path of `--upload-url`, or else the module's default.
     fn url_prefix<'a>(&'a self, default: &'a str) -> &'a str {
-        let url = self.source.upload_url.as_deref().unwrap_or(default);
-        let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-        rest[rest.find('/').unwrap_or(rest.len())..].trim_end_matches('/')
+        crate::values::url_path(self.source.upload_url.as_deref().unwrap_or(default))
     }
 
     /// Finds the file and emits its record. `upload.file` is relative to `--uploads`, or else to `directory` in the data

@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
-use ldap3::{Ldap, Scope, SearchEntry};
+use ldap3::{Ldap, Scope, SearchEntry, ldap_escape};
 
 use super::Directory;
 use super::groups::comparable;
-use super::search::{Search, escape, values};
+use super::search::{Search, values};
 use crate::{Fault, Steps};
 
 /// The deepest nesting of groups that is followed.
@@ -38,7 +38,7 @@ pub(super) async fn dns(
 
 /// Two filter terms that match a group with this DN as a direct member. The caller must enclose them in an OR.
 fn has_member(dn: &str) -> String {
-    format!("(member={0})(uniqueMember={0})", escape(dn))
+    format!("(member={0})(uniqueMember={0})", ldap_escape(dn))
 }
 
 impl Directory {
@@ -118,7 +118,7 @@ impl Directory {
         // `terms` matches the groups that directly contain the user, and then those that contain the groups just found.
         let (mut terms, mut seen) = (has_member(&user.dn), HashSet::new());
         for uid in values(user, "uid") {
-            terms += &format!("(memberUid={})", escape(uid));
+            terms += &format!("(memberUid={})", ldap_escape(uid));
         }
         for _ in 0..DEPTH_MAX {
             let filter = format!("(|{terms})");

@@ -1,10 +1,10 @@
 //! Converts between the values of `name_attribute` and user names.
 
 use eider_xmpp::jid::prepare_localpart;
-use ldap3::SearchEntry;
+use ldap3::{SearchEntry, ldap_escape};
 
 use super::Directory;
-use super::search::{escape, values};
+use super::search::values;
 
 /// XEP-0106 §4.2: characters of directory names that a JID cannot contain, and what replaces them.
 const ESCAPES: [(&str, &str); 3] = [(" ", r"\20"), ("&", r"\26"), ("'", r"\27")];
@@ -47,7 +47,7 @@ impl Directory {
     pub(super) fn name_filter(&self, name: &str) -> String {
         let (users, attribute) = (&self.settings.user_filter, &self.settings.name_attribute);
         let either = |value: &str| {
-            let (value, domain) = (escape(value), escape(&self.domain));
+            let (value, domain) = (ldap_escape(value), ldap_escape(&self.domain));
             format!("({attribute}={value})({attribute}={value}@{domain})")
         };
         let (mut terms, plain) = (either(name), unescaped(name));

@@ -1,12 +1,11 @@
 //! The test of a directory for `eider check`. LDAP reports no error for a wrong filter, a wrong domain or a missing permission, so
 //! the test looks for a user who can log in.
 
-use ldap3::{Ldap, Scope, SearchEntry, SearchOptions, SearchResult};
+use ldap3::{Ldap, Scope, SearchEntry, SearchOptions, SearchResult, ldap_escape};
 
 use super::Directory;
 use super::groups::{Users, WITH_MEMBERS};
 use super::membership::dns;
-use super::search::escape;
 use super::servers::describe;
 use crate::{Fault, Steps};
 
@@ -30,7 +29,7 @@ impl Directory {
             )));
         }
         let has_names = entries.iter().any(|entry| !self.names_of(entry).is_empty());
-        let filter = format!("(&{users}({attribute}=*@{}))", escape(domain));
+        let filter = format!("(&{users}({attribute}=*@{}))", ldap_escape(domain));
         if !has_names && (is_complete || self.sample(&mut ldap, &filter).await?.0.is_empty()) {
             return Err(Fault(format!(
                 "no {attribute} is a user name or an address at {domain}; check name_attribute and name_domain"

@@ -1,7 +1,5 @@
 //! Searches that return all matching entries or fail, and the escaping of values in filters.
 
-use std::fmt::Write as _;
-
 use ldap3::adapters::PagedResults;
 use ldap3::{Ldap, Scope, SearchEntry};
 
@@ -98,17 +96,4 @@ pub(super) fn binary<'e>(entry: &'e SearchEntry, attribute: &str) -> Option<&'e 
         .and_then(|(_, values)| values.first())
         .map(Vec::as_slice);
     bytes.or_else(|| values(entry, attribute).first().map(String::as_bytes))
-}
-
-/// RFC 4515 §3: makes a text a literal value in a filter.
-pub(super) fn escape(text: &str) -> String {
-    let mut escaped = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b".-_@".contains(&byte) {
-            escaped.push(char::from(byte));
-        } else {
-            let _ = write!(escaped, "\\{byte:02x}");
-        }
-    }
-    escaped
 }

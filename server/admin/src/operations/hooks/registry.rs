@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use axum::http::Uri;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eider_base::random;
@@ -163,9 +164,11 @@ async fn account_error(context: &Context, account: &str) -> Option<String> {
 
 /// A URL without its path and query, which often contain a secret.
 fn origin(url: &str) -> String {
-    let (scheme, rest) = url.split_once("://").unwrap_or_default();
-    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    format!("{scheme}://{authority}")
+    let url = url.parse::<Uri>().unwrap_or_default();
+    match url.scheme().zip(url.authority()) {
+        Some((scheme, authority)) => format!("{scheme}://{authority}"),
+        None => String::new(),
+    }
 }
 
 /// Combines all members' `states` of a hook with its events in the database. `backlogs` is `None` if they could not be read.
