@@ -30,7 +30,7 @@ use crate::sqlite::{
     ConnectionPurpose, connect, migrate as sqlite_migrate, tables as sqlite_tables,
 };
 use crate::tables::{Cell, TABLES, Table, row_digest};
-use crate::{Config, Error, Progress, SqliteConfig, Synchronous, TableCount};
+use crate::{Config, Error, Progress, SqliteConfig, Synchronous, TableCount, schema_version};
 use left_out::LeftOut;
 
 pub(crate) use bulk_load::sort_on_disk;
@@ -140,6 +140,8 @@ pub(crate) async fn to_file(
     let config = Config::Sqlite(config);
     let counted = count_rows(source).await?;
     let mut file = Side::target(&config).await?;
+    // The migrations add entries that a restored source can lack, which would fail the comparison.
+    file.transaction(vec!["DELETE FROM meta".into()]).await?;
     // The rows are copied, and then counted on both sides.
     let total = counted.iter().sum::<u64>() + moved.row_total().await?;
     let meter = Meter::new(progress, 3 * total);
@@ -375,6 +377,11 @@ impl Side {
         let unmark = format!("DELETE FROM meta WHERE key IN ('{UNFINISHED_KEY}', '{DAMAGE_KEY}')");
         let mut statements = final_statements.to_vec();
         statements.extend([DELETE_COPIES_OF_CLOSED_REPORTS.to_owned(), unmark]);
+        // The source's `meta` has replaced the target's, and an older source does not say who can use the target's schema.
+        statements.extend(schema_version::declaration(match self {
+            Side::Sqlite(_) => sqlite_migrate::MIGRATIONS,
+            Side::Postgres(..) => postgres_migrate::MIGRATIONS,
+        }));
         self.transaction(statements).await
     }
 

@@ -12,6 +12,14 @@ pub(crate) fn key(version: i64) -> String {
     format!("schema/{version}/usable_from")
 }
 
+/// The line with which the newest of an engine's `migrations` adds its entry, unless that exists.
+pub(crate) fn declaration(migrations: &[&str]) -> Option<String> {
+    let key = key(migrations.len() as i64);
+    let mut lines = migrations.last()?.lines();
+    let line = lines.find(|line| line.starts_with("INSERT") && line.contains(&key))?;
+    Some(line.trim_end_matches(';').to_owned())
+}
+
 /// Fails unless `entry` allows a binary whose newest schema is `own` to use the later schema `version`.
 pub(crate) fn check(version: i64, own: i64, entry: Option<Vec<u8>>) -> Result<(), Error> {
     let oldest = entry.and_then(|digits| String::from_utf8(digits).ok()?.parse::<i64>().ok());

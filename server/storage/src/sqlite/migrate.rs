@@ -6,7 +6,7 @@ use super::{error, open_error, optional};
 use crate::{Error, schema_version};
 
 /// The files in `migrations/sqlite/`, which `build.rs` lists.
-const MIGRATIONS: &[&str] = include!(concat!(env!("OUT_DIR"), "/sqlite_migrations.rs"));
+pub(crate) const MIGRATIONS: &[&str] = include!(concat!(env!("OUT_DIR"), "/sqlite_migrations.rs"));
 
 pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 

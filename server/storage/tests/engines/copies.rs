@@ -350,6 +350,32 @@ async fn an_older_backup_is_restored() {
     s.close().await;
 }
 
+/// Without the entry `usable_from` of its schema, the previous release would refuse the database.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restored_older_backup_allows_a_rollback_and_a_new_backup() {
+    let directory = Directory::new();
+    let released = "/../../tests/released/8801b32e/backup";
+    let old = directory.file("old");
+    std::fs::copy(env!("CARGO_MANIFEST_DIR").to_owned() + released, &old).expect("copies");
+    let migrations = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/migrations/sqlite"));
+    let key = format!("schema/{}/usable_from", migrations.unwrap().count());
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let url = server.database("restored").expect("makes a database");
+    let sqlite = SqliteConfig::new(directory.file("restored"));
+    for (name, to) in [
+        ("of-sqlite", Config::Sqlite(sqlite)),
+        ("of-postgres", Config::Postgres(PostgresConfig::new(&url))),
+    ] {
+        let restoring = eider_storage::restore(&old, &to, &|_, _| {}).await;
+        restoring.expect("restores");
+        let s = eider_storage::open(&to).await.expect("opens");
+        assert!(s.meta_get(&key).await.unwrap().is_some(), "{name}");
+        let backup = directory.file(name);
+        s.backup(&backup, &|_, _| {}).await.expect("backs up");
+        s.close().await;
+    }
+}
+
 /// Version 0.3 closed a report without deleting its copies of the reported messages.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_open_reports_keep_their_copies_after_an_upgrade_or_a_restore() {
