@@ -72,6 +72,14 @@ fn releases() -> Result<Vec<PathBuf>> {
     Ok(releases)
 }
 
+/// Only the last release keeps its configuration.
+fn releases_with_options() -> Result<Vec<PathBuf>> {
+    let mut releases = releases()?;
+    releases.retain(|path| path.join("all-options.toml").exists());
+    ensure!(!releases.is_empty(), "no released configuration");
+    Ok(releases)
+}
+
 /// Checks all data of the release in `release`. Its SQLite file and its cluster can have different tokens and secrets, so
 /// `secrets` is the directory with those of the database that the server runs on.
 async fn check(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
@@ -511,7 +519,7 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
 #[test]
 fn configurations_load() -> Result<()> {
     let directory = temporary_directory()?;
-    for release in releases()? {
+    for release in releases_with_options()? {
         let file = release.join("all-options.toml");
         let checked = eider_tests::harness::isolated(eider_tests::harness::eider()?)
             .current_dir(&directory)
