@@ -224,7 +224,7 @@ export async function useManualScreen({ page, app, api, directory, until }) {
       await lists(page, "City bike|1|Invoice.pdf");
       await open(page, "City bike");
       await shows(page, ".chat-view > header b", "€120");
-      await shows(page, ".chat-message", "Invoice.pdf 49 KB");
+      await shows(page, ".chat-message", "Invoice.pdf 47.1 KiB");
       for (const parent of ["[aria-current=true]", ".chat-message"])
         await page.waitForSelector(`${parent} .chat-avatar img[src="${photoUrl}"]`);
       await screenshot(page, "messenger-order");

@@ -10,7 +10,8 @@ export const isPhoto = ({ name, type }: FileInfo) =>
   type ? type.startsWith("image/") : /\.(png|jpe?g|gif|webp)$/i.test(name);
 
 export function sizeOf(bytes: number): string {
-  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} KB` : `${(bytes / 1e6).toFixed(1)} MB`;
+  const kib = bytes / 1024;
+  return kib < 1024 ? `${kib.toFixed(1)} KiB` : `${(kib / 1024).toFixed(1)} MiB`;
 }
 
 /** One line for a message in the list, or in a reply. */
