@@ -19,3 +19,4 @@ pub mod tasks;
 pub mod text;
 pub mod trace;
 pub mod units;
+pub mod waiting;

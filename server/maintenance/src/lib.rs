@@ -10,6 +10,7 @@ pub mod archive_mover;
 mod audit;
 pub mod files;
 pub mod health;
+pub mod interrupted_uploads;
 pub mod ownership;
 pub mod pace;
 pub mod retention;

@@ -17,7 +17,7 @@ use eider_net::stream::client_stream::{ClientStream, WRITE_HIGH_BYTES};
 use eider_storage::{Position, Timestamp};
 use eider_xep::error_codes;
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::sub;
+use eider_xmpp::payload::muc::{sub, user};
 use eider_xmpp::stanza::{Kind, Stanza};
 use tokio::time::{Instant, timeout};
 
@@ -31,6 +31,18 @@ const REQUEST_AFTER: Duration = Duration::from_secs(2);
 const SHORT_VISIT: Duration = Duration::from_secs(10);
 /// A stanza that was held back for this long gets a `<delay/>`, even if its client stayed connected.
 pub(super) const LATE_SECONDS: u64 = 10;
+
+/// The answer to a client's departure, if `stanza` reports that departure as a removal.
+fn as_requested_departure(session: &SessionHandle, stanza: &Stanza) -> Option<Stanza> {
+    if stanza.kind() != Kind::Presence {
+        return None;
+    }
+    let from = stanza.from()?;
+    if !session.with_departures(|departures| departures.has(from)) {
+        return None;
+    }
+    user::without_removal_by_error(stanza)
+}
 
 impl Session {
     /// Whether so much output is pending that new stanzas must stay in their queues.
@@ -121,14 +133,14 @@ impl Session {
         {
             return;
         }
+        if let Some(departure) = as_requested_departure(&self.handle, &delivery.stanza) {
+            delivery.stanza = departure;
+        }
         if let Some(since) = delivery.held_since.filter(|since| self.is_late(*since)) {
             delivery.stanza = with_delay(delivery.stanza, since, self.handle.bare.domain());
         }
-        if delivery.stanza.is_error()
-            && self.parts.config.borrow().compatibility.legacy_error_codes
-            && let Some(with_code) = error_codes::with_code(&delivery.stanza)
-        {
-            delivery.stanza = with_code;
+        if delivery.stanza.is_error() {
+            self.prepare_error(&mut delivery);
         }
         self.handle
             .about
@@ -158,6 +170,18 @@ impl Session {
             (None, None) => {}
         }
         self.note_progress();
+    }
+
+    /// Records the error for a message as a refusal, and adds the code that old clients need to any error.
+    fn prepare_error(&self, delivery: &mut Delivery) {
+        let (refusals, account) = (&self.parts.accounts.refusals, self.handle.bare.as_str());
+        refusals.record_reply(account, &delivery.stanza, delivery.origin == Origin::Answer);
+
+        if self.parts.config.borrow().compatibility.legacy_error_codes
+            && let Some(with_code) = error_codes::with_code(&delivery.stanza)
+        {
+            delivery.stanza = with_code;
+        }
     }
 
     /// Whether a stanza that has been held back since this time needs a `<delay/>`: it predates the last resumption, or has

@@ -10,15 +10,6 @@ pub fn id_of_marker(name: &str) -> Option<&str> {
     name.strip_prefix(MARKER).filter(|id| is_id(id))
 }
 
-/// Whether a version before 0.6 has stored the database's first files. Later ones create an id before they mark a store.
-pub(crate) async fn is_upgraded(storage: &dyn Storage) -> Result<bool, eider_storage::Error> {
-    Ok(storage
-        .meta_get(eider_storage::identity::ID_KEY)
-        .await?
-        .is_none()
-        && storage.meta_get(MARKER_KEY).await?.is_some())
-}
-
 /// The name of the database's marker file, if it has written one.
 pub(super) async fn marker(storage: &dyn Storage) -> Result<Option<String>, Error> {
     let name = storage.meta_get(MARKER_KEY).await?;
