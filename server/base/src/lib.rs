@@ -18,4 +18,5 @@ pub mod slots;
 pub mod tasks;
 pub mod text;
 pub mod trace;
+pub mod units;
 pub mod waiting;

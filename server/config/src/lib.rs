@@ -17,7 +17,6 @@ mod address_syntax;
 mod admin;
 mod advice;
 mod alerts;
-mod aliases;
 mod archive;
 mod calls;
 mod cluster;
@@ -74,7 +73,6 @@ pub use access::{Access, AccessRule, Action};
 pub use acme::{Acme, DnsService, Proof};
 pub use admin::Admin;
 pub use alerts::Alerts;
-pub use aliases::key_list;
 pub use archive::Archive;
 pub use calls::Calls;
 pub use cluster::{Cloud, Cluster};
@@ -122,7 +120,6 @@ pub use tls::{Tls, TlsVersion};
 pub use together::{KEEP_TOGETHER, domains_kept_together};
 pub use traffic::{COMPONENTS, OverRate, SERVERS, Traffic, TrafficAssignment, TrafficClass};
 pub use uploads::{Addressing, Bucket, UploadPlace, Uploads};
-pub use values::parse_size;
 pub use web::Web;
 
 /// A handle to the current configuration, which changes on reload. `borrow().clone()` returns the [`Arc`].

@@ -20,7 +20,7 @@ use eider_base::byte_stream::Interrupted;
 use eider_base::slots::{NOBODY, Run, Slot, View};
 use eider_c2s::bind;
 use eider_cluster::{Link, RelayEnd, WireEnd};
-use eider_core::peers::{BindingGuard, FeatureLevel, messages};
+use eider_core::peers::{BindingGuard, messages};
 use eider_core::sessions::control::StreamForwarder;
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Authenticated, Home, Transport, handover_after_failure, split_handover};
@@ -165,9 +165,6 @@ impl Member {
 
     /// The state with which a stream follows its session after the link to its home was lost. `None` if it cannot.
     async fn state_for_next_home(&self, sent: &Sent, stream: Interrupted) -> Option<Bytes> {
-        if !self.peers.all_support(FeatureLevel::V0_6) {
-            return None;
-        }
         let state = handover_after_failure(&sent.state, stream, ARRIVAL_TIMEOUT)?;
 
         // In a partition the home keeps its slots, and the client reaches it sooner through another member.

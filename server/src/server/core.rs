@@ -275,7 +275,7 @@ fn build_presence(
     cache: &Arc<AccountCache>,
     remote_domains: &Arc<RemoteDomains>,
 ) -> (Arc<Rosters>, Arc<Presence>) {
-    let accounts_max = deps.config.borrow().limits.facts_cache_entries as usize;
+    let accounts_max = deps.config.borrow().limits.account_cache_entries as usize;
     let rosters = Rosters::new(deps.storage.clone(), accounts_max, deps.peers.clone());
     let rosters = Arc::new(rosters);
     let presence = Presence::new(
@@ -300,9 +300,7 @@ fn archive_writer(deps: &CoreParts, delivery: &Arc<LocalDelivery>) -> (Writer, W
         limits.archive_queue_stanzas as usize,
         limits.archive_queue_bytes,
     );
-    let config = deps.config.clone();
     task.is_member = deps.peers.is_member();
-    task.is_compact = Box::new(move || config.borrow().archive.compact);
     (writer, task)
 }
 

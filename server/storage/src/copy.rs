@@ -30,7 +30,7 @@ use crate::sqlite::{
     ConnectionPurpose, connect, migrate as sqlite_migrate, tables as sqlite_tables,
 };
 use crate::tables::{Cell, TABLES, Table, row_digest};
-use crate::{Config, Error, Progress, SqliteConfig, Synchronous, TableCount};
+use crate::{Config, Error, Progress, SqliteConfig, Synchronous, TableCount, schema_version};
 use left_out::LeftOut;
 
 pub(crate) use bulk_load::sort_on_disk;
@@ -51,6 +51,11 @@ const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 /// reused. Positions are then set to the current time in microseconds, as on PostgreSQL, unless they are already higher because a
 /// clock was ahead.
 const RESTORE_ADVANCE: i64 = 1 << 32;
+
+/// Deletes the copies of reported messages that Eider 0.3 kept when it closed a report. Migration 48 does the same, but the rows
+/// of an older source arrive after the migrations.
+const DELETE_COPIES_OF_CLOSED_REPORTS: &str = "DELETE FROM reported_message
+     WHERE report IN (SELECT id FROM abuse_report WHERE closed_at IS NOT NULL)";
 
 /// Copies a database into another, which must be empty or hold an unfinished copy of the same source. No server may use either.
 /// Compares the row count and checksum of every table, and returns them with the rows that the target rejected.
@@ -144,6 +149,8 @@ pub(crate) async fn to_file(
     let config = Config::Sqlite(config);
     let counted = count_rows(source).await?;
     let mut file = Side::target(&config).await?;
+    // The migrations add entries that a restored source can lack, which would fail the comparison.
+    file.transaction(vec!["DELETE FROM meta".into()]).await?;
     // The rows are copied, and then counted on both sides.
     let total = counted.iter().sum::<u64>() + moved.row_total().await?;
     let meter = Meter::new(progress, 3 * total);
@@ -377,7 +384,13 @@ impl Side {
     /// transaction.
     async fn finish_copy(&mut self, final_statements: &[String]) -> Result<(), Error> {
         let unmark = format!("DELETE FROM meta WHERE key IN ('{UNFINISHED_KEY}', '{DAMAGE_KEY}')");
-        let statements: Vec<_> = final_statements.iter().cloned().chain([unmark]).collect();
+        let mut statements = final_statements.to_vec();
+        statements.extend([DELETE_COPIES_OF_CLOSED_REPORTS.to_owned(), unmark]);
+        // The source's `meta` has replaced the target's, and an older source does not say who can use the target's schema.
+        statements.extend(schema_version::declaration(match self {
+            Side::Sqlite(_) => sqlite_migrate::MIGRATIONS,
+            Side::Postgres(..) => postgres_migrate::MIGRATIONS,
+        }));
         self.transaction(statements).await
     }
 

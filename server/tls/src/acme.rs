@@ -23,6 +23,7 @@ pub use orderer::run;
 pub use orders::{Answer, Issued, Record};
 pub use published::Published;
 pub use records::{Error, PURPOSE, Records, Rows, Vault, Versioned, own_seal};
+use url::Url;
 
 use crate::ascii;
 
@@ -36,7 +37,7 @@ fn host_key(host: &str) -> String {
 /// The key of the account's record. It depends on the CA and on the external account binding.
 fn account_key(config: &Acme) -> String {
     let binding = config.external_account.as_deref().unwrap_or_default();
-    let whole = format!("{}\n{binding}", config.authority);
+    let whole = format!("{}\n{binding}", config.directory_url);
     let whole = digest::digest(&digest::SHA256, whole.as_bytes());
     let short = whole.as_ref().first_chunk().expect("32 bytes");
     format!("account/{:016x}", u64::from_be_bytes(*short))
@@ -71,7 +72,7 @@ pub async fn renew(vault: &Vault, host: &str) -> Result<(), Error> {
 /// If the request to the CA fails.
 pub async fn identities(config: &Acme) -> Result<Vec<String>, String> {
     let request = async {
-        let http = client::Http::new(config.trusted_authorities.as_deref())?;
+        let http = client::Http::new(config.ca_file.as_deref())?;
         account::identities(config, &http).await
     };
     request.await.map_err(|refusal| refusal.what)
@@ -88,8 +89,11 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
         return Vec::new();
     };
     let mut names = vec![ascii(&host.name)];
-    let upload_domain = host.upload_address.as_deref().and_then(domain_of);
-    let further = host.further_names.iter().map(String::as_str);
+    let upload_url = host
+        .upload_address
+        .as_deref()
+        .and_then(|address| Url::parse(address).ok());
+    let further = host.additional_names.iter().map(String::as_str);
     // Only the first host's certificate gets `public_name`, the name that all hosts share.
     let is_first = config
         .hosts
@@ -101,7 +105,7 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
         public
             .into_iter()
             .chain(further)
-            .chain(upload_domain)
+            .chain(upload_url.as_ref().and_then(Url::host_str))
             .map(ascii),
     );
     // Remote servers trust a service only if the certificate has the service's own name.
@@ -115,14 +119,6 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
     names
 }
 
-/// The domain in a URL such as `https://upload.example.org:5443`.
-fn domain_of(address: &str) -> Option<&str> {
-    let (_, rest) = address.split_once("://")?;
-    rest.split([':', '/'])
-        .next()
-        .filter(|name| !name.is_empty())
-}
-
 #[cfg(test)]
 mod tests {
     use eider_config::Host;
@@ -133,7 +129,7 @@ mod tests {
     fn a_service_that_is_also_an_additional_name_is_ordered_once() {
         let host = Host {
             name: "example.org".to_owned(),
-            further_names: vec!["conference.example.org".to_owned()],
+            additional_names: vec!["conference.example.org".to_owned()],
             ..Host::default()
         };
         let config = Config {

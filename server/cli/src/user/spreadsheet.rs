@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args, ValueEnum as _};
 use eider_admin::operations::spreadsheets::{ImportedUsers, UserExport, UserImport};
 use eider_admin::protocol::Failure;
-use eider_admin::spreadsheet::{Column, Decoded, FILE_BYTES, decode};
+use eider_spreadsheet::{Column, Decoded, FILE_BYTES, decode};
 
 use crate::request::ask;
 use crate::{Global, output};
@@ -26,7 +26,7 @@ pub struct Import {
     /// Create new groups without a room
     #[arg(long)]
     no_rooms: bool,
-    /// The encoding of a CSV file, for example gbk or windows-1250; by default, it is detected
+    /// The encoding of a CSV file, for example gbk or windows-1250; the default is UTF-8
     #[arg(long)]
     encoding: Option<String>,
     /// The sheet to read, if the workbook has several
@@ -104,17 +104,16 @@ fn read_text(arguments: &Import) -> Result<String, Failure> {
     )? {
         Decoded::Text(text) => Ok(text),
         Decoded::Ambiguous(question) => {
-            let labels = Vec::from_iter(question.answers.into_iter().map(|answer| answer.label));
-            let what = format!("{}:\n  {}", question.reason, labels.join("\n  "));
-            Err(Failure::usage(what)
-                .hint(format!("name the right one with --{}", question.argument)))
+            let what = format!("{}:\n  {}", question.reason, question.sheets.join("\n  "));
+            Err(Failure::usage(what).hint("name the right one with --sheet"))
         }
     }
 }
 
 pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
     let text = read_text(&arguments)?;
-    let mut input = UserImport {
+    let input = UserImport {
+        text,
         host: arguments.host,
         columns: arguments.column.into_iter().collect(),
         fill_down: arguments.fill_down,
@@ -127,13 +126,6 @@ pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
         confirm_names: arguments.confirm_names,
         ..UserImport::default()
     };
-    // A server of version 0.2 would silently ignore these options. Sending the list as a file instead of as `text` makes that
-    // server refuse the request.
-    if input.match_groups || input.fill_down || !input.columns.is_empty() {
-        input.set_file(text.as_bytes());
-    } else {
-        input.text = text;
-    }
     let done = ask(global, input).await?;
     if arguments.dry_run && !global.json {
         preview_rows(&done, arguments.match_groups);

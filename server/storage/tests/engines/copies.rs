@@ -350,6 +350,63 @@ async fn an_older_backup_is_restored() {
     s.close().await;
 }
 
+/// Without the entry `usable_from` of its schema, the previous release would refuse the database.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restored_older_backup_allows_a_rollback_and_a_new_backup() {
+    let directory = Directory::new();
+    let released = "/../../tests/released/8801b32e/backup";
+    let old = directory.file("old");
+    std::fs::copy(env!("CARGO_MANIFEST_DIR").to_owned() + released, &old).expect("copies");
+    let migrations = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/migrations/sqlite"));
+    let key = format!("schema/{}/usable_from", migrations.unwrap().count());
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let url = server.database("restored").expect("makes a database");
+    let sqlite = SqliteConfig::new(directory.file("restored"));
+    for (name, to) in [
+        ("of-sqlite", Config::Sqlite(sqlite)),
+        ("of-postgres", Config::Postgres(PostgresConfig::new(&url))),
+    ] {
+        let restoring = eider_storage::restore(&old, &to, &|_, _| {}).await;
+        restoring.expect("restores");
+        let s = eider_storage::open(&to).await.expect("opens");
+        assert!(s.meta_get(&key).await.unwrap().is_some(), "{name}");
+        let backup = directory.file(name);
+        s.backup(&backup, &|_, _| {}).await.expect("backs up");
+        s.close().await;
+    }
+}
+
+/// Version 0.3 closed a report without deleting its copies of the reported messages.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_open_reports_keep_their_copies_after_an_upgrade_or_a_restore() {
+    let directory = Directory::new();
+    let old = directory.file("old");
+    let file = rusqlite::Connection::open(&old).expect("makes a file");
+    let migrations = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/migrations/sqlite"));
+    let mut migrations = Vec::from_iter(migrations.unwrap().map(|entry| entry.unwrap().path()));
+    migrations.sort();
+    for path in &migrations[..47] {
+        let sql = std::fs::read_to_string(path).expect("reads");
+        file.execute_batch(&sql).expect("migrates");
+    }
+    let rows = "PRAGMA user_version = 47;
+        INSERT INTO abuse_report (id, host, at, reporter, reported, reason, content, messages, closed_at)
+        VALUES ('open', 'h', 1, 'a@h', 'b@h', '', '', '', NULL), ('closed', 'h', 1, 'a@h', 'b@h', '', '', '', 2);
+        INSERT INTO reported_message SELECT id, 'm', 'h', 'b@h', 1, 0, '<message/>' FROM abuse_report";
+    file.execute_batch(rows).expect("fills it");
+    drop(file);
+
+    let restored = Config::Sqlite(SqliteConfig::new(directory.file("restored")));
+    let restoring = eider_storage::restore(&old, &restored, &|_, _| {}).await;
+    restoring.expect("restores");
+    for config in [restored, Config::Sqlite(SqliteConfig::new(&old))] {
+        let s = eider_storage::open(&config).await.expect("opens");
+        assert_eq!(s.report_copies("open").await.unwrap().len(), 1);
+        assert!(s.report_copies("closed").await.unwrap().is_empty());
+        s.close().await;
+    }
+}
+
 /// Version 0.1 cannot read an exemption in the column `contact_policy`. It is therefore stored in `policy_exempt`, and the old
 /// column must stay empty.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
