@@ -516,7 +516,7 @@ export interface People {
     acceptInvitation(uri: string): Promise<string>;
 }
 
-/** `people` and `hours` need a group, and Eider 0.6 or newer. */
+/** `people` and `hours` need a group. */
 export interface InvitationOptions {
     group?: string;
     /** How many people the link admits. The default is 1. Each counts against the user's limit. */
@@ -525,7 +525,7 @@ export interface InvitationOptions {
     hours?: number;
 }
 
-/** The largest values for the user's next link. An older server has no `hours`. */
+/** The largest values for the user's next link. */
 export interface InvitationLimits {
     people: number;
     hours?: number;
@@ -541,7 +541,7 @@ export interface Member {
     /** The member's picture, if the backend has set its URL. */
     pictureUrl?: string;
     role: Role;
-    /** Whether a moderator has taken the member's voice. Of those who are absent, only Eider 0.5 and newer tell that. */
+    /** Whether a moderator has taken the member's voice. Of those who are absent, only Eider tells that. */
     isMuted: boolean;
     /** Whether one of the member's apps has joined. It is known only if this client has joined too. */
     isPresent: boolean;
@@ -595,7 +595,7 @@ export interface Groups {
     setRole(group: string, address: string, role: Role): Promise<void>;
     /** Decides whether somebody who is present may write. */
     setVoice(group: string, nickname: string, hasVoice: boolean): Promise<void>;
-    /** The same for a member, who can be absent if the group is on Eider 0.5 or newer. */
+    /** The same for a member, who can be absent if the group is on Eider. */
     setMuted(
         group: string,
         member: Pick<Member, 'address' | 'nickname'>,

@@ -21,7 +21,7 @@ __export(calls_exports, {
   calls: () => calls
 });
 module.exports = __toCommonJS(calls_exports);
-var import_chunk_GOZY4UWU = require("./chunk-GOZY4UWU.js");
+var import_chunk_DMBYOKEI = require("./chunk-DMBYOKEI.js");
 var import_chunk_2NTHFFUS = require("./chunk-2NTHFFUS.js");
 var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
 var FACINGS = ["user", "environment"];
@@ -346,7 +346,7 @@ var Inbox = class {
       else if (from === this.#session.connection?.fullAddress && call.id === this.#listener.call()?.id)
         this.#proposedAt = record.time;
       else if ((0, import_chunk_2NTHFFUS.bare)(from) === record.conversation && from !== record.conversation && call.id.length <= ID_LENGTH_MAX) {
-        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_GOZY4UWU.RING_MS;
+        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_DMBYOKEI.RING_MS;
         this.#receiveProposal({ ...call, from, endsAt, stanza });
       }
     }
@@ -406,7 +406,7 @@ var Inbox = class {
   #ring(proposal) {
     this.#settle(keyOf((0, import_chunk_2NTHFFUS.bare)(proposal.from), proposal.id));
     if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
-    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_GOZY4UWU.RING_MS;
+    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_DMBYOKEI.RING_MS;
   }
   /** @param {string} key */
   #settle(key) {
@@ -462,7 +462,7 @@ var Requests = class {
       session.stanzas.on((stanza) => {
         const { from, type } = stanza.attrs;
         if (!stanza.is("presence") || from !== device) return;
-        const isLibrary = stanza.getChild("c", import_chunk_4JXAEQIX.CAPS)?.attrs.node === (0, import_chunk_GOZY4UWU.capabilities)().attrs.node;
+        const isLibrary = stanza.getChild("c", import_chunk_4JXAEQIX.CAPS)?.attrs.node === (0, import_chunk_DMBYOKEI.capabilities)().attrs.node;
         if (!type && (hasLeft || isLibrary)) this.#wake();
         hasLeft = type === "unavailable";
       })
@@ -2297,7 +2297,7 @@ function inSession(call, event) {
       return finish(call, event.lacksRelay ? "no-relay" : "failed", "failed-transport");
   }
 }
-var TIMEOUTS_MS = { calling: import_chunk_GOZY4UWU.RING_MS, connecting: 3e4, reconnecting: 45e3 };
+var TIMEOUTS_MS = { calling: import_chunk_DMBYOKEI.RING_MS, connecting: 3e4, reconnecting: 45e3 };
 var RECONNECT_MS = 2e3;
 function calls(options = {}) {
   return new Calls(options);
@@ -2502,7 +2502,7 @@ var Calls = class {
     if (contacts.seesPresence(peer)) return;
     this.#sharesPresence = true;
     messages.connection?.send(
-      (0, import_chunk_2NTHFFUS.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_GOZY4UWU.capabilities)(session.features))
+      (0, import_chunk_2NTHFFUS.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_DMBYOKEI.capabilities)(session.features))
     );
   }
   async #openDevices() {

@@ -19,20 +19,20 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_4JXAEQIX.ChatError,
-  createChat: () => import_chunk_WRUVJL63.createChat,
+  createChat: () => import_chunk_KSL7WOWU.createChat,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_WRUVJL63.memoryStore,
+  memoryStore: () => import_chunk_KSL7WOWU.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_WRUVJL63 = require("./chunk-WRUVJL63.js");
+var import_chunk_KSL7WOWU = require("./chunk-KSL7WOWU.js");
 var import_chunk_TZF3CBJ6 = require("./chunk-TZF3CBJ6.js");
-var import_chunk_GOZY4UWU = require("./chunk-GOZY4UWU.js");
+var import_chunk_DMBYOKEI = require("./chunk-DMBYOKEI.js");
 var import_chunk_2NTHFFUS = require("./chunk-2NTHFFUS.js");
 var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_WRUVJL63.Connection((0, import_chunk_WRUVJL63.checkOptions)(options));
+  const connection = new import_chunk_KSL7WOWU.Connection((0, import_chunk_KSL7WOWU.checkOptions)(options));
   const host = (0, import_chunk_2NTHFFUS.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_2NTHFFUS.export_xml)("query", { xmlns: import_chunk_4JXAEQIX.REGISTER }, content), host);
   try {

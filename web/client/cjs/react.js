@@ -25,9 +25,9 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_WRUVJL63 = require("./chunk-WRUVJL63.js");
+var import_chunk_KSL7WOWU = require("./chunk-KSL7WOWU.js");
 var import_chunk_TZF3CBJ6 = require("./chunk-TZF3CBJ6.js");
-var import_chunk_GOZY4UWU = require("./chunk-GOZY4UWU.js");
+var import_chunk_DMBYOKEI = require("./chunk-DMBYOKEI.js");
 var import_chunk_2NTHFFUS = require("./chunk-2NTHFFUS.js");
 var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
 var import_react = require("react");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_WRUVJL63.createChat)(
+      chat = (0, import_chunk_KSL7WOWU.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

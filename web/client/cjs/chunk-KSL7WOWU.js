@@ -16,16 +16,16 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_WRUVJL63_exports = {};
-__export(chunk_WRUVJL63_exports, {
+var chunk_KSL7WOWU_exports = {};
+__export(chunk_KSL7WOWU_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_WRUVJL63_exports);
+module.exports = __toCommonJS(chunk_KSL7WOWU_exports);
 var import_chunk_TZF3CBJ6 = require("./chunk-TZF3CBJ6.js");
-var import_chunk_GOZY4UWU = require("./chunk-GOZY4UWU.js");
+var import_chunk_DMBYOKEI = require("./chunk-DMBYOKEI.js");
 var import_chunk_2NTHFFUS = require("./chunk-2NTHFFUS.js");
 var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
 function memoryStore() {
@@ -161,12 +161,9 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
     (0, import_chunk_2NTHFFUS.export_xml)("select", { xmlns: import_chunk_4JXAEQIX.CONVERSATIONS, groups: "all" }, items),
     paging
   );
-  const { results, fin } = await (0, import_chunk_GOZY4UWU.collect)(connection, "get", connection.account, () => request);
-  const select = fin?.getChild("select", import_chunk_4JXAEQIX.CONVERSATIONS);
+  const { results, fin } = await (0, import_chunk_DMBYOKEI.collect)(connection, "get", connection.account, () => request);
   return {
     results,
-    hasVersions: Boolean(select),
-    namesGroups: select?.attrs.groups === "all",
     isComplete: fin?.attrs.complete !== "false",
     /** The number of selected conversations on all pages. */
     count: Number(fin?.getChild("set")?.getChildText("count") ?? Infinity),
@@ -175,9 +172,9 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
   };
 }
 async function readLatest(result, groups) {
-  const row = (0, import_chunk_GOZY4UWU.readRow)(result, groups);
+  const row = (0, import_chunk_DMBYOKEI.readRow)(result, groups);
   try {
-    const [{ record }] = await (0, import_chunk_GOZY4UWU.decryptRows)(groups.cipher, [row], "list");
+    const [{ record }] = await (0, import_chunk_DMBYOKEI.decryptRows)(groups.cipher, [row], "list");
     return record;
   } catch (error) {
     if (error instanceof import_chunk_4JXAEQIX.ChatError) throw error;
@@ -197,8 +194,8 @@ function readGroup(group, state) {
     data: (0, import_chunk_2NTHFFUS.readData)(group)
   };
 }
-async function readEntries(connection, { results, namesGroups }, groups) {
-  await groups.noteList(connection, namesGroups);
+async function readEntries(connection, { results }, groups) {
+  await groups.noteList(connection, true);
   const entries = /* @__PURE__ */ new Map();
   for (const result of results) {
     const entry = result.getChild("entry", import_chunk_4JXAEQIX.INBOX);
@@ -232,12 +229,12 @@ async function readInbox(connection, groups, firstPage = inboxPage(connection)) 
   const entries = /* @__PURE__ */ new Map();
   let isComplete = true;
   for (let pages = 1, request = firstPage; ; pages++) {
-    const { hasVersions, total, ...page } = await request;
+    const { total, ...page } = await request;
     const found = await readEntries(connection, page, groups);
     for (const [address, entry] of found) entries.set(address, entry);
     isComplete &&= page.isComplete;
     const after = [...found.keys()].at(-1);
-    if (!after || entries.size >= total) return { entries, isComplete, hasVersions, pages };
+    if (!after || entries.size >= total) return { entries, isComplete, pages };
     request = inboxPage(connection, { after });
   }
 }
@@ -266,7 +263,7 @@ async function changeFlags(parts, address, change) {
 async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted }) {
   const last = unlisted.lastId(group.address);
   if (deleted) {
-    const page = await new import_chunk_GOZY4UWU.Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_4JXAEQIX.ignoreRefusal);
+    const page = await new import_chunk_DMBYOKEI.Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_4JXAEQIX.ignoreRefusal);
     const row = page?.rows[0];
     const unarchived = group.hasArchive ? {} : { deleted: last };
     const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
@@ -647,7 +644,7 @@ async function laterChanges(archive, records, last) {
       const ids = new Set(versions.flatMap(idsOf));
       const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_4JXAEQIX.ignoreRefusal);
       if (!page) return changes;
-      const found = (0, import_chunk_GOZY4UWU.recordsOf)(page.rows);
+      const found = (0, import_chunk_DMBYOKEI.recordsOf)(page.rows);
       changes.push(...found);
       if (page.isComplete) break;
       versions.push(...found.filter(isMessage));
@@ -892,7 +889,7 @@ var Timeline = class {
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
     if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_4JXAEQIX.ignoreRefusal);
-    return new import_chunk_GOZY4UWU.Archive(connection, this.#parts.groups, this.#address, {
+    return new import_chunk_DMBYOKEI.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
       withReaders: true
     });
@@ -1021,14 +1018,14 @@ var Timeline = class {
     for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && messages < STEP_MESSAGES; pages++) {
       const query = isOlder ? { before: this.#rows[0]?.id ?? "" } : { after: this.#rows.at(-1)?.id };
       const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
-      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_GOZY4UWU.PAGE_ROWS : import_chunk_GOZY4UWU.PAGE_ROWS_MAX;
+      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_DMBYOKEI.PAGE_ROWS : import_chunk_DMBYOKEI.PAGE_ROWS_MAX;
       const { rows, readers, isComplete } = await archive.page({ ...query, max });
       this.#addReaders(readers);
       if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
       this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
       this.#window[side] = !isComplete;
       if (isComplete) return;
-      messages += (0, import_chunk_GOZY4UWU.recordsOf)(rows).filter(
+      messages += (0, import_chunk_DMBYOKEI.recordsOf)(rows).filter(
         (record) => this.#onlyFiles ? hasFile(record) : record.kind === "message" && !record.target
       ).length;
     }
@@ -1036,7 +1033,7 @@ var Timeline = class {
   /** @param {Row[]} rows */
   #noteMissed(rows) {
     const live = new Set(this.#live.map((record) => record.ids.stanza));
-    this.#parts.feed.noteMissed((0, import_chunk_GOZY4UWU.recordsOf)(rows.filter((row) => !live.has(row.id))));
+    this.#parts.feed.noteMissed((0, import_chunk_DMBYOKEI.recordsOf)(rows.filter((row) => !live.has(row.id))));
   }
   /** @param {Archive} archive */
   async #loadChanges(archive) {
@@ -1044,13 +1041,13 @@ var Timeline = class {
       return;
     const { records, covered } = this.#later;
     const rows = this.#rows.filter((row) => !covered.has(row));
-    records.push(...await laterChanges(archive, (0, import_chunk_GOZY4UWU.recordsOf)(rows), this.#rows.at(-1)?.id));
+    records.push(...await laterChanges(archive, (0, import_chunk_DMBYOKEI.recordsOf)(rows), this.#rows.at(-1)?.id));
     records.sort((one, other) => one.time - other.time);
     for (const row of rows) covered.add(row);
   }
   #publish() {
     const { feed, outbox } = this.#parts;
-    const archived = (0, import_chunk_GOZY4UWU.recordsOf)(this.#rows);
+    const archived = (0, import_chunk_DMBYOKEI.recordsOf)(this.#rows);
     const unarchived = feed.unarchived(this.#address);
     const unsent = (0, import_chunk_2NTHFFUS.reuse)(
       this.#unsent.get(),
@@ -1142,12 +1139,12 @@ async function firstUnread({ session, groups, markers }, address) {
     groups.find(address)?.ready(connection).catch(import_chunk_4JXAEQIX.ignoreRefusal),
     markers.loadPosition(connection, address)
   ]);
-  const archive = new import_chunk_GOZY4UWU.Archive(connection, groups, address);
+  const archive = new import_chunk_DMBYOKEI.Archive(connection, groups, address);
   const marked = /* @__PURE__ */ new Set();
   let first;
   for (let pages = 0, before = ""; pages < PAGES_MAX2; pages++) {
-    const { rows, isComplete } = await archive.page({ before, max: import_chunk_GOZY4UWU.PAGE_ROWS_MAX });
-    for (const record of (0, import_chunk_GOZY4UWU.recordsOf)(rows).reverse()) {
+    const { rows, isComplete } = await archive.page({ before, max: import_chunk_DMBYOKEI.PAGE_ROWS_MAX });
+    for (const record of (0, import_chunk_DMBYOKEI.recordsOf)(rows).reverse()) {
       if (record.kind === "event" && record.event?.address === session.account) return first;
       if (record.kind === "read" && record.author === import_chunk_2NTHFFUS.OWN) marked.add(record.target);
       if (record.kind !== "message" || record.target || record.content.sources) continue;
@@ -1502,11 +1499,8 @@ function configuration(settings) {
 }
 var unregister = (connection, group) => connection.request("set", (0, import_chunk_2NTHFFUS.export_xml)("query", { xmlns: import_chunk_4JXAEQIX.REGISTER }, (0, import_chunk_2NTHFFUS.export_xml)("remove")), group.address);
 async function resign(connection, group) {
-  const demotion = (0, import_chunk_2NTHFFUS.adminQuery)({ jid: connection.account, affiliation: "none" });
   try {
-    await unregister(connection, group).catch(
-      (error) => error.code === "not-allowed" ? connection.request("set", demotion, group.address) : Promise.reject(error)
-    );
+    await unregister(connection, group);
     return true;
   } catch (error) {
     (0, import_chunk_4JXAEQIX.ignoreRefusal)(error);
@@ -1567,7 +1561,7 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_GOZY4UWU.describe)(connection, (0, import_chunk_2NTHFFUS.normalise)(address));
+    const info = await (0, import_chunk_DMBYOKEI.describe)(connection, (0, import_chunk_2NTHFFUS.normalise)(address));
     if (!info.features.includes(import_chunk_4JXAEQIX.MUC)) throw (0, import_chunk_4JXAEQIX.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
@@ -1622,7 +1616,7 @@ var GroupActions = class {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
         refusal = (0, import_chunk_4JXAEQIX.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_GOZY4UWU.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_DMBYOKEI.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1909,7 +1903,7 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    this.info = await (0, import_chunk_GOZY4UWU.describe)(connection, this.address);
+    this.info = await (0, import_chunk_DMBYOKEI.describe)(connection, this.address);
     this.#groups.changed.emit(this.address);
   }
   /**
@@ -2090,7 +2084,7 @@ var Groups = class {
   invited = new import_chunk_2NTHFFUS.Signal();
   /** The address of a group whose invitation waits for `releaseInvitations`. @type {Signal<string>} */
   held = new import_chunk_2NTHFFUS.Signal();
-  /** Whether the conversation list has every group of this server in which the user takes part. */
+  /** Whether the conversation list names the groups of this server. A host without an archive has no list. */
   areNamed = true;
   /** @type {Map<string, Group>} */
   #groups = /* @__PURE__ */ new Map();
@@ -2168,9 +2162,9 @@ var Groups = class {
     this.outdated.emit(address);
   }
   /**
-   * The list of Eider 0.5 lacks the subscriptions (MUC/Sub), and the groups without a message.
+   * Without a list, the subscriptions (MUC/Sub) and the invitations say in which groups the user takes part.
    * @param {Connection} connection
-   * @param {boolean} areNamed What the list's last answer has said.
+   * @param {boolean} areNamed Whether the server has answered the last request for the list.
    */
   async noteList(connection, areNamed) {
     if (areNamed) this.#subscribedOn = void 0;
@@ -2249,7 +2243,7 @@ var Groups = class {
     const { storage, services } = this.#session;
     for (const { group, isMember: known2 } of storage.invitations.get()) {
       if (known2 !== void 0 || (0, import_chunk_2NTHFFUS.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_GOZY4UWU.describe)(connection, group).catch(import_chunk_4JXAEQIX.ignoreRefusal) ?? {};
+      const { name, features = [] } = await (0, import_chunk_DMBYOKEI.describe)(connection, group).catch(import_chunk_4JXAEQIX.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -2345,7 +2339,7 @@ function inviterOf(group, invitation) {
 async function readArchivedInvitation(connection, group) {
   const filter = (0, import_chunk_2NTHFFUS.form)({ FORM_TYPE: import_chunk_4JXAEQIX.MAM, with: group });
   const paging = (0, import_chunk_2NTHFFUS.export_xml)("set", { xmlns: import_chunk_4JXAEQIX.RSM }, (0, import_chunk_2NTHFFUS.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_2NTHFFUS.export_xml)("before"));
-  const page = await (0, import_chunk_GOZY4UWU.collect)(
+  const page = await (0, import_chunk_DMBYOKEI.collect)(
     connection,
     "set",
     connection.account,
@@ -2401,7 +2395,7 @@ var Stored = class extends import_chunk_2NTHFFUS.Value {
       let value = this.#empty;
       await this.#store.update(this.key, (bytes) => {
         value = change(this.#decode(bytes));
-        const json = JSON.stringify(this.toStore(value));
+        const json = JSON.stringify(value);
         return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_2NTHFFUS.utf8)(json);
       });
       this.set(value);
@@ -2412,17 +2406,13 @@ var Stored = class extends import_chunk_2NTHFFUS.Value {
   }
   /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
   replace(value) {
-    const bytes = value === this.#empty ? void 0 : (0, import_chunk_2NTHFFUS.utf8)(JSON.stringify(this.toStore(value)));
+    const bytes = value === this.#empty ? void 0 : (0, import_chunk_2NTHFFUS.utf8)(JSON.stringify(value));
     return this.#inTurn(() => this.#store.update(this.key, () => bytes));
   }
   /** Like `clear`, for a value that may be damaged. */
   async erase() {
     await this.replace(this.#empty);
     this.set(this.#empty);
-  }
-  /** @param {T} value @returns {unknown} */
-  toStore(value) {
-    return value;
   }
   /** @param {any} stored @returns {T} */
   fromStore(stored) {
@@ -2434,17 +2424,6 @@ var Stored = class extends import_chunk_2NTHFFUS.Value {
   }
 };
 var StoredOutbox = class extends Stored {
-  /** @override @param {Entry[]} entries */
-  toStore(entries) {
-    const failure = {
-      state: "failed",
-      error: { code: "cannot-encrypt", message: "This version cannot encrypt." }
-    };
-    return entries.map((entry) => {
-      const { id, to, time, tab } = entry;
-      return entry.isEncrypted ? { id, to, time, tab, failure, hidden: entry } : entry;
-    });
-  }
   /** @override @param {(Entry & {hidden?: Entry})[]} entries */
   fromStore(entries) {
     return entries.map((entry) => entry.hidden ?? entry);
@@ -2670,7 +2649,6 @@ async function compare(connection, known2) {
   const buckets = /* @__PURE__ */ new Set();
   const current = /* @__PURE__ */ new Map();
   let isComplete = true;
-  let namesGroups = true;
   let start;
   do {
     const result = await connection.request(
@@ -2683,7 +2661,6 @@ async function compare(connection, known2) {
         current.set(attrs.jid ?? "", attrs.version);
     }
     isComplete &&= result?.attrs.complete !== "false";
-    namesGroups &&= result?.attrs.groups === "all";
     start = result?.attrs.next;
   } while (start);
   return {
@@ -2693,8 +2670,7 @@ async function compare(connection, known2) {
     removed: [...known2].flatMap(
       ([address, version]) => buckets.has(bucketOf(version)) && !current.has(address) ? address : []
     ),
-    isComplete,
-    namesGroups
+    isComplete
   };
 }
 var BURST_MS = 200;
@@ -2724,8 +2700,6 @@ var Entries = class {
   #compareAt = 0;
   /** The same, because the server's totals differ. That is normal while a message is on its way. */
   #doubtAt = Infinity;
-  /** Eider 0.4 has no versions, and answers each request with the whole list. */
-  #hasVersions = true;
   /** Requested during the login, which saves a round trip. @type {ReturnType<typeof inboxPage> | undefined} */
   #firstPage;
   /** @type {Connection | undefined} */
@@ -2789,9 +2763,7 @@ var Entries = class {
       );
     const isRepeated = this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
     if (!this.isOutdated(address) && !isRepeated) this.#stale.set(address, record.ids.stanza);
-    this.#job.schedule(
-      isNewest && !this.#hasVersions && this.get(address) ? VERIFY_MS : BURST_MS
-    );
+    this.#job.schedule(BURST_MS);
   }
   /** For a change that can affect any entry. */
   refreshAll(delayMs = BURST_MS) {
@@ -2826,7 +2798,7 @@ var Entries = class {
       await this.#readStale(connection);
     const due = Math.min(this.#compareAt, this.#doubtAt);
     if (due < Infinity) this.#job.schedule(Math.max(0, due - performance.now()));
-    if (this.#stale.size > 0) this.#job.schedule(this.#hasVersions ? BURST_MS : VERIFY_MS);
+    if (this.#stale.size > 0) this.#job.schedule(BURST_MS);
     this.settled.emit();
   }
   /** @param {Connection} connection */
@@ -2837,9 +2809,8 @@ var Entries = class {
       const known2 = this.#versions();
       const differences = known2 && await compare(connection, known2).catch(import_chunk_4JXAEQIX.ignoreRefusal);
       if (differences) {
-        await this.#groups.noteList(connection, differences.namesGroups);
+        await this.#groups.noteList(connection, true);
         for (const address of differences.changed) this.#stale.set(address, void 0);
-        this.#hasVersions = true;
         this.#apply(/* @__PURE__ */ new Map(), differences.removed, differences.isComplete);
       } else {
         await this.#readAll(connection);
@@ -2856,22 +2827,16 @@ var Entries = class {
     this.#firstPage = void 0;
     const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_4JXAEQIX.ignoreRefusal);
     if (!list) await this.#groups.noteList(connection, false);
-    const {
-      entries = /* @__PURE__ */ new Map(),
-      isComplete = true,
-      hasVersions = false,
-      pages = 1
-    } = list ?? {};
-    this.#hasVersions = hasVersions;
+    const { entries = /* @__PURE__ */ new Map(), isComplete = true, pages = 1 } = list ?? {};
     const missing = [...this.all?.keys() ?? []].filter(
       (address) => !entries.has(address) && !this.#stale.has(address)
     );
     this.#apply(entries, missing, isComplete);
-    if (pages > 1 && hasVersions) this.refreshAll();
+    if (pages > 1) this.refreshAll();
   }
   /** @param {Connection} connection */
   async #readStale(connection) {
-    const causes = [...this.#stale].slice(0, this.#hasVersions ? PAGE_ENTRIES : void 0);
+    const causes = [...this.#stale].slice(0, PAGE_ENTRIES);
     const covered = new Set(causes.flatMap(([address]) => this.#arrived.get(address) ?? []));
     const addresses = causes.flatMap(
       ([address, id]) => id && id === this.get(address)?.latest?.ids.stanza ? [] : address
@@ -2890,18 +2855,17 @@ var Entries = class {
   }
   /** @param {Connection} connection @param {string[]} addresses @param {Set<MessageRecord>} covered */
   async #read(connection, addresses, covered) {
-    const request = inboxPage(connection, { addresses: addresses.slice(0, PAGE_ENTRIES) });
+    const request = inboxPage(connection, { addresses });
     const page = await request.catch(import_chunk_4JXAEQIX.ignoreRefusal);
-    if (!page?.hasVersions) {
+    if (!page) {
       await this.#readAll(connection, request);
       this.#forgetArrived(covered);
       return this.changed.emit([]);
     }
     const entries = await readEntries(connection, page, this.#groups);
     const missing = addresses.filter((address) => !entries.has(address));
-    const isCut = entries.size > 0 && (entries.size < page.count || addresses.length > PAGE_ENTRIES);
+    const isCut = entries.size > 0 && entries.size < page.count;
     if (isCut) for (const address of missing) this.#stale.set(address, void 0);
-    this.#hasVersions = true;
     this.#forgetArrived(
       new Set(
         [...covered].filter(
@@ -3485,12 +3449,12 @@ var Unlisted = class {
       await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
       if (!group.hasArchive) return;
       const covered = new Set(this.#records(address));
-      const { rows } = await new import_chunk_GOZY4UWU.Archive(connection, groups, address).page({
+      const { rows } = await new import_chunk_DMBYOKEI.Archive(connection, groups, address).page({
         before: "",
         max: UNREAD_MAX
       });
       this.#set(address, [
-        ...(0, import_chunk_GOZY4UWU.recordsOf)(rows),
+        ...(0, import_chunk_DMBYOKEI.recordsOf)(rows),
         ...this.#records(address).filter((record) => !covered.has(record))
       ]);
     }).schedule();
@@ -3984,7 +3948,7 @@ var Search = class {
       { address: conversation },
       ...others.map(({ address }) => ({ address, mayRefuse: true }))
     ].map((archive) => ({ ...archive, before: "", rows: /* @__PURE__ */ new Map(), changes: [] }));
-    return findOnServer(this.#parts, words, archives, import_chunk_GOZY4UWU.PAGE_ROWS);
+    return findOnServer(this.#parts, words, archives, import_chunk_DMBYOKEI.PAGE_ROWS);
   }
   /** @param {Connection} connection @param {string} words @param {string} address */
   async #findOnDevice(connection, words, address) {
@@ -3994,7 +3958,7 @@ var Search = class {
     if (group?.hasArchive === false)
       return { messages: matches(feed.unarchived(address), words) };
     const known2 = this.#loaded?.address === address ? this.#loaded : void 0;
-    const archive = new import_chunk_GOZY4UWU.Archive(connection, groups, address);
+    const archive = new import_chunk_DMBYOKEI.Archive(connection, groups, address);
     const newest = await archive.backTo(
       ({ id }) => id === known2?.rows.at(-1)?.id,
       ON_DEVICE_ROWS
@@ -4004,18 +3968,18 @@ var Search = class {
     const rows = all.slice(-ON_DEVICE_ROWS);
     const isComplete = (continued ?? newest).isComplete && rows.length === all.length;
     this.#loaded = { address, rows, isComplete };
-    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_GOZY4UWU.PAGE_ROWS);
+    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_DMBYOKEI.PAGE_ROWS);
   }
 };
 function resultsAmong(parts, words, loaded, limit) {
   const { address, rows, isComplete } = loaded;
-  const found = matches((0, import_chunk_GOZY4UWU.recordsOf)(rows), words);
+  const found = matches((0, import_chunk_DMBYOKEI.recordsOf)(rows), words);
   async function loadOlder() {
-    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_GOZY4UWU.PAGE_ROWS);
-    const archive = new import_chunk_GOZY4UWU.Archive(await parts.session.connected(), parts.groups, address);
+    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_DMBYOKEI.PAGE_ROWS);
+    const archive = new import_chunk_DMBYOKEI.Archive(await parts.session.connected(), parts.groups, address);
     const older = await archive.backTo(() => false, ON_DEVICE_ROWS, rows[0].id);
     const extended = { address, rows: [...older.rows, ...rows], isComplete: older.isComplete };
-    return resultsAmong(parts, words, extended, found.length + import_chunk_GOZY4UWU.PAGE_ROWS);
+    return resultsAmong(parts, words, extended, found.length + import_chunk_DMBYOKEI.PAGE_ROWS);
   }
   const hasOlder = found.length > limit || !isComplete;
   return { messages: found.slice(0, limit), ...hasOlder && { loadOlder } };
@@ -4037,19 +4001,19 @@ async function findOnServer(parts, words, earlier, limit) {
   const archives = await Promise.all(
     earlier.map((progress) => searchFurther(parts, connection, words, progress))
   );
-  const records = (0, import_chunk_GOZY4UWU.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
+  const records = (0, import_chunk_DMBYOKEI.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
   records.sort((one, other) => one.time - other.time);
   const changes = archives.flatMap((archive) => archive.changes);
   const addresses = new Set(records.map((record) => record.conversation));
   const found = [...addresses].flatMap((address) => resultsIn(address, records, changes, words)).sort((one, other) => other.time - one.time);
   const hasOlder = found.length > limit || archives.some(({ before }) => before !== void 0);
   const messages = found.slice(0, limit);
-  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_GOZY4UWU.PAGE_ROWS);
+  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_DMBYOKEI.PAGE_ROWS);
   return { messages, ...hasOlder && { loadOlder } };
 }
 async function searchFurther({ groups }, connection, words, progress) {
   const { address, mayRefuse } = progress;
-  const archive = new import_chunk_GOZY4UWU.Archive(connection, groups, address);
+  const archive = new import_chunk_DMBYOKEI.Archive(connection, groups, address);
   const rows = new Map(progress.rows);
   let added = [];
   let { before } = progress;
@@ -4059,10 +4023,10 @@ async function searchFurther({ groups }, connection, words, progress) {
     before = page?.olderBefore;
     added = [...page?.rows.filter(({ id }) => !rows.has(id)) ?? [], ...added];
     for (const row of added) rows.set(row.id, row);
-    if (added.length >= import_chunk_GOZY4UWU.PAGE_ROWS) break;
+    if (added.length >= import_chunk_DMBYOKEI.PAGE_ROWS) break;
   }
   const isGroup = address && groups.find(address);
-  const records = (0, import_chunk_GOZY4UWU.recordsOf)(added).sort((one, other) => one.time - other.time);
+  const records = (0, import_chunk_DMBYOKEI.recordsOf)(added).sort((one, other) => one.time - other.time);
   const later = isGroup ? [] : await laterChanges(archive, records, records[0]?.ids.stanza);
   return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
@@ -4103,7 +4067,7 @@ var DOWNLOAD_BYTES_MAX = 2e8;
 var CHUNK_BYTES = 65536;
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
-  (0, import_chunk_GOZY4UWU.assertCipher)(session.cipher, entry);
+  (0, import_chunk_DMBYOKEI.assertCipher)(session.cipher, entry);
   let cancelBeat = () => {
   };
   let beatAt = performance.now();
@@ -4390,10 +4354,10 @@ var Sender = class {
     const { groups, session } = this.#parts;
     const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
     await group?.ready(connection);
-    const archive = new import_chunk_GOZY4UWU.Archive(connection, groups, entry.to);
+    const archive = new import_chunk_DMBYOKEI.Archive(connection, groups, entry.to);
     if (entry.attempt && await this.#wasStored(connection, archive, entry, entry.attempt))
       return;
-    const stanza = await (0, import_chunk_GOZY4UWU.stanzaFor)(session.cipher, connection, entry, Boolean(group));
+    const stanza = await (0, import_chunk_DMBYOKEI.stanzaFor)(session.cipher, connection, entry, Boolean(group));
     const first = entry.attempt ?? {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
@@ -4854,8 +4818,6 @@ async function invitationLink(session, { group, people = 1, hours }) {
   const room = group && (0, import_chunk_2NTHFFUS.normalise)(group);
   let result = await command(session, { node });
   if (room) {
-    if (hasLimits && !(0, import_chunk_2NTHFFUS.fieldOf)(result, "uses"))
-      throw new import_chunk_4JXAEQIX.ChatError("unsupported", "The server has only links for one person.");
     const answer = (0, import_chunk_2NTHFFUS.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
     result = await command(session, { node, started: result }, answer);
   }
@@ -5805,7 +5767,7 @@ var Session = class {
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** The features that it announces. The other entry points add theirs before the first connection. */
-  features = import_chunk_GOZY4UWU.OWN_FEATURES;
+  features = import_chunk_DMBYOKEI.OWN_FEATURES;
   /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
   handlers = /* @__PURE__ */ new Map();
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -5865,7 +5827,7 @@ var Session = class {
       (0, import_chunk_2NTHFFUS.export_xml)(
         "presence",
         {},
-        (0, import_chunk_GOZY4UWU.capabilities)(this.features),
+        (0, import_chunk_DMBYOKEI.capabilities)(this.features),
         this.show && (0, import_chunk_2NTHFFUS.export_xml)("show", {}, this.show)
       )
     );
@@ -5971,7 +5933,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_GOZY4UWU.findServices)(connection);
+    const services = await (0, import_chunk_DMBYOKEI.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -5985,7 +5947,7 @@ var Session = class {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
       const handler = isRequest && this.handlers.get(element.getChildElements()[0]?.getNS());
       if (handler) return handler(element, connection);
-      if (isRequest) connection.send((0, import_chunk_GOZY4UWU.answerTo)(element, this.account, this.features));
+      if (isRequest) connection.send((0, import_chunk_DMBYOKEI.answerTo)(element, this.account, this.features));
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -6050,13 +6012,13 @@ function createChat(options) {
   waitInRemoteGroups(parts, hasPush);
   let loadCalls;
   session.prepare = async () => {
-    loadCalls = (0, import_chunk_GOZY4UWU.followCalls)(parts, await options.calls);
+    loadCalls = (0, import_chunk_DMBYOKEI.followCalls)(parts, await options.calls);
     const extension = (
       /** @type {import('./cipher.js').Extension | undefined} */
       await options.encryption
     );
     session.cipher = await extension?.attach(parts, {
-      Archive: import_chunk_GOZY4UWU.Archive,
+      Archive: import_chunk_DMBYOKEI.Archive,
       ChatError: import_chunk_4JXAEQIX.ChatError,
       Job: import_chunk_4JXAEQIX.Job,
       expectReturn: import_chunk_4JXAEQIX.expectReturn,

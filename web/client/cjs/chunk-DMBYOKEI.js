@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_GOZY4UWU_exports = {};
-__export(chunk_GOZY4UWU_exports, {
+var chunk_DMBYOKEI_exports = {};
+__export(chunk_DMBYOKEI_exports, {
   Archive: () => Archive,
   OWN_FEATURES: () => OWN_FEATURES,
   PAGE_ROWS: () => PAGE_ROWS,
@@ -35,7 +35,7 @@ __export(chunk_GOZY4UWU_exports, {
   recordsOf: () => recordsOf,
   stanzaFor: () => stanzaFor
 });
-module.exports = __toCommonJS(chunk_GOZY4UWU_exports);
+module.exports = __toCommonJS(chunk_DMBYOKEI_exports);
 var import_chunk_2NTHFFUS = require("./chunk-2NTHFFUS.js");
 var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
 var FEATURES = [
@@ -190,11 +190,7 @@ var Archive = class {
   }
   /** @param {Query} query */
   async page(query) {
-    const page = await this.rawPage(query).catch((error) => {
-      if (!this.#selectsFiles || error.code !== "feature-not-implemented") throw error;
-      this.#selectsFiles = false;
-      return this.rawPage(query);
-    });
+    const page = await this.rawPage(query);
     return { ...page, rows: await decryptRows(this.#groups.cipher, page.rows) };
   }
   /** @param {Query} query */
