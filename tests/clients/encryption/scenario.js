@@ -331,7 +331,9 @@ await step("a logout warns, and removes the browser's keys from the server", asy
 });
 await step("an untrusted browser has no keys, and asks before it writes in the clear", async () => {
   const { client } = await person("bert");
-  await client.send(xml("message", { to: ANNA, type: "chat", id: "note" }, xml("body", {}, "Public note")));
+  await client.send(
+    xml("message", { to: ANNA, type: "chat", id: "note" }, xml("body", {}, "Public note")),
+  );
   await client.stop();
   // A call is never encrypted, so it says nothing about the chat.
   await callBriefly(BERT, ANNA);

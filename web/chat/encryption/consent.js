@@ -124,7 +124,9 @@ async function messagesBehindEntry(address) {
     const timeline = newestTimeline(address);
     while (timeline.get().isLoading) {
         let unsubscribe = () => {};
-        await new Promise((resolve) => (unsubscribe = timeline.subscribe(() => resolve(undefined))));
+        await new Promise(
+            (resolve) => (unsubscribe = timeline.subscribe(() => resolve(undefined))),
+        );
         unsubscribe();
     }
     return timeline.get().messages;

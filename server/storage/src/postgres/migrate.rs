@@ -7,7 +7,8 @@ use super::{get, rights, scalar};
 use crate::{Error, schema_version};
 
 /// The files in `migrations/postgres/`, which `build.rs` lists.
-pub(crate) const MIGRATIONS: &[&str] = include!(concat!(env!("OUT_DIR"), "/postgres_migrations.rs"));
+pub(crate) const MIGRATIONS: &[&str] =
+    include!(concat!(env!("OUT_DIR"), "/postgres_migrations.rs"));
 
 /// Starts a line of a migration with a `LOCK TABLE` statement, for a table that older members use.
 const LOCK_PREFIX: &str = "-- first: ";
