@@ -13,6 +13,7 @@ use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Kind;
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
@@ -59,10 +60,8 @@ impl Rooms {
             return Queued::Now(answer);
         };
         let shared = self.0.clone();
-        Queued::Later(Box::pin(async move {
-            shared.enqueue(&room, rejected.into_inner()).await;
-            answer
-        }))
+        let wait = async move { shared.enqueue(&room, rejected.into_inner()).await };
+        Queued::Later(Box::pin(wait.map(|()| answer)))
     }
 }
 
