@@ -82,7 +82,7 @@ class Aws(Deployment):
             (self.directory / name).write_text(text)
         self.stage.variables |= {
             "options": self.first_options | dict(dotted(settings.with_secrets(reference))),
-            "secret_arns": [self.stage.bucket_secret, *self.secret_arns.values()],
+            "secret_arns": [*self.stage.bucket_secrets.values(), *self.secret_arns.values()],
             "files": {name: str(self.directory / name) for name in settings.files},
         }
         try:

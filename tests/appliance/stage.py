@@ -50,7 +50,10 @@ class Stage:
         self.zone = emulator.hosted_zone()
         self.service = Workspace(self.MODULE)
         self.service.configure({"provider": {"aws": PROVIDER}})
-        self.bucket_secret = self.cloud.secrets.create_secret(Name="bucket", SecretString=SECRET)["ARN"]
+        self.bucket_secrets = {
+            name: self.cloud.secrets.create_secret(Name=name, SecretString=value)["ARN"]
+            for name, value in (("access_key", KEY), ("secret_key", SECRET))
+        }
         self.variables = self.inputs()
         self.second_zone = emulator.hosted_zone(SECOND_DOMAIN)
         if story_inputs:
@@ -71,15 +74,14 @@ class Stage:
         options = {
             "uploads.bucket.endpoint": f"https://{BUCKETS}",
             # The gateway that stands for S3 takes no keys that come with a token, as those of a role do.
-            "uploads.bucket.access_key": KEY,
-            "uploads.bucket.secret_key": f"aws-secret:{self.bucket_secret}",
+            **{f"uploads.bucket.{name}": f"aws-secret:{arn}" for name, arn in self.bucket_secrets.items()},
             # All machines at once give their part to nobody, and wait so long for somebody.
             "cluster.leave_seconds": 60,
             "acme.directory_url": f"https://{AUTHORITY}/dir",
             "acme.ca_file": TRUSTED,
         }
         required = {"domain": DOMAIN, "zone_id": self.zone, "agree_terms": True, "auto_recover": True}
-        required["secret_arns"] = [self.bucket_secret]
+        required["secret_arns"] = list(self.bucket_secrets.values())
         return required | {"calls": True, "options": options, "database_ca_file": str(self.certificates.authority)}
 
     def apply(self, eider: Path) -> None:

@@ -367,7 +367,7 @@ fn federation(domain: &str, other: &Server) -> Result<String> {
     let address = other.server_address().context("it takes no servers")?;
     let (ip, port) = (address.ip(), address.port());
     Ok(format!(
-        "[federation]\npause_seconds = 1\npause_max_seconds = 1\nrules = [{{ proof = 'unproven-dialback' }}]\n\
+        "[federation]\nretry_seconds = 1\nretry_max_seconds = 1\nrules = [{{ authentication = 'unproven-dialback' }}]\n\
          domains = [{{ name = '{domain}', address = '{ip}', port = {port} }}]\n"
     ))
 }

@@ -153,7 +153,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "[tls]\nlocal_authority = false",
-        "tls.local_authority: unknown key",
+        "tls.local_authority = false: unknown key",
     ),
 ];
 

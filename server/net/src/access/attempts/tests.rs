@@ -160,9 +160,10 @@ fn success_forgets_the_account_and_logins_are_limited_too() {
 fn a_known_account_with_few_failures_is_exempt_from_the_address_limit() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    for account in ["a@x", "b@x", "c@x", "d@x"] {
+    for account in ["b@x", "c@x", "d@x"] {
         log_in(&attempts, account, IP_A, now);
     }
+    attempts.password_chosen("a@x", IP_A, now);
     for stranger in 0..5 {
         fail(&attempts, &format!("{stranger}@x"), IP_A, now);
     }
