@@ -17,7 +17,7 @@ use eider_storage::AccountId;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::stanza::{Stanza, error_reply};
+use eider_xmpp::stanza::{PresenceType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -122,7 +122,8 @@ impl RoomPresence for WeakRooms {
             if let Some(seat) = left {
                 from.with_departures(|departures| departures.add(&seat.address));
                 from.changed();
-            } else if is_join && from.with_departures(|departures| departures.forget(to.bare_str()))
+            } else if stanza.presence_type() == Ok(PresenceType::Available)
+                && from.with_departures(|departures| departures.forget(to.bare_str()))
             {
                 from.changed();
             }

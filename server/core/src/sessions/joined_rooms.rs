@@ -134,7 +134,7 @@ impl Seats {
 /// How many departures a session remembers: as many as it can have in progress.
 const DEPARTURES_MAX: usize = 16;
 
-/// The addresses under which a client has last asked to leave rooms, unless it has asked to join them since.
+/// The addresses under which a client has last asked to leave rooms, unless it has sent them available presence since.
 ///
 /// If a member fails before the room's answer arrives, the session reports a seat that the room no longer has. The room answers
 /// as after an error, and a client might then join again.
