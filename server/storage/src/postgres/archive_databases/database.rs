@@ -297,35 +297,35 @@ impl Database {
         Ok(identity)
     }
 
-    /// Returns whether the database is behind a pooler in transaction mode. Reads from it are still tried then.
-    async fn probe(&self, registration: &Registration) -> Result<bool, Error> {
+    /// Returns why the database has not passed the test for a pooler. The mover then leaves it alone, but reads are still tried.
+    async fn probe(&self, registration: &Registration) -> Result<Option<String>, Error> {
         let (mut pooled, tested) = self.tested_connection().await?;
         if is_pooled(&tested) {
-            return Ok(true);
+            return Ok(Some(POOLED.to_owned()));
         }
         if has_tables(&mut pooled).await? {
             identify(&mut pooled, &registration.id).await?;
         } else if registration.is_used {
             return Err(Error::Other(EMPTY.into()));
         }
-        Ok(false)
+        let why = tested.err().map(reason);
+        Ok(why.map(|why| format!("the test for a connection pooler fails: {why}")))
     }
 
     /// Checks the database, and returns its problem, if any. A failure is cached for `check_not_failed`.
     pub(super) async fn check(&self, registration: &Registration) -> Option<String> {
-        let probed = self.probe(registration).await;
-        let has_pooler = probed == Ok(true);
-        let failure = probed.err().map(reason);
+        let (pooler_problem, failure) = match self.probe(registration).await {
+            Ok(problem) => (problem, None),
+            Err(error) => (None, Some(reason(error))),
+        };
         self.failure.lock().clone_from(&failure);
-        if has_pooler {
-            return Some(POOLED.to_owned());
-        }
         if failure.is_some() {
             // The pools' own recent failures have the same cause, and would still be reported after the probe succeeds again.
             self.reads.forget_failure();
             self.mover.forget_failure();
         }
-        failure.or_else(|| registration.has_missing.then(|| LACKS_MESSAGES.to_owned()))
+        let lacks_messages = registration.has_missing.then(|| LACKS_MESSAGES.to_owned());
+        failure.or(lacks_messages).or(pooler_problem)
     }
 
     pub(super) async fn size(&self) -> Result<u64, Error> {

@@ -178,6 +178,24 @@ async fn nothing_moves_through_pgbouncer_in_transaction_mode() {
     twins.assert_reads_agree().await;
 }
 
+/// The test for a pooler needs a second connection, and the mover does nothing until it has passed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_database_that_cannot_be_tested_for_a_pooler_is_reported() {
+    let twins = Twins::start().await;
+    let url = twins.server.database("small").unwrap();
+    let role = "CREATE ROLE small LOGIN CONNECTION LIMIT 1; ALTER DATABASE small OWNER TO small";
+    twins.server.sql("postgres", role).unwrap();
+    let archives = [("a".to_owned(), url.replace("postgres@", "small@"))];
+    twins.databases().configure(&archives).unwrap();
+
+    let reported = problem(&twins).await;
+    assert!(reported.contains("no free connection"), "{reported}");
+
+    let raise = "ALTER ROLE small CONNECTION LIMIT -1";
+    twins.server.sql("postgres", raise).unwrap();
+    assert_eq!(problem(&twins).await, "");
+}
+
 /// Two processes on a new main database, with the empty archive database `a`.
 async fn two_members(server: &Postgres) -> [Arc<dyn Storage>; 2] {
     let mut config = PostgresConfig::new(server.database("main").unwrap());
