@@ -277,7 +277,7 @@ def check(binary: Path, file: Path) -> None:
     if not expected:
         sys.exit(f"{file} is empty, so there is nothing to check")
     missing = expected - surface(binary)
-    endings = tuple(f" {name}" for name in removed_names())
+    endings = tuple(separator + name for name in removed_names() for separator in " .")
     gone = sorted(entry for entry in missing if not f" {entry}".endswith(endings))
     for entry in gone:
         print(f"gone: {entry}")

@@ -266,6 +266,7 @@ const PAGES = [
   ["contacts", `${account}&tab=contacts`, MARKUP],
   ["archive", `/accounts/archive?account=${ROMEO}&reason=report+17&with=${JULIET}`, MARKUP],
   ["sessions", "/sessions", JULIET],
+  ["messages", "/messages", "Message status"],
   ["message-status", `/messages?account=${ROMEO}&id=never-sent`, "Eider cannot tell"],
   ["groups", "/groups", MARKUP],
   ["group", `/groups/show?group=${encodeURIComponent(`${MARKUP}@${HOST}`)}`, JULIET],

@@ -330,7 +330,7 @@ await step("a logout warns, and removes the browser's keys from the server", asy
   assert.deepEqual(await fingerprints(anna, "Bert"), [fingerprint]);
 });
 await step("an untrusted browser has no keys, and asks before it writes in the clear", async () => {
-  const { client } = await person("bert");
+  const { client } = await person(BERT.split("@")[0]);
   await client.send(
     xml("message", { to: ANNA, type: "chat", id: "note" }, xml("body", {}, "Public note")),
   );

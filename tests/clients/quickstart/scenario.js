@@ -120,7 +120,7 @@ await step(
 
     await anna.open("家人");
     await anna.press("Chat options", "Group info", "Invite someone new by link");
-    await anna.fill("Number of people (up to 17)", "2");
+    await anna.fill("Number of people (up to 47)", "2");
     await anna.fill("Valid for", "1 day");
     await anna.inspect("quickstart-group-link");
     await anna.press("Create link");

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { administrator } from "./admin.js";
-import { checkWindows, click, env, finish, shows, step } from "./browser.js";
+import { checkWindows, click, complaints, env, finish, shows, step } from "./browser.js";
 import { CHATS, MESSAGES, items, login } from "./chat.js";
 import { accept, address, person, xml } from "./people.js";
 
@@ -295,6 +295,9 @@ await step("the administrator chooses the encoding and the columns of a CSV file
   const guests = save("guests.csv", Buffer.from("No;Guest\r\ng1;\xd5\xc5\xce\xb0", "latin1"));
   await preview(guests);
   await admin.sees("school-encoding", "Line 2 is not text in UTF-8");
+  const refusal = [...complaints].filter((one) => /^422 .*\/do\/import|status of 422/.test(one));
+  assert.equal(refusal.length, 2);
+  for (const one of refusal) complaints.delete(one);
   await preview(guests, { "Encoding of a CSV file": "Simplified Chinese (gbk)" });
   await admin.sees("school-columns", "张伟");
   await admin.fill({ "1. No": "User name", "2. Guest": "Whole name" });

@@ -17,7 +17,7 @@ use crate::scripts::client::{self, Client, Endpoint};
 /// The timeout for starting and for stopping.
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// How long Eider tries to send a message. An attempt may take that long on a busy machine.
-const MESSAGE_SECONDS: (&str, &str) = ("EIDER_FEDERATION__MESSAGE_SECONDS", "15");
+const DELIVERY_TIMEOUT_SECONDS: (&str, &str) = ("EIDER_FEDERATION__DELIVERY_TIMEOUT_SECONDS", "15");
 /// The ports for clients, and for servers with STARTTLS and with direct TLS.
 const PORTS: [u16; 3] = [5222, 5269, 5270];
 
@@ -43,7 +43,7 @@ impl Service {
             ServerKind::Prosody => (prosody::prepare(testbed, &directory)?, None),
             ServerKind::Ejabberd => ejabberd::prepare(testbed, &directory)?,
         };
-        command.env(MESSAGE_SECONDS.0, MESSAGE_SECONDS.1);
+        command.env(DELIVERY_TIMEOUT_SECONDS.0, DELIVERY_TIMEOUT_SECONDS.1);
         let log = directory.join("log");
         let file = File::create(&log)?;
         command.stdout(file.try_clone()?).stderr(file);
@@ -64,7 +64,7 @@ impl Service {
     /// From the next start, queues messages for unreachable servers for the default time, instead
     /// of bouncing them soon.
     pub fn use_default_message_timeout(&mut self) {
-        self.command.env_remove(MESSAGE_SECONDS.0);
+        self.command.env_remove(DELIVERY_TIMEOUT_SECONDS.0);
     }
 
     /// Starts the process, and waits until it is ready.
