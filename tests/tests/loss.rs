@@ -164,7 +164,8 @@ fn no_session_is_lost_in_an_outage_while_slots_move() {
 fn nothing_is_lost_when_a_crowd_writes_to_a_room() {
     let faults: &[&str] = match is_long() {
         true => &["--hits=1", "--blind=2", "--drains=1", "--freezes=0"],
-        false => &["--blind=1", "--only=other killed"],
+        // Killing two members at once ends sessions, and their clients need minutes of a busy machine to read the archive.
+        false => &["--blind=2", "--only=home killed"],
     };
     let crowd = [
         "--members=3",

@@ -37,6 +37,7 @@ const LINGER_MAX: Duration = Duration::from_secs(90);
 const BURST_INTERVAL: Duration = Duration::from_secs(3);
 /// The messages of one client in a burst.
 const BURST_MESSAGES: usize = 5;
+const THROTTLED_INTERVAL: Duration = Duration::from_secs(15);
 /// Between bursts, a client still goes on with joining and reading the archive this often.
 const REPLY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -541,9 +542,19 @@ impl Occupant {
         }
         match self.pace {
             Pace::Steady(_) if state.outbox.has_capacity(self.window) => 1,
-            Pace::Bursts if is_new_burst && state.outbox.is_empty() => BURST_MESSAGES,
+            Pace::Bursts if is_new_burst && state.outbox.is_empty() => self.burst_size(),
             _ => 0,
         }
+    }
+
+    /// While a recovery takes long, bursts would grow the archive faster than returning clients can read it. The client then sends
+    /// only enough to show that it gets answers.
+    fn burst_size(&self) -> usize {
+        if !self.record.is_throttled() {
+            return BURST_MESSAGES;
+        }
+        let answered_at = self.record.answered_at(self.account);
+        usize::from(answered_at.is_none_or(|at| at.elapsed() > THROTTLED_INTERVAL))
     }
 
     /// Once all rooms are joined, resends pending messages and sends new ones.
