@@ -57,8 +57,8 @@ pub struct Rooms {
     occupants: JoinSet<Vec<RoomClient>>,
     owner: JoinHandle<Lists>,
     pub(super) accounts: std::ops::Range<u32>,
-    /// Set if the run has faults under which the server refuses messages. Reconnecting clients must then always try to resume,
-    /// because a client that abandons its session would miss the errors that are queued there.
+    /// Set if the run has faults or loads under which the server refuses messages. Reconnecting clients must then always try to
+    /// resume, because a client that abandons its session would miss the errors that are queued there.
     pub(super) always_resumes: Arc<AtomicBool>,
     /// The JIDs of the rooms, by their numbers.
     addresses: BTreeMap<u32, String>,
@@ -99,7 +99,7 @@ impl Rooms {
         let (stop, leave) = Default::default();
         // The time between two messages of one client, such that all clients together reach the rate for rooms.
         let interval = Duration::from_secs(1) * count * RATE_DIVISOR / options.rate.max(1);
-        let always_resumes = Arc::new(AtomicBool::new(options.has_lasting_faults()));
+        let always_resumes = Arc::new(AtomicBool::new(options.expects_refusals()));
         let mut occupants = JoinSet::new();
         for account in accounts.clone() {
             // `replay` limits how many missed messages the server sends again, so subscribers must then read the archive too.

@@ -241,6 +241,11 @@ impl Options {
         self.partitions + self.outages + self.interrupted_moves > 0 || self.delays.is_some()
     }
 
+    /// Whether the service may refuse messages at any time. A room does so when a burst has waited too long in its queue.
+    pub(super) fn expects_refusals(&self) -> bool {
+        self.has_lasting_faults() || self.burst_writers > 0
+    }
+
     /// The faults to inject, each with its count.
     fn faults(&self) -> Vec<(Fault, u32)> {
         if self.members > 1 {
