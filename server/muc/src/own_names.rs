@@ -1,4 +1,5 @@
-//! Holds a user of the room's host to her assigned name (`core/src/account/assigned_names.rs`).
+//! Holds a user of the room's host to her assigned name (`core/src/account/assigned_names.rs`), if the room shows real
+//! addresses. In an anonymous room, the name would expose her, and through her occupant id also her earlier messages.
 //!
 //! Her requests are not refused for their nickname, because many apps would then not join at all. The room gives her one that she
 //! may show instead. A nickname from before the name was assigned is replaced when she next sends something to the room.
@@ -201,7 +202,8 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return Ok(None);
         };
-        if input.from.account.is_none()
+        if !room.config.shows_jids
+            || input.from.account.is_none()
             || !is_of_same_host(&self.jid, user)
             || !involves_nick(stanza)
         {
