@@ -105,6 +105,22 @@ async fn the_administrator_of_a_host_is_offered_only_what_they_may_use() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_erase_dialog_says_what_stays() -> Result<()> {
+    let server = Server::start(Kind::Eider, HOSTS)?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let dialog = "user-erase?account=anna@localhost";
+    for (options, may_erase_all) in [("--scope all", true), ("--host localhost", false)] {
+        let admin = Browser::log_in(&server, options).await?;
+        let page = admin.get(&format!("/console/run/{dialog}"), 200).await?;
+        ensure!(page.contains("These stay") && page.contains("Keep them"));
+        ensure!(!page.contains("Default"), "{page}");
+        ensure!(page.contains("value=\"all\"") == may_erase_all, "{page}");
+        admin.run(dialog, "room_messages=", 200).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn text_from_strangers_stays_text_and_forms_stay_in_the_console() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     let _anna = connect(&server, "anna", "<script>x").await?;
@@ -138,6 +154,35 @@ async fn text_from_strangers_stays_text_and_forms_stay_in_the_console() -> Resul
     );
     ensure!(refused.await?.body.contains("is required"));
     admin.get("/console/run/backup", 404).await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_invite_form_refuses_a_new_group_that_exists() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let admin = Browser::log_in(&server, "").await?;
+    let path = "/console/do/invite";
+
+    // A refused form leaves nothing that would take the name.
+    admin
+        .request("POST", path, "uses=0&new_group=Family", 422)
+        .await?;
+    let rooms = admin.get("/console/rooms", 200).await?;
+    ensure!(links(&rooms, "/console/rooms/show").is_empty(), "{rooms}");
+    admin
+        .request("POST", path, "uses=2&new_group=Family", 200)
+        .await?;
+
+    let refused = admin
+        .request("POST", path, "uses=2&new_group=family", 409)
+        .await?;
+    ensure!(
+        refused.body.contains("group Family exists already"),
+        "{refused:?}"
+    );
+    admin
+        .request("POST", path, "uses=2&groups=Family", 200)
+        .await?;
     Ok(())
 }
 

@@ -1,10 +1,11 @@
 //! Creates an invitation for one person or several, and a group for them.
 
-use eider_admin::operations::groups::GroupAdd;
+use eider_admin::operations::groups::{GroupAdd, GroupList, GroupRemove};
 use eider_admin::operations::invitations::InvitationCreate;
 use eider_admin::operations::profiles::ProfileSet;
+use eider_admin::operations::rooms::RoomDestroy;
 use eider_admin::operations::spreadsheets::new_room_address;
-use eider_admin::protocol::Failure;
+use eider_admin::protocol::{Failure, FailureKind};
 use serde_json::json;
 
 use super::{Outcome, SubmittedForm, TaskForm, groups, validity};
@@ -83,29 +84,50 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
     Ok(TaskForm::new("Create invitation", summary, fields))
 }
 
-/// Creates a group unless it exists, and returns its name.
-async fn ensure_group(visit: &Visit, name: &str, joins: bool) -> Result<String, Failure> {
-    let existing = groups::editable(visit).await?;
-    if let Some(same) = existing
-        .into_iter()
-        .find(|other| other.to_lowercase() == name.to_lowercase())
-    {
-        return Ok(same);
-    }
-    let group = GroupAdd {
-        group: visit.address(name),
-        members: Vec::from_iter(own_account(visit).filter(|_| joins)),
-        room: new_room_address(name, &visit.host_options()?),
-        ..GroupAdd::default()
+/// The request for the form's new group. An existing name is refused, because the link would admit strangers to that group.
+async fn new_group(visit: &Visit, entered: &SubmittedForm) -> Result<Option<GroupAdd>, Failure> {
+    let Some(name) = entered.optional("new_group") else {
+        return Ok(None);
     };
-    let added = visit.call(group).await?;
-    Ok(localpart(&added.group))
+    // Without the list, `GroupAdd` still refuses the exact name.
+    if visit.may(GroupList::NAME) {
+        let existing = groups::names(visit, true).await?;
+        let is_same = |other: &&String| other.to_lowercase() == name.to_lowercase();
+        if let Some(same) = existing.iter().find(is_same) {
+            let what = format!(
+                "the group {same} exists already; choose another name, or tick that group to let these people read its chat"
+            );
+            return Err(Failure::new(FailureKind::Exists, what));
+        }
+    }
+
+    Ok(Some(GroupAdd {
+        group: visit.address(&name),
+        members: Vec::from_iter(own_account(visit).filter(|_| entered.is_on("join"))),
+        room: new_room_address(&name, &visit.host_options()?),
+        ..GroupAdd::default()
+    }))
+}
+
+/// Removes the group of a refused invitation, whose name would otherwise be taken when the form is corrected. The user needs the
+/// reason for the refusal, so a failure here is not reported.
+async fn undo(visit: &Visit, added: GroupAdd) {
+    let removed = visit.call(GroupRemove { group: added.group }).await;
+    if let (Ok(()), Some(room)) = (removed, added.room) {
+        let destroy = RoomDestroy {
+            room,
+            to: None,
+            reason: None,
+        };
+        let _ = visit.call(destroy).await;
+    }
 }
 
 pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
-    // The numbers are checked before anything is changed.
+    // The numbers and the group's name are checked before anything is changed.
     let uses = entered.number("uses")?.filter(|uses| *uses != 1);
     let valid_seconds = entered.valid_seconds()?;
+    let new_group = new_group(visit, entered).await?;
     let mut groups = entered.selected("groups");
     if let Some((account, name)) = own_account(visit).zip(entered.optional("own_name")) {
         let profile = ProfileSet {
@@ -115,10 +137,9 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         };
         visit.call(profile).await?;
     }
-    if let Some(name) = entered.optional("new_group") {
-        let name = ensure_group(visit, &name, entered.is_on("join")).await?;
-        groups.retain(|other| *other != name);
-        groups.push(name);
+    if let Some(group) = new_group.clone() {
+        let added = visit.call(group).await?;
+        groups.push(localpart(&added.group));
     }
     let invitation = InvitationCreate {
         host: Some(visit.host()),
@@ -130,7 +151,11 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         room: entered.optional("room"),
         note: entered.optional("note"),
     };
-    let created = visit.call(invitation).await?;
+    let created = visit.call(invitation).await;
+    if let (Err(_), Some(added)) = (&created, new_group) {
+        undo(visit, added).await;
+    }
+    let created = created?;
     let (link, info) = (created.link.unwrap_or(created.uri), created.info);
     let shown = json!({
         "link": link,
