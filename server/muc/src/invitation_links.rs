@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use eider_base::errors::storage_error;
 use eider_config::Feature;
 use eider_core::presence::{InvitableRoom, RoomChange, RoomOrder, RoomPresence as _};
 use eider_storage::{AccountId, Error, MembershipFilter, RoomMembership};
@@ -17,10 +18,11 @@ use eider_xmpp::stanza::Stanza;
 
 use crate::affiliation::Affiliations;
 use crate::blocking::{Parties, Party};
+use crate::change::Update;
 use crate::config::RoomConfig;
 use crate::room::{Effects, Room};
 use crate::routing::WeakRooms;
-use crate::service::Rooms;
+use crate::service::{Rooms, Shared};
 use crate::{mutes, refuse};
 
 /// The most rooms of an inviter that are considered.
@@ -83,6 +85,34 @@ impl Room {
             };
             self.apply_operator_change(&membership, out);
         }
+    }
+}
+
+impl Shared {
+    /// Keeps the members whom a change removes from returning by an earlier link. One who leaves by herself may return. This
+    /// precedes the change, so that a crash cannot leave a removed member with a usable link.
+    pub(crate) async fn exclude_from_links(
+        &self,
+        room: &Room,
+        update: &Update,
+    ) -> Result<(), StanzaError> {
+        let (Update::RankChanges(ranks) | Update::Config(_, ranks)) = update else {
+            return Ok(());
+        };
+        let requester = ranks.by.as_ref().map(|by| by.from.bare.as_str());
+        let mut removed = Vec::new();
+        for new in &ranks.affiliations {
+            let was_member = room.affiliations.own(&new.jid) >= Affiliation::Member;
+            if was_member && !new.is_member() && requester != Some(new.jid.as_str()) {
+                removed.push(new.jid.as_str());
+            }
+        }
+        if removed.is_empty() {
+            return Ok(());
+        }
+
+        let excluded = self.storage.invitation_exclude(room.id(), &removed).await;
+        excluded.map_err(|error| storage_error(&error))
     }
 }
 

@@ -2,18 +2,19 @@
 //! without an archive no longer needs for its history.
 
 use eider_base::errors::storage_error;
-use eider_base::fault;
 use eider_base::fault::Point;
+use eider_base::{fault, random};
 use eider_core::account::succession;
 use eider_core::conversations;
 use eider_core::hooks::room_members;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
-use eider_storage::{AccountId, ArchiveRetention, Cause};
+use eider_storage::{AccountId, ArchiveRetention, Cause, Position};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::hints;
 use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::visible::is_retraction;
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
@@ -27,6 +28,15 @@ use crate::task::{Committing, RoomState, Task};
 /// Rows deleted in one step.
 const TRIM_ROWS: u32 = 500;
 
+impl Room {
+    /// A position that no row has, for the stanza-id of a message that the host does not let the room store. Replies, reactions
+    /// and moderation need that id.
+    pub(crate) fn unstored_position(&self, message: &Stanza) -> Option<Position> {
+        let needs_id = self.limits.stores_nothing && hints::is_kept(message);
+        needs_id.then(|| Position(-1 - i64::from_be_bytes(random::bytes()).rem_euclid(1 << 62)))
+    }
+}
+
 impl Task {
     /// Submits a message, with the tombstones of what it retracts, to the archive writer. The writer commits the messages of all
     /// rooms and accounts in batches.
@@ -38,8 +48,8 @@ impl Task {
         mut redaction: Redaction,
         done: Option<oneshot::Sender<Stored>>,
     ) {
-        // The devices that get a push notification.
-        let wakes = if to_archive {
+        // The devices that get a push notification. The sender's hints decide that, even if the host overrides them.
+        let wakes = if hints::is_kept(&stanza) || is_retraction(&stanza) {
             self.wakes(&stanza).await
         } else {
             Vec::new()
@@ -186,9 +196,9 @@ impl Task {
         };
         let checked = Box::pin(async {
             let successor = self.add_successor(room, &mut change, &mut update).await?;
-            self.check_change(room, &mut update)
-                .await
-                .map(|()| successor)
+            self.check_change(room, &mut update).await?;
+            self.shared.exclude_from_links(room, &update).await?;
+            Ok::<_, StanzaError>(successor)
         })
         .await;
         let successor = match checked {
@@ -237,6 +247,10 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return;
         };
+        // The host's choice overrides the room's, and forbidding new messages deletes no old ones.
+        if room.limits.stores_nothing || room.limits.keeps_everything {
+            self.since_trim = 0;
+        }
         if room.config.archived || self.since_trim <= after {
             return;
         }

@@ -7,6 +7,9 @@
 //!
 //! A link with an inviter can have several uses. Each but the last gets a *use row*, which looks like a used invitation for one
 //! person. It is pending by itself, and still counts against the inviter's limit after the link has been revoked.
+//!
+//! The removal of a room's member adds a finished use row to each of the room's links, so that she cannot use them. Such a row has
+//! no account, and counts against nobody's limit.
 
 use async_trait::async_trait;
 
@@ -187,6 +190,9 @@ pub(crate) use inherited_trust;
 
 /// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is
 /// presented.
+/// Deletes the password reset links of the account `$1`.
+pub(crate) const REVOKE_RESETS: &str = "DELETE FROM invitation WHERE account = $1 AND kind = 2";
+
 #[async_trait]
 pub trait Invitations: Sql {
     /// Stores an invitation. Returns false, and stores nothing, if its uses would exceed its inviter's limit.
@@ -271,8 +277,24 @@ pub trait Invitations: Sql {
 
     /// Deletes an account's password reset links.
     async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error> {
-        let sql = "DELETE FROM invitation WHERE account = $1 AND kind = 2";
-        self.execute(statement!(sql, account)).await.map(drop)
+        let delete = statement!(REVOKE_RESETS, account);
+        self.execute(delete).await.map(drop)
+    }
+
+    /// Deletes the password reset links that an account has created for other accounts. A link stays if nobody has logged in to
+    /// its account yet, because it then serves as an invitation.
+    async fn invitation_revoke_created_resets(&self, creator: AccountId) -> Result<(), Error> {
+        let sql = "DELETE FROM invitation WHERE creator_account = $1 AND account <> $1 AND kind = 2 AND EXISTS
+                   (SELECT 1 FROM account a WHERE a.id = invitation.account AND coalesce(a.last_login, a.last_at) IS NOT NULL)";
+        self.execute(statement!(sql, creator)).await.map(drop)
+    }
+
+    /// Replaces the creator of an unused invitation. Returns false if there is none.
+    async fn invitation_adopt(&self, id: &str, creator: &Creator) -> Result<bool, Error> {
+        let sql = "UPDATE invitation SET created_by = $2, creator_account = $3, creator_token = $4 WHERE id = $1 AND state = 0";
+        let (name, token) = (creator.name.as_str(), creator.token.as_deref());
+        let query = statement!(sql, id, name, creator.account, token);
+        Ok(self.execute(query).await? > 0)
     }
 
     /// Uses up an invitation and creates the account, in one transaction. Returns false if the invitation is not usable for this
@@ -324,6 +346,27 @@ pub trait Invitations: Sql {
         let statements =
             [take_use, add_row].map(|sql| statement!(sql, id, use_row, invitee, inviter));
         Ok(self.transact(Transaction::of(statements)).await? > 0)
+    }
+
+    /// Makes the existing links into a room unusable for these bare JIDs, who are being removed from it. That includes a use
+    /// that is still pending. Later links are not affected.
+    async fn invitation_exclude(&self, room: AccountId, removed: &[&str]) -> Result<(), Error> {
+        let sql = "SELECT 1 FROM invitation WHERE room = $1 AND (state = 0 OR contact IS NOT NULL) LIMIT 1";
+        if removed.is_empty() || self.select(statement!(sql, room)).await?.is_empty() {
+            return Ok(());
+        }
+
+        let add_rows = "INSERT INTO invitation (id, kind, host, created_at, expires_at, state)
+                        SELECT id || $2, kind, host, created_at, expires_at, 3 FROM invitation WHERE room = $1 AND state = 0
+                        ON CONFLICT DO NOTHING";
+        let end_pending = "UPDATE invitation SET room = NULL WHERE room = $1 AND contact = $2";
+        let mut statements = Vec::new();
+        for &jid in removed {
+            let suffix = use_row_id("", jid);
+            statements.push(statement!(add_rows, room, suffix));
+            statements.push(statement!(end_pending, room, jid));
+        }
+        self.transact(Transaction::of(statements)).await.map(drop)
     }
 
     /// Used invitations for which [`Invitations::invitation_finish`] has not been called, in the order of their ids.

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::sql::{Row, Sql, Workload, statement};
+use crate::sql::{Dialect, Row, Sql, Workload, statement};
 use crate::{AccountId, Cause, Error, HookEvent, Position, Timestamp};
 
 /// What a room's owners have set, and its subject.
@@ -56,9 +56,14 @@ impl RoomAffiliation {
             && self.subscription.is_none()
     }
 
+    /// Whether the JID is an owner, admin or member.
+    pub fn is_member(&self) -> bool {
+        matches!(self.affiliation.as_str(), "owner" | "admin" | "member")
+    }
+
     /// Whether the JID is an owner, admin, member or subscriber.
     pub fn takes_part(&self) -> bool {
-        matches!(&*self.affiliation, "owner" | "admin" | "member") || self.subscription.is_some()
+        self.is_member() || self.subscription.is_some()
     }
 
     /// Sets `since` and the subscription's `after` for a row that replaces `before`. Each keeps its old value if the JID already
@@ -362,6 +367,29 @@ pub trait Rooms: Sql {
         let sql = "SELECT name FROM room r WHERE service = $1 AND persistent <> 0 AND NOT EXISTS
                    (SELECT 1 FROM room_affiliation a WHERE a.room = r.id AND a.affiliation = 'owner') ORDER BY name LIMIT $2";
         let query = statement!(sql, service, limit);
+        let rows = self.select_as(Workload::Maintenance, query).await?;
+        rows.all(|row| row.get(0))
+    }
+
+    /// The names of a service's rooms that have a member, and whose configuration contains both texts. At most `limit`.
+    async fn room_list_with_members(
+        &self,
+        service: &str,
+        first: &[u8],
+        second: &[u8],
+        limit: u32,
+    ) -> Result<Vec<String>, Error> {
+        let contains = |text: &str| match self.dialect() {
+            Dialect::Sqlite => format!("instr(config, {text}) > 0"),
+            Dialect::Postgres => format!("position({text} IN config) > 0"),
+        };
+        let sql = format!(
+            "SELECT name FROM room r WHERE service = $1 AND {} AND {} AND EXISTS
+             (SELECT 1 FROM room_affiliation a WHERE a.room = r.id AND a.affiliation = 'member') ORDER BY name LIMIT $4",
+            contains("$2"),
+            contains("$3")
+        );
+        let query = statement!(sql, service, first, second, limit);
         let rows = self.select_as(Workload::Maintenance, query).await?;
         rows.all(|row| row.get(0))
     }

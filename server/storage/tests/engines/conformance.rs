@@ -178,6 +178,7 @@ async fn topics_as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> Vec<(&'stat
     calls.extend(uploads::as_stranger(s, eve).await);
     calls.extend(imports::as_stranger(s, eve).await);
     calls.extend(quotas::as_stranger(s, eve).await);
+    calls.extend(clients::as_stranger(s, eve).await);
     calls
 }
 
@@ -204,8 +205,9 @@ macro_rules! conformance {
             invitations::an_invitation_creates_one_account, invitations::an_invitation_can_fix_the_name,
             invitations::invitations_of_an_inviter_are_limited, invitations::invitations_depend_on_their_account,
             invitations::a_link_is_deleted_with_its_creator, invitations::an_invitee_inherits_the_contact_policy,
+            invitations::an_exclusion_covers_the_earlier_links_of_one_room,
             invitations::each_use_of_a_link_is_pending_by_itself, invitations::each_person_of_a_link_counts_against_the_limit,
-            invitations::a_token_works_once_and_only_for_its_purpose,
+            invitations::a_token_works_once_and_only_for_its_purpose, invitations::a_creators_reset_links_for_used_accounts_are_revoked,
             imports::imported_history_precedes_live_rows, imports::import_marks_are_removed_with_their_owner,
             idempotency::a_key_belongs_to_its_first_attempt, idempotency::old_idempotency_keys_are_deleted,
             roster::roster_life, roster::roster_versions, roster::roster_expectations, roster::pending_requests,
@@ -235,7 +237,7 @@ macro_rules! conformance {
             hooks::events_wait_in_order, hooks::events_are_written_only_with_their_change,
             metric_history::rows_are_replaced_read_newest_first_and_expired,
             access::tokens_are_unique_limited_and_removed, access::logouts_stay_until_their_session_expires,
-            access::tokens_pause_while_their_first_creator_is_disabled,
+            access::a_tokens_creators_change_when_one_of_them_is_adopted,
             access::audit_entries_keep_their_first_outcome, access::grants_that_name_an_account_are_revoked,
             access::values_are_swapped_removed_and_erased_with_their_host,
             stored_hosts::hosts_change_only_from_their_version, stored_hosts::limits_of_a_host_hold_in_a_race,
@@ -257,6 +259,7 @@ macro_rules! conformance {
             reports::received_reports_displace_no_others_and_closed_ones_are_hidden,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,
+            clients::a_source_ends_logins_only_with_a_later_time, clients::logouts_outlast_their_account_within_limits,
             clients::device_passwords_and_grants_are_replaced_only_if_unchanged,
             rooms::room_life, rooms::room_changes_are_stored, rooms::the_last_affiliation_of_a_change_wins,
             rooms::single_occupants_are_changed, rooms::a_room_is_loaded_with_its_last_position,
@@ -266,7 +269,7 @@ macro_rules! conformance {
             sessions::records_are_as_last_written, sessions::taken_with_whether_anything_is_owed,
             sessions::taken_once, sessions::taken_with_watermark, sessions::taken_with_the_watermark_of_archive_rows,
             uploads::upload_life, uploads::uploads_of_a_day, uploads::old_files_make_room, uploads::files_go_with_their_account,
-            uploads::files_are_listed_and_expired, uploads::the_oldest_files_are_evicted,
+            uploads::files_are_listed_and_expired, uploads::the_oldest_files_are_evicted, uploads::kept_files_outlast_their_account,
             uploads::without_eviction_a_full_quota_refuses, uploads::an_open_report_keeps_a_deleted_file, uploads::aged_rows_are_counted,
             maintenance::meta_is_made_once, maintenance::description, maintenance::backup_is_whole,
             maintenance::closed_is_unavailable, strangers::every_call,

@@ -5,7 +5,7 @@
 
 use eider_config::Config;
 use eider_storage::{
-    AccountId, Cause, RoomAffiliation, RoomFound, RoomGone, RoomSettings, Timestamp,
+    AccountId, Cause, Position, RoomAffiliation, RoomFound, RoomGone, RoomSettings, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 
@@ -50,6 +50,8 @@ impl AccountChanges {
     }
 
     /// Changes a room, with or without a running server. `stored` is the result of applying the change to the stored room.
+    /// `complete` adds to those settings what depends on the moment of the change. It gets the settings that they replace, and the
+    /// end of the room's archive.
     ///
     /// # Errors
     /// If the database fails.
@@ -60,8 +62,9 @@ impl AccountChanges {
         id: AccountId,
         change: RoomChange,
         stored: (RoomSettings, Vec<RoomAffiliation>),
+        complete: fn(&RoomSettings, RoomSettings, Position) -> RoomSettings,
     ) -> Result<(), eider_storage::Error> {
-        let (settings, mut affiliations) = stored;
+        let (mut settings, mut affiliations) = stored;
         let storage = &self.storage;
         let order = RoomOrder::Set(change.clone());
         self.presence.order_room(room, order).await;
@@ -69,19 +72,26 @@ impl AccountChanges {
         let name = room.localpart().unwrap_or_default();
         let now = eider_base::clock::timestamp();
         let mut is_applied = false;
+        let mut removed = Vec::new();
         if let Some(RoomFound::Room(found, known, _)) =
             storage.room_find(room.domain(), name, now).await?
         {
             let last = storage.archive_last_position(id).await?;
+            settings = complete(&found.settings, settings, last);
             is_applied = found.settings.config == settings.config;
             for new in &mut affiliations {
                 let old = known.iter().find(|one| one.jid == new.jid);
                 // New members and subscribers start at the end of the room's archive. Existing ones keep their positions.
                 new.set_positions(old, last);
                 is_applied &= old.map_or(new.is_none(), |old| *old == *new);
+                if old.is_some_and(RoomAffiliation::is_member) && !new.is_member() {
+                    removed.push(new.jid.clone());
+                }
             }
         }
         if !is_applied {
+            let removed: Vec<&str> = removed.iter().map(String::as_str).collect();
+            storage.invitation_exclude(id, &removed).await?;
             let events = room_members::changed(&**storage, config, room, &affiliations).await?;
             storage
                 .room_change(id, Some(&settings), &affiliations, &events)

@@ -183,6 +183,48 @@ pub async fn invitations_of_an_inviter_are_limited(bench: &mut Bench) {
     assert!(s.invitation_add(&later, limit(3)).await.unwrap());
 }
 
+pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let link = |id: &str, room: i64| {
+        let mut new = for_several(id, alice, 3);
+        new.terms.room = Some(AccountId(room));
+        new
+    };
+    for new in [link("used", 1), link("earlier", 1), link("other", 2)] {
+        add(s, &new).await;
+    }
+    assert!(
+        s.invitation_subscribe("used", alice, "b@far")
+            .await
+            .unwrap()
+    );
+    let places = s
+        .invitation_places_left(alice, limit(99), NOW)
+        .await
+        .unwrap();
+
+    s.invitation_exclude(AccountId(1), &["b@far"])
+        .await
+        .unwrap();
+    let left = s
+        .invitation_places_left(alice, limit(99), NOW)
+        .await
+        .unwrap();
+    assert_eq!(left, places);
+    assert_eq!(s.invitation_pending(9).await.unwrap()[0].room, None);
+    add(s, &link("later", 1)).await;
+    for (id, invitee, is_usable) in [
+        ("earlier", "b@far", false),
+        ("earlier", "c@far", true),
+        ("other", "b@far", true),
+        ("later", "b@far", true),
+    ] {
+        let is_used = s.invitation_subscribe(id, alice, invitee).await.unwrap();
+        assert_eq!(is_used, is_usable, "{id} {invitee}");
+    }
+}
+
 pub async fn each_use_of_a_link_is_pending_by_itself(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
@@ -303,7 +345,7 @@ pub async fn calls_of_a_stranger(
     s: &Arc<dyn Storage>,
     alice: AccountId,
     eve: AccountId,
-) -> [(&'static str, bool); 6] {
+) -> [(&'static str, bool); 7] {
     add(s, &invitation("i", alice)).await;
     add(s, &reset("r", alice)).await;
     let places = s.invitation_places_left(eve, limit(1), NOW).await.unwrap();
@@ -315,6 +357,7 @@ pub async fn calls_of_a_stranger(
     let is_reset = s.invitation_reset("r", eve, &keys(9), &[]).await.unwrap();
     let is_used = s.invitation_subscribe("i", eve, "b@far").await.unwrap();
     s.invitation_revoke_resets(eve).await.unwrap();
+    s.invitation_revoke_created_resets(eve).await.unwrap();
     let is_left = s.invitation_get("r").await.unwrap().is_some();
     [
         ("invitation_add", has_room),
@@ -323,6 +366,7 @@ pub async fn calls_of_a_stranger(
         ("invitation_reset", !is_reset),
         ("invitation_subscribe", !is_used),
         ("invitation_revoke_resets", is_left),
+        ("invitation_revoke_created_resets", is_left),
     ]
 }
 
@@ -338,7 +382,6 @@ pub async fn a_link_is_deleted_with_its_creator(bench: &mut Bench) {
         created_by: "system user".into(),
         created_at: NOW,
         expires_at: at_second(60),
-        can_pause: true,
     };
     s.token_add(&token, 9).await.unwrap();
     for (id, creator) in [
@@ -353,10 +396,45 @@ pub async fn a_link_is_deleted_with_its_creator(bench: &mut Bench) {
         add(s, &link).await;
         assert_eq!(s.invitation_get(id).await.unwrap(), Some(link));
     }
+    add(s, &invitation("adopted", alice)).await;
+    for creator in [
+        Creator::account("root@example.org", root),
+        Creator::token(&token),
+    ] {
+        assert!(!s.invitation_adopt("unknown", &creator).await.unwrap());
+        assert!(s.invitation_adopt("adopted", &creator).await.unwrap());
+        let link = s.invitation_get("adopted").await.unwrap().unwrap();
+        assert_eq!(link.creator, Some(creator));
+    }
     assert!(s.account_remove(root, &[], Cause::Request).await.unwrap());
     assert!(s.token_remove(None, "app").await.unwrap());
     let left = s.invitation_list(None, None, NOW, 9).await.unwrap();
     assert!(left.len() == 1 && left[0].id == "operator", "{left:?}");
+}
+
+pub async fn a_creators_reset_links_for_used_accounts_are_revoked(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let newcomer = account(s, "newcomer").await;
+    let root = account(s, "root").await;
+    s.account_set_last_logins(&[alice, root], NOW)
+        .await
+        .unwrap();
+    add(s, &reset("by-another", alice)).await;
+    for mut link in [
+        reset("used", alice),
+        reset("first", newcomer),
+        reset("own", root),
+        invitation("invitation", alice),
+    ] {
+        link.creator = Some(Creator::account("root@example.org", root));
+        add(s, &link).await;
+    }
+
+    s.invitation_revoke_created_resets(root).await.unwrap();
+    let left = s.invitation_list(None, None, NOW, 9).await.unwrap();
+    let ids = Vec::from_iter(left.iter().map(|link| link.id.as_str()));
+    assert_eq!(ids, ["own", "invitation", "first", "by-another"]);
 }
 
 pub async fn an_invitee_inherits_the_contact_policy(bench: &mut Bench) {
