@@ -318,6 +318,19 @@ test("a queued edit is applied, and a failed one is reported", () => {
   assert.deepEqual([shown.text, shown.state, shown.error], ["a", "sent", error]);
 });
 
+test("an archived error fails its message or edit, unless that has arrived after all", () => {
+  const refusal = (id) =>
+    message("type='error' from='bert@example.org'", id, "<error type='wait'><gone/></error>");
+  const receipt = (id) => bert(8, `<received xmlns='urn:xmpp:receipts' id='${id}'/>`);
+  const marker = bert(9, "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/>");
+  const shown = (...later) =>
+    fold(records([anna(1, body("a")), ...later])).map(({ state, error }) => [state, !!error]);
+  assert.deepEqual(shown(refusal(1)), [["failed", true]]);
+  assert.deepEqual(shown(refusal(1), receipt(1)), [["delivered", false]]);
+  assert.deepEqual(shown(refusal(1), marker), [["read", false]]);
+  assert.deepEqual(shown(receipt(1), anna(2, edit(1, "b")), refusal(2)), [["delivered", true]]);
+});
+
 test("only the account wraps carbons, and only a group its own messages", () => {
   const carbon = (from) =>
     `<message from='${from}'><sent xmlns='urn:xmpp:carbons:2'><forwarded>${anna(1, body("a"))}</forwarded></sent></message>`;

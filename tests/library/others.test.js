@@ -150,16 +150,24 @@ test("other implementations", async (t) => {
     },
   );
 
-  await t.test("a remote server's refusal is shown, also after a restart", async () => {
-    const states = () =>
-      anna.messages("nobody@prosody.test").map(({ state, error }) => [state, error?.code]);
-    await anna.with("nobody@prosody.test").send({ text: "hello" });
-    await equals(states, [["failed", "service-unavailable"]]);
-    await anna.chat.close();
-    anna.start();
-    await eventually(() => !anna.timeline("nobody@prosody.test").get().isLoading);
-    await equals(states, [["failed", "service-unavailable"]]);
-  });
+  await t.test(
+    "a remote server's refusal is shown, also after a restart and on a new device",
+    async () => {
+      const states = () =>
+        anna.messages("nobody@prosody.test").map(({ state, error }) => [state, error?.code]);
+      await anna.with("nobody@prosody.test").send({ text: "hello" });
+      await equals(states, [["failed", "service-unavailable"]]);
+      await anna.chat.close();
+      anna.start();
+      await eventually(() => !anna.timeline("nobody@prosody.test").get().isLoading);
+      await equals(states, [["failed", "service-unavailable"]]);
+      const phone = await deviceOf(t, anna);
+      await equals(
+        () => phone.messages("nobody@prosody.test").map(({ state }) => state),
+        ["failed"],
+      );
+    },
+  );
 });
 
 test("a user and a private group on Prosody", async (t) => {

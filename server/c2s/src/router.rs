@@ -5,6 +5,7 @@ mod blocked;
 mod cross_member;
 mod delegated;
 mod duplicates;
+mod failed_messages;
 mod filters;
 
 mod inbound;
@@ -337,8 +338,9 @@ impl Router {
         let sides = remote_slot.map_or(Sides::Both, |_| Sides::Sender);
         let mut next = pipeline.message(config, &from.full, to, destination, stanza, sides);
         // A retraction replaces the stored original with a tombstone, which may have to be loaded first.
-        if let Next::Commit(message) | Next::CrossMember(message) = &mut next
-            && let Some(step) = self.add_tombstones(config, from, stanza, message)
+        if let Next::Commit(message) | Next::Deliver(message) | Next::CrossMember(message) =
+            &mut next
+            && let Some(step) = self.add_tombstones(config, from, stanza, message, sides)
         {
             return step;
         }
@@ -346,11 +348,11 @@ impl Router {
             Next::Load(accounts) => self.load(from, stanza, accounts.into_vec()),
             Next::LoadOwed(account) => self.load_backlog(from, stanza, account),
             Next::LoadContacts(account) => self.load_contacts(from, stanza, account),
-            Next::Deliver(message) if turn != Turn::AfterCommits => {
+            Next::Deliver(message) if turn != Turn::AfterCommits && !message.needs_commit() => {
                 self.delivery.deliver(&message, &[]);
                 Step::Done
             }
-            // There is nothing to store, but going through the writer keeps it behind the sender's earlier messages.
+            // It has no rows, but the writer stores its tombstones, and keeps it behind the sender's earlier messages.
             Next::Deliver(message) => Step::Committing(self.writer.submit(message, from.weight())),
             Next::Commit(message) => self.commit(from, stanza, message),
             Next::Room(message) => self.to_room(from, stanza, message, slot_guard),
@@ -373,9 +375,8 @@ impl Router {
         message: Message,
         slot_guard: Result<SlotGuard, Slot>,
     ) -> Step {
-        // Duplicates of a groupchat message are found in the room's archive, and those of a private message in the account's.
         let is_groupchat = message.stanza.message_type() == MessageType::Groupchat;
-        if !is_groupchat && let Some(step) = self.check_duplicate(from, stanza, &message) {
+        if let Some(step) = self.check_duplicate(from, stanza, &message) {
             return step;
         }
         let slot_guard = match slot_guard {

@@ -22,9 +22,6 @@ use eider_base::slots::{Run, Slot};
 use eider_config::{Config, Feature};
 use eider_core::account::reach::PrivacyList;
 use eider_core::destination::Destination;
-use eider_core::messages::delivery::Recipients;
-use eider_core::messages::message::{Message, Row};
-use eider_core::messages::writer::SERVICE_WEIGHT;
 use eider_core::peers::messages::PossibleResend;
 use eider_core::peers::{Encode as _, handled, messages};
 use eider_core::sessions::SessionHandle;
@@ -37,13 +34,19 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::{offline, privilege};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
 use futures_util::future::{BoxFuture, join_all};
-use smallvec::smallvec;
 
 use super::privileged::wraps_message;
 use super::{Router, Step, StepOutcome, Turn, refuse};
 
 fn may_be_stored(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Message && stanza.message_type() != MessageType::Error
+}
+
+/// Whether a stanza may refuse a message that an account has sent.
+fn is_refusal(stanza: &Stanza, destination: Destination<'_>) -> bool {
+    stanza.kind() == Kind::Message
+        && stanza.is_error()
+        && matches!(destination, Destination::Account(_))
 }
 
 impl InboundRoute for Router {
@@ -289,6 +292,11 @@ impl Router {
             }
             return;
         }
+        if is_refusal(&stanza, destination)
+            && Box::pin(self.archive_refusal(&config, &stanza, turn)).await
+        {
+            return;
+        }
         self.route_and_wait(&visitor, &stanza, turn).await;
     }
 
@@ -418,44 +426,5 @@ impl Router {
         if let Err(error) = passed {
             self.delivery.bounce(&stanza, &error);
         }
-    }
-
-    /// Stores the error for a message that was accepted from its sender but cannot be delivered, so that the sender gets the error
-    /// even if it is offline. Returns false if the sender has no account, and `None` if the database fails.
-    async fn store_error_for_sender(&self, reply: &Stanza) -> Option<bool> {
-        let peers = &self.sessions.peers;
-        match peers.enter(reply.to()?) {
-            Ok(_slot_guard) => self.store_error_locally(reply).await,
-            Err(slot) => {
-                let error = reply.clone();
-                peers.ask(slot, &messages::Returned { error }).get().await?
-            }
-        }
-    }
-
-    /// Stores the error for an undeliverable message at its sender's home. The result is that of `store_error_for_sender`.
-    pub async fn store_error_locally(&self, reply: &Stanza) -> Option<bool> {
-        let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
-            return Some(false);
-        };
-        let Some(cache) = self.cache.load(&to.bare()).await.ok()? else {
-            return Some(false);
-        };
-        let row = Row {
-            owner: cache.id,
-            outgoing: false,
-            archived: false,
-            debt: true,
-        };
-        let message = Message {
-            recipients: Some(match to.resource() {
-                Some(_) => Recipients::Resource,
-                None => Recipients::Account,
-            }),
-            rows: smallvec![row],
-            ..Message::new(reply.clone(), from.clone(), to.clone())
-        };
-        let stored = self.writer.submit(message, SERVICE_WEIGHT).await;
-        matches!(stored, Ok(Ok(_))).then_some(true)
     }
 }

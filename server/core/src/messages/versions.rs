@@ -11,12 +11,14 @@ use eider_storage::{
     Storage, Timestamp,
 };
 use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::{retraction, stanza_id, visible};
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::stanza::{MessageType, Stanza};
 use futures_util::future::BoxFuture;
 
 use super::recent::RecentMessages;
+use super::retraction::chat_target;
 use super::selection;
 
 /// The number of rows after a message that are searched for its corrections.
@@ -52,6 +54,19 @@ impl Version {
 
     fn can_be_linked(&self) -> bool {
         retraction::target(&self.stanza).is_none()
+    }
+
+    /// Whether this is the original with the id `wanted`. If it is a correction with that id, the version that it corrects
+    /// becomes the wanted one.
+    fn is_original_of(&self, wanted: &mut String) -> bool {
+        if !self.can_take_over_id() || !sender_ids(&self.stanza).contains(wanted) {
+            return false;
+        }
+        let Some(earlier) = corrected_id(&self.stanza) else {
+            return true;
+        };
+        *wanted = earlier;
+        false
     }
 
     fn can_take_over_id(&self) -> bool {
@@ -107,6 +122,41 @@ pub async fn by_sender_id(
     Ok(Ok(found))
 }
 
+/// The indexes of the stanzas in a queue, oldest first, that are versions of the one-to-one message which `stanza` retracts.
+pub fn retracted_in_queue<'a>(
+    stanza: &Stanza,
+    queue: impl Iterator<Item = &'a Stanza>,
+) -> Vec<usize> {
+    let Some(mut wanted) = chat_target(stanza) else {
+        return Vec::new();
+    };
+    let is_same_chat = |other: &Stanza| {
+        other.from().map(Jid::bare_str) == stanza.from().map(Jid::bare_str)
+            && other.to().map(Jid::bare_str) == stanza.to().map(Jid::bare_str)
+            && other.message_type() != MessageType::Groupchat
+    };
+    let version = |(index, queued): (usize, &Stanza)| Version {
+        position: Position(index as i64),
+        at: Timestamp(0),
+        stanza: queued.clone(),
+    };
+    let same_chat = queue.enumerate().filter(|(_, other)| is_same_chat(other));
+    let mut older = Vec::from_iter(same_chat.map(version));
+    older.retain(|one| one.can_be_linked() && !one.is_marked_private());
+
+    let mut later = Vec::new();
+    let found = loop {
+        let Some(message) = older.pop() else {
+            break corrections(vec![wanted], later);
+        };
+        if message.is_original_of(&mut wanted) {
+            break with_corrections(message, later);
+        }
+        later.push(message);
+    };
+    Vec::from_iter(found.iter().map(|one| one.position.0 as usize))
+}
+
 /// Finds all versions, oldest first, given the row of one of them in the archive of `owner`.
 ///
 /// # Errors
@@ -140,8 +190,8 @@ pub async fn of_row(
 }
 
 /// One page of the stanzas that a client needs to update the messages with these ids: their corrections, retractions,
-/// reactions and file URLs, and the messages that take over an id. Senders are not compared, because a client does that for every
-/// change.
+/// reactions, file URLs and errors, and the messages that take over an id. Senders are not compared, because a client does that for
+/// every change.
 pub fn changes_of<'a>(
     storage: &'a dyn Storage,
     owner: AccountId,
@@ -163,8 +213,9 @@ pub fn changes_of<'a>(
         let target = retraction::target(&message.stanza)
             .or_else(|| reacted_id(&message.stanza))
             .or_else(|| visible::announced_file(&message.stanza));
+        let is_about_id = message.can_take_over_id() || message.stanza.is_error();
         target.is_some_and(|id| ids.contains(&id))
-            || (own_ids.iter().any(|id| ids.contains(id)) && message.can_take_over_id())
+            || (is_about_id && own_ids.iter().any(|id| ids.contains(id)))
     })
 }
 
@@ -213,11 +264,8 @@ async fn search(
         if !message.can_be_linked() {
             continue;
         }
-        if message.can_take_over_id() && sender_ids(&message.stanza).contains(&wanted) {
-            match corrected_id(&message.stanza) {
-                Some(earlier) => wanted = earlier,
-                None => return Ok(with_corrections(message, later)),
-            }
+        if message.is_original_of(&mut wanted) {
+            return Ok(with_corrections(message, later));
         }
         later.push(message);
     }

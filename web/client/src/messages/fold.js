@@ -102,6 +102,8 @@ export function foldEach(records, hasOlder) {
         if (record.kind === 'event') index.items.push({ record, state: 'sent' });
     }
 
+    const errors = [];
+    const confirmed = new Set();
     // After a failover, an archive can have a reaction or marker before its message.
     for (const record of unique) {
         if (record.kind === 'retraction') retract(index, record);
@@ -113,10 +115,16 @@ export function foldEach(records, hasOlder) {
         if (!own || own.record.unsent) continue;
         if (record.kind === 'read') own.hasReadMarker = true;
         if (record.kind === 'delivered') own.state = 'delivered';
-        if (record.kind === 'error' && own.state === 'sent') {
-            own.error = record.error;
-            if (own.record.ids.id === record.target) own.state = 'failed';
-        }
+        if (record.kind === 'read' || record.kind === 'delivered') confirmed.add(record.target);
+        if (record.kind === 'error') errors.push({ own, record });
+    }
+
+    // A receipt or a marker disproves an error, whichever has come first.
+    for (const { own, record } of errors) {
+        const isForOriginal = own.record.ids.id === record.target;
+        if (confirmed.has(record.target) || (isForOriginal && own.state !== 'sent')) continue;
+        own.error = record.error;
+        if (isForOriginal) own.state = 'failed';
     }
     return new Map(
         withCallOutcomes(index.items, unique).map((item) => {

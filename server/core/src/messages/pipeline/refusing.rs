@@ -1,7 +1,8 @@
 //! Ends a message that cannot be delivered, and records why.
 
-use eider_config::Host;
+use eider_config::{Config, Host};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::visible;
 use eider_xmpp::stanza::{MessageType, Stanza, error_reply};
 
@@ -13,6 +14,20 @@ use crate::messages::refusals::Reason;
 use crate::push::Wake;
 
 impl Pipeline {
+    /// Whether an account archives its messages with `peer`, and so the errors for them. `None` if it does so only for contacts,
+    /// and those are not cached.
+    pub fn archives_with(
+        &self,
+        config: &Config,
+        account: &CachedAccount,
+        peer: &Jid,
+    ) -> Option<bool> {
+        match config.host(account.bare().domain()) {
+            Some(host) => self.archives(host, account, peer).ok(),
+            None => Some(false),
+        }
+    }
+
     /// Refuses a message. A headline is always dropped silently, as it is if its addressee is offline (RFC 6121 §8.5.2.2.1).
     /// Otherwise the errors would reveal who has an account and who is blocked.
     pub(super) fn refuse(
@@ -39,6 +54,24 @@ impl Pipeline {
     ) -> Next {
         let why = Reason::Recipient(reason);
         self.refuse(out, stanza, StanzaCondition::ServiceUnavailable, why)
+    }
+
+    /// Drops a headline or an error that no resource can get. Its sender is not told, so a host that archives everything keeps it.
+    pub(super) fn drop_message(
+        &self,
+        host: &Host,
+        out: &Outgoing<'_>,
+        recipient: Option<&CachedAccount>,
+        stanza: Stanza,
+    ) -> Next {
+        match self.rows(host, out, recipient, &stanza, false) {
+            Ok(rows) if !rows.is_empty() => Next::Commit(Message {
+                text: self.text_to_index(out, &rows, &stanza),
+                rows,
+                ..Message::new(stanza, out.from.clone(), out.to.clone())
+            }),
+            _ => Next::End(None),
+        }
     }
 
     /// Refuses a message that no resource can get. The exception is a group chat message that a room sends to an offline user

@@ -232,7 +232,7 @@ impl Search<'_> {
             if let Some(queued) = self.queued(Some(&peer), copy).await? {
                 return Ok(queued);
             }
-            let error = self.in_debts(&sender, Some(&peer), Wanted::ErrorFor(sent));
+            let error = self.in_account(&sender, Some(&peer), Wanted::ErrorFor(sent));
             if let Some(error) = error.await? {
                 return Ok(returned(&sender, &error));
             }
