@@ -24,7 +24,7 @@ section! {
         pub features_off: Vec<Feature> = Vec::new(),
         /// Which messages are archived for accounts that have not set their own preference.
         pub archive: ArchiveDefault = ArchiveDefault::Always,
-        /// Overrides the accounts' archiving preferences. Room owners still decide for their rooms, unless this is "off".
+        /// Overrides the archiving preferences of accounts and rooms. Changing it deletes nothing that is stored.
         pub archive_force: ArchiveForce = ArchiveForce::None,
         /// Days after which this host's archived messages are deleted. 0 keeps them forever. If unset,
         /// `archive.retention_days` applies.
@@ -72,8 +72,8 @@ section! {
         pub external: bool = false,
         /// Whether messages for an offline account are stored until it logs in (XEP-0160).
         pub offline_messages: bool = true,
-        /// Whether retracting a one-to-one message (XEP-0424) removes its content from the archives of this host's accounts,
-        /// and from their offline messages. Rooms always do this.
+        /// Whether administrators also lose the text of a retracted one-to-one message (XEP-0424) or a deleted chat. Users always
+        /// lose it. If false, it is kept for administrators while `archive_force` is "on" or `archive.admin_access` is set.
         pub erase_retracted: bool = false,
         /// Whether `/chat` reads and answers end-to-end encrypted messages (OMEMO). If false, the invitation page asks app users
         /// to turn encryption off. Apps can still encrypt between each other, and so can Converse.js with `web.omemo_directory`.
@@ -82,8 +82,8 @@ section! {
         /// calls across the internet need the relay in the `calls` section.
         pub chat_calls: bool = true,
         /// Seconds after which contacts see a disconnected session, such as that of a sleeping phone, as offline. It stays in its
-        /// rooms and can still be resumed. 0 shows it as online until it expires.
-        pub show_offline_after_seconds: u32 = 0,
+        /// rooms, and can still be called, woken and resumed. 0 shows it as online until it expires.
+        pub show_offline_after_seconds: u32 = 300,
         /// The base URL of this host's uploaded files, for example `https://upload.example.org`. It must reach a web
         /// listener. If unset, `public_name` or the host's own name is used. If you change it, keep the old URL working for
         /// links that were already sent.
@@ -104,6 +104,14 @@ section! {
     derived {
         /// Whether it comes from the database instead of the configuration file.
         pub is_stored: bool,
+    }
+}
+
+impl crate::Config {
+    /// Whether the texts that a host's accounts delete from their chats are kept for administrators.
+    pub fn keeps_deleted_text(&self, host: &Host) -> bool {
+        let is_read = host.archive_force == ArchiveForce::On || self.archive.admin_access;
+        is_read && !host.erase_retracted
     }
 }
 
@@ -138,6 +146,11 @@ impl Host {
         self.has(Feature::Archive) && self.archive_force != ArchiveForce::Off
     }
 
+    /// Whether the host archives messages even against the wishes of senders, recipients and room owners.
+    pub fn archives_everything(&self) -> bool {
+        self.has(Feature::Archive) && self.archive_force == ArchiveForce::On
+    }
+
     /// Whether the feature is on for this host.
     pub fn has(&self, feature: Feature) -> bool {
         !self.features_off.contains(&feature)
@@ -151,7 +164,7 @@ section! {
         /// existing rooms are no longer reachable.
         pub label: String = "conference".to_owned(),
         /// Who may create rooms. Administrators of the host always may.
-        pub creators: RoomCreators = RoomCreators::Local,
+        pub creators: RoomCreators = RoomCreators::Accounts,
         /// Whether a new room admits nobody else until its creator has configured it (XEP-0045 §10.1). Set it to false for bots
         /// and load generators that never configure their rooms.
         pub lock_new: bool = true,
@@ -295,9 +308,9 @@ choice! {
     pub enum ArchiveForce {
         /// Each account chooses.
         None = "none",
-        /// All accounts' messages are archived, regardless of their preferences.
+        /// Every message with a body from an app or a remote server is archived, regardless of preferences and hints.
         On = "on",
-        /// No messages are archived, regardless of account and room settings.
+        /// Messages are stored only until they are delivered, and rooms have no history.
         Off = "off",
     }
 }

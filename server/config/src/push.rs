@@ -6,8 +6,8 @@ use crate::schema::section;
 section! {
     /// Push notifications.
     pub struct Push {
-        /// Seconds for which the disconnected session of a device with push can be resumed. Its contacts see it as online
-        /// meanwhile. If 0, it gets the same time as other sessions.
+        /// Seconds for which the disconnected session of a device with push can be resumed. If 0, it gets the same time as
+        /// other sessions.
         #[option(range(0..=30 * 86_400))]
         pub resume_seconds: u32 = 72 * 3_600,
         /// A connected device is woken if it has not acknowledged a stanza for this many seconds.
