@@ -6,6 +6,7 @@ mod bucket;
 mod check;
 mod commands;
 mod holders;
+mod removal;
 
 use std::time::{Duration, Instant};
 
@@ -299,11 +300,11 @@ async fn old_files_make_room_and_all_go_with_their_account() -> Result<()> {
         ensure!(browser.get(&urls[1], "").await?.status == 200);
         bench.until_files(3).await?;
 
-        // This file has never been downloaded when the account is removed.
+        // This file has never been downloaded when the account is erased.
         let unknown = slot(&mut anna, "a.txt", 1, "").await?;
         ensure!(browser.put(&unknown.put, b"x").await? / 100 == 2);
-        let remove = ["user", "remove", "anna@localhost"].map(str::to_owned);
-        bench.server.command(&remove, "").await?;
+        let erase = ["user", "erase", "anna@localhost"].map(str::to_owned);
+        bench.server.command(&erase, "").await?;
         ensure!(browser.get(&last.get, "").await?.status == 404);
         bench.until_files(0).await?;
         let database = bench.database()?;

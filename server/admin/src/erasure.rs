@@ -11,6 +11,7 @@
 //! An entry does not contain the erased address, but only a salt and the *digest* (hash) of the address with that salt. To find
 //! the accounts that entries refer to, the digest of every existing account has to be computed.
 
+mod files;
 pub mod list;
 pub(crate) mod lookup;
 
@@ -22,6 +23,7 @@ use std::time::Duration;
 use eider_config::{Config, ConfigWatch};
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges, Change, Mark};
+use eider_core::account::clients::log_out_for_erasure;
 use eider_muc::Rooms;
 use eider_storage::{AccountId, Cause, ErasedRooms, Storage, Timestamp};
 use eider_xmpp::error::ErrorType;
@@ -30,6 +32,7 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 pub use self::lookup::erased_at;
+use crate::operations::components;
 use crate::operations::retraction::{Retracted, Retraction};
 use crate::protocol::Failure;
 
@@ -103,6 +106,7 @@ impl Eraser {
                 .ok_or_else(crate::commands::not_running)?;
             let sender = BareJid::parse(&account.jid())
                 .map_err(|error| Failure::usage(error.to_string()))?;
+            log_out_for_erasure(&*self.storage, account).await?;
             // Disable the account first, so that it sends nothing more. It still exists, so an interrupted erasure can find it
             // again.
             self.change(config, account, Change::Enable(false)).await?;
@@ -116,6 +120,8 @@ impl Eraser {
             // Retract the messages without a reason, and also remove the sender from their tombstones.
             messages = retraction.run(None, true).await?;
         }
+        // This comes before the sessions are closed, so that each device learns of the erasure when it reconnects.
+        log_out_for_erasure(&*self.storage, account).await?;
         // Leftovers are deleted before the account as well as after it, because removing the account is what purges deleted words
         // from SQLite's search index.
         self.delete_leftovers(account).await?;
@@ -129,9 +135,10 @@ impl Eraser {
             };
             databases.erase(&account.jid(), rooms).await?;
         }
-        // The hooks that the account has added still record its address as their creator.
+        // The hooks and components that the account has added still record its address as their creator.
         let hooks = &self.changes.sessions.hooks;
         hooks.forget_creator(&*self.storage, &account.jid()).await?;
+        components::forget_creator(&*self.storage, &account.jid()).await?;
         Ok((existed, messages))
     }
 
@@ -141,6 +148,9 @@ impl Eraser {
     async fn delete_leftovers(&self, account: &Account) -> Result<(), Failure> {
         self.storage
             .erasure_forget(&account.jid(), Cause::Request)
+            .await?;
+        self.storage
+            .upload_end_kept(&account.jid(), Timestamp(i64::MAX), Cause::Request)
             .await?;
         while self.storage.sweep(Timestamp::default()).await? > 0 {}
         Ok(())
@@ -190,6 +200,7 @@ impl Eraser {
                 "erased an account again that a restore had brought back"
             );
         }
+        files::end_kept_of_erased(&*self.storage).await?;
         for entry in &due {
             self.storage.erasure_finish(entry).await?;
         }

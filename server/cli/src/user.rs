@@ -57,10 +57,11 @@ pub enum User {
         #[arg(long, value_name = "DURATION", value_parser = crate::parse_duration)]
         valid_for: Option<Duration>,
     },
-    /// Remove an account with its roster, archive and files, and the rooms and pubsub nodes that only it could use
+    /// Remove an account with its roster and archive, and the rooms and pubsub nodes that only it could use
     ///
     /// Members-only rooms without another member, and nodes without another owner or publisher, are deleted. Other users'
-    /// archives, other rooms and nodes, and abuse reports keep what the account sent to them.
+    /// archives, other rooms and nodes, and abuse reports keep what the account sent to them. Its sent files stay too, until
+    /// `eider user erase`.
     Remove {
         #[command(flatten)]
         accounts: Accounts,

@@ -43,6 +43,8 @@ pub enum OfAccount {
     Swept(&'static str),
     /// They outlast a removal. A generated statement deletes them when the account is erased.
     Erased(Rows),
+    /// They can outlast a removal. An erasure makes them expire, and maintenance deletes them with their files.
+    Expired(Rows),
     /// The code in the named source file edits the rows that mention the account.
     InCode(&'static str),
     /// They outlast an erasure, for this reason. The manual must list them.
@@ -119,7 +121,6 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("cluster_heartbeat"),
     MetaKey::of_server("cluster_pins"),
     MetaKey::of_server("compact_archive"),
-    MetaKey::of_server("components"),
     MetaKey::of_server("copied_from"),
     MetaKey::of_server("damage"),
     MetaKey::of_server("decoy_key"),
@@ -144,6 +145,11 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("uploads_store"),
     MetaKey::of_server("writer_barrier"),
     MetaKey::of_server("written"),
+    MetaKey {
+        name: "components",
+        account: &[InCode("admin/src/operations/components/stored.rs")],
+        host: OfHost::Nothing,
+    },
     MetaKey {
         name: "first_account",
         account: &[InCode("storage/src/erasures.rs")],

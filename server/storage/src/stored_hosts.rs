@@ -91,6 +91,8 @@ pub trait StoredHosts: Sql {
         // Triggers derive this table from the accounts, so it is not among the declared ones.
         let counter = "DELETE FROM host_size WHERE host IN (SELECT host FROM host_size WHERE host = $1 AND accounts = 0 LIMIT $2)";
         texts.push(counter.to_owned());
+        let kept = "SELECT id FROM upload WHERE host = $1 AND former_owner IS NOT NULL LIMIT $2";
+        texts.push(format!("{} id IN ({kept})", crate::uploads::END_KEPT));
         let transaction =
             Transaction::of(texts.into_iter().map(|sql| statement!(sql, host, limit)));
         self.transact(transaction.for_maintenance()).await

@@ -90,6 +90,10 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("account", "missing_keys", "0"),
     ("account", "source_admin", "0"),
     ("account", "policy_exempt", "0"),
+    ("account", "source_password_at", "NULL"),
+    ("account", "logins_ended_at", "NULL"),
+    ("account", "retired_credentials", "NULL"),
+    ("account", "absent_since", "NULL"),
     ("api_token", "can_pause", "0"),
     ("archive", "unpacked_size", "NULL"),
     ("archive", "words", "NULL"),
@@ -110,6 +114,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("invitation", "creator_account", "NULL"),
     ("invitation", "creator_token", "NULL"),
     ("invitation", "room", "NULL"),
+    ("upload", "former_owner", "NULL"),
 ];
 
 /// The SELECT list for a table that has only the given columns, as in an older schema. `bytes` is the engine's binary type.

@@ -2,6 +2,9 @@
 //!
 //! A file is deleted by making it expire at the time 0; maintenance deletes its content later. The operator can choose that an
 //! account which exceeds its quota has its oldest message and ephemeral files deleted in this way: they are *evicted*.
+//!
+//! A trigger makes an account's files expire with it, unless they are *kept*: their `former_owner` has its address. Account ids are
+//! never reused, so a kept file belongs to no account. Only an erasure finds it by that address.
 
 use async_trait::async_trait;
 
@@ -126,6 +129,38 @@ pub trait Uploads: Sql {
         Ok(self.execute(statement!(sql, id, now)).await? > 0)
     }
 
+    /// Decides whether an account's files outlast its removal. With its bare JID as `former_owner`, all but its profile files are
+    /// kept. With `None`, none is.
+    async fn upload_keep(
+        &self,
+        account: AccountId,
+        former_owner: Option<&str>,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE upload SET former_owner = $2 WHERE account = $1 AND purpose <> 1 AND expires_at > 0";
+        let query = statement!(sql, account, former_owner);
+        self.execute(query).await.map(drop)
+    }
+
+    /// The addresses that have kept files, in order after `after`, at most `limit`.
+    async fn upload_former_owners(&self, after: &str, limit: u32) -> Result<Vec<String>, Error> {
+        let sql = "SELECT DISTINCT former_owner FROM upload WHERE former_owner > $1 ORDER BY former_owner LIMIT $2";
+        let query = statement!(sql, after, limit);
+        let rows = self.select_as(Workload::Slow, query).await?;
+        rows.all(|row| row.get(0))
+    }
+
+    /// Makes the kept files of this bare JID expire that were created by `until`.
+    async fn upload_end_kept(
+        &self,
+        former_owner: &str,
+        until: Timestamp,
+        _cause: Cause,
+    ) -> Result<(), Error> {
+        let sql = format!("{END_KEPT} former_owner = $1 AND made_at <= $2");
+        let end = Transaction::of([statement!(sql, former_owner, until)]);
+        self.transact(end.for_maintenance()).await.map(drop)
+    }
+
     /// Whether a deleted file has to stay because a message of an open report has it. If the file's account is gone, only that
     /// account's own messages count, so that its erasure, which deletes them, ends the file too.
     async fn upload_is_reported(&self, id: &str) -> Result<bool, Error> {
@@ -222,9 +257,25 @@ pub trait Uploads: Sql {
         except: &[String],
     ) -> Result<(), Error>;
 
+    /// Whether the row of this slot was deleted within a day of its creation, for example with its account.
+    async fn upload_is_withdrawn(&self, id: &str) -> Result<bool, Error> {
+        let query = statement!("SELECT 1 FROM upload_withdrawn WHERE id = $1", id);
+        Ok(!self.select(query).await?.is_empty())
+    }
+
+    /// Forgets the withdrawn slots that were created before this time.
+    async fn upload_forget_withdrawn(&self, made_before: Timestamp) -> Result<(), Error> {
+        let sql = "DELETE FROM upload_withdrawn WHERE made_at < $1";
+        self.execute(statement!(sql, made_before)).await.map(drop)
+    }
+
     /// The ids with this prefix, each with the time at which its file was stored.
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error>;
 }
+
+/// The start of a statement that makes kept files expire. A condition follows. A file that was purged stays so.
+pub(crate) const END_KEPT: &str = "UPDATE upload SET former_owner = NULL,
+    expires_at = CASE WHEN expires_at < 0 THEN expires_at ELSE 0 END WHERE";
 
 /// 24 hours in microseconds.
 pub(crate) const DAY: i64 = 24 * 60 * 60 * 1_000_000;

@@ -238,6 +238,11 @@ impl Registration {
         session: &Arc<SessionHandle>,
         account: Account,
     ) -> Answer {
+        // An administrator's removal that has failed may have marked her files to be kept.
+        if let Some(id) = session.account {
+            let unmarked = self.parts.storage.upload_keep(id, None).await;
+            unmarked.map_err(|error| storage_error(&error))?;
+        }
         self.apply(request, account, Change::Remove).await?;
         tracing::info!(account = %session.bare, "account removed by its user");
         let (changes, own) = (self.parts.changes.clone(), session.full.clone());

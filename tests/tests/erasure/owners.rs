@@ -6,9 +6,9 @@
 //! key-value table `meta`.
 //!
 //! A table has an `OfAccount` for each kind of row that concerns an account. A *removal* (`user remove`) deletes the rows that
-//! are declared `Removed`, `Deleted` or `Swept`; these differ only in which code deletes them, and how soon. `Erased` rows remain
-//! until an *erasure* (`user erase`), and `Kept` rows remain even then. `InCode` means that a feature's own code edits the rows
-//! that mention the account, which is not checked here.
+//! are declared `Removed`, `Deleted` or `Swept`; these differ only in which code deletes them, and how soon. `Erased` and
+//! `Expired` rows remain until an *erasure* (`user erase`), and `Kept` rows remain even then. `InCode` means that a feature's own
+//! code edits the rows that mention the account, which is not checked here.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -59,7 +59,10 @@ fn accounts(database: &Database) -> Result<Vec<Account>> {
 /// How to select the declared rows, if the declaration says so. `Deleted` and `Swept` name the column with the account's id.
 fn rows_of(declared: OfAccount) -> Option<Rows> {
     match declared {
-        OfAccount::Removed(rows) | OfAccount::Erased(rows) | OfAccount::Kept(rows, _) => Some(rows),
+        OfAccount::Removed(rows)
+        | OfAccount::Erased(rows)
+        | OfAccount::Expired(rows)
+        | OfAccount::Kept(rows, _) => Some(rows),
         OfAccount::Deleted(column) | OfAccount::Swept(column) => Some(Rows::Id(column)),
         OfAccount::InCode(_) => None,
     }
@@ -117,7 +120,7 @@ pub(super) async fn until_deleted(
         for (table, declared) in of_accounts() {
             let must_go = match declared {
                 OfAccount::Removed(_) | OfAccount::Deleted(_) | OfAccount::Swept(_) => true,
-                OfAccount::Erased(_) => is_erased,
+                OfAccount::Erased(_) | OfAccount::Expired(_) => is_erased,
                 OfAccount::InCode(_) | OfAccount::Kept(..) => false,
             };
             if let Some(rows) = rows_of(declared).filter(|_| must_go)

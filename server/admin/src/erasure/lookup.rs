@@ -39,7 +39,7 @@ pub fn erased_at<'a>(
     Box::pin(async move {
         let erased = ErasedAccounts::load(storage).await;
         let erased = erased.map_err(|failure| changes::Error::Failed(failure.what))?;
-        Ok(erased.entries(account).map(|one| one.last_at).max())
+        Ok(erased.last_at(account))
     })
 }
 
@@ -73,6 +73,11 @@ impl ErasedAccounts {
     fn entries(&self, account: &str) -> impl Iterator<Item = &Erased> {
         let salts = self.salts.iter();
         salts.filter_map(move |salt| self.erasures.get(&list::digest(salt, account)))
+    }
+
+    /// When an account with this bare JID was last erased.
+    pub(super) fn last_at(&self, account: &str) -> Option<Timestamp> {
+        self.entries(account).map(|one| one.last_at).max()
     }
 
     /// Whether an account with this bare JID was erased.

@@ -49,7 +49,7 @@ inputs! {
         pub password: Password,
     }
 
-    /// Removes an account with its data, and returns the number of sessions closed.
+    /// Removes an account with its data, but not its sent messages and files, and returns the number of sessions closed.
     pub struct UserRemove {
         /// The account's bare JID.
         pub account: String,
@@ -238,7 +238,10 @@ impl Operation for UserRemove {
         .ad_hoc()
         .title("Remove account")
         .success("The account was removed.")
-        .warning("Its contacts, messages and files are deleted. This cannot be undone.");
+        .warning(
+            "Its contacts, profile and own message archive are deleted. The messages and files that it has sent stay with \
+             their recipients. This cannot be undone.",
+        );
     concerns!(account);
 
     fn audit(&self) -> Value {
@@ -263,6 +266,11 @@ impl Operation for UserRemove {
             );
         }
         let owned = rooms_owned_alone(context, &account).await;
+        // Other people keep its messages, so they keep their files too.
+        let (storage, host, name) = (context.storage(), &account.host, &account.localpart);
+        if let Some(id) = storage.account_id(host, name).await? {
+            storage.upload_keep(id, Some(&account.jid())).await?;
+        }
         count += apply(context, &account, Change::Remove).await?.count;
         let rooms = former_rooms(context, owned).await;
         Ok(RemovedAccount { count, rooms })
@@ -388,6 +396,7 @@ impl UserList {
             limited_after: at(&self.limited_after)?,
             source: self.source.as_deref().map(parse_source).transpose()?,
             source_admin: false,
+            own_password: None,
             disabled_by: self
                 .disabled_by
                 .as_deref()

@@ -2,7 +2,7 @@
 //!
 //! `key` is the number of columns in the primary key. `account` selects the rows that concern an account. When it is removed, a
 //! foreign key, a trigger or the feature's code deletes the `Removed` rows, and a generated statement the `Deleted` ones.
-//! `Erased` rows stay until the account is also erased, and `Kept` rows even then, for the given reason.
+//! `Erased` and `Expired` rows stay until the account is also erased, and `Kept` rows even then, for the given reason.
 //!
 //! `host` says how the rows of an erased host are deleted: with its accounts or other data (`WithOwner`), by the host's name in a
 //! `Column`, or `ByCode` in the named file. `export` says whether `eider export` writes the rows, or why not.
@@ -10,7 +10,7 @@
 use super::ColumnType::{Bytes, Integer, Text};
 use super::{Table, admin, archive, pubsub, rooms};
 use crate::owners::Export::{No, Yes};
-use crate::owners::OfAccount::{Deleted, Erased, Kept, Removed};
+use crate::owners::OfAccount::{Deleted, Erased, Expired, Kept, Removed};
 use crate::owners::OfHost::{ByCode, Column, Nothing, Stays, WithOwner};
 use crate::owners::Rows::{Address, Id, Where};
 use crate::owners::{
@@ -83,6 +83,13 @@ pub const TABLES: &[Table] = &[
             ("source_admin", Integer),
             // 1 if no default contact policy applies to it.
             ("policy_exempt", Integer),
+            // The latest change of its password that its source has shown, and the latest one that has ended its logins.
+            ("source_password_at", Integer),
+            ("logins_ended_at", Integer),
+            // A copy of the keys that it had when a source took it over.
+            ("retired_credentials", Bytes),
+            // Since when a source without permanent ids has not known its name.
+            ("absent_since", Integer),
         ],
     },
     // For the spam limits: the non-contacts that an account without full trust has written to.
@@ -261,6 +268,7 @@ pub const TABLES: &[Table] = &[
         ],
     },
     admin::API_TOKEN,
+    admin::REVOCATION,
     admin::CONSOLE_LOGOUT,
     admin::AUDIT_ENTRY,
     // Invitations and password reset links. `id` is a hash of the token. `account` is the inviter, or the account whose password
@@ -328,6 +336,7 @@ pub const TABLES: &[Table] = &[
     archive::OWNER,
     archive::MESSAGE,
     archive::ARCHIVE,
+    archive::DELETED_TEXT,
     archive::WORDS,
     archive::TEXT,
     archive::RESEND_KEY,
@@ -364,6 +373,27 @@ pub const TABLES: &[Table] = &[
             ("keys_fingerprint", Integer),
             ("token_expiry", Integer),
             ("previous_expiry", Integer),
+        ],
+    },
+    // The clients that were logged out, or whose account was erased. `id` is a hash, and the other columns are as in `client`.
+    Table {
+        name: "client_logout",
+        key: 1,
+        account: &[Kept(
+            Id("account"),
+            "its devices have yet to delete their data",
+        )],
+        host: Stays("the rows name nobody, and expire"),
+        export: No(FOR_THIS_SERVER),
+        columns: &[
+            ("id", Text),
+            ("account", Integer),
+            ("first_seen", Integer),
+            ("keys_fingerprint", Integer),
+            ("token_expiry", Integer),
+            ("previous_expiry", Integer),
+            ("logged_out_at", Integer),
+            ("refuses_password", Integer),
         ],
     },
     admin::ABUSE_REPORT,
@@ -443,8 +473,8 @@ pub const TABLES: &[Table] = &[
     Table {
         name: "upload",
         key: 1,
-        account: &[Removed(Id("account"))],
-        host: WithOwner,
+        account: &[Expired(Id("account"))],
+        host: ByCode("storage/src/stored_hosts.rs"),
         export: Yes,
         columns: &[
             ("id", Text),
@@ -457,6 +487,7 @@ pub const TABLES: &[Table] = &[
             ("made_at", Integer),
             ("stored_at", Integer),
             ("expires_at", Integer),
+            ("former_owner", Text),
         ],
     },
 ];

@@ -190,6 +190,56 @@ pub async fn files_go_with_their_account(bench: &mut Bench) {
     assert!(s.upload_get("c").await.unwrap().is_some());
 }
 
+pub async fn kept_files_outlast_their_account(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (alice, bob) = (account(s, "alice").await, account(s, "bob").await);
+    let carol = account(s, "carol").await;
+    let profile = Upload {
+        purpose: UploadPurpose::Profile,
+        ..file(alice, "profile", 1, 0)
+    };
+    reserve_and_store(s, &profile).await;
+    for (owner, id, second) in [
+        (alice, "a1", 0),
+        (alice, "a2", 5),
+        (bob, "b", 0),
+        (carol, "c", 0),
+    ] {
+        reserve_and_store(s, &file(owner, id, 1, second)).await;
+    }
+    for (owner, jid) in [
+        (alice, "alice@example.org"),
+        (bob, "bob@example.org"),
+        (carol, "carol@example.org"),
+    ] {
+        s.upload_keep(owner, Some(jid)).await.unwrap();
+    }
+    s.upload_keep(carol, None).await.unwrap();
+    for owner in [alice, bob, carol] {
+        assert!(s.account_remove(owner, &[], Cause::Request).await.unwrap());
+    }
+    let ended = async || {
+        let mut ids = s.upload_ended(at_second(9), 9).await.unwrap();
+        ids.sort();
+        ids
+    };
+    assert_eq!(ended().await, ["c", "profile"]);
+    let owners = s.upload_former_owners("", 9).await.unwrap();
+    assert_eq!(owners, ["alice@example.org", "bob@example.org"]);
+    let rest = s.upload_former_owners(&owners[0], 9).await.unwrap();
+    assert_eq!(rest, ["bob@example.org"]);
+
+    let end = s.upload_end_kept("alice@example.org", at_second(1), Cause::Request);
+    end.await.unwrap();
+    assert_eq!(ended().await, ["a1", "c", "profile"]);
+
+    for (host, count) in [("other.example", 3), ("example.org", 5)] {
+        while s.host_erase_step(host, 1, Cause::Request).await.unwrap() > 0 {}
+        assert_eq!(ended().await.len(), count);
+    }
+    assert!(s.upload_former_owners("", 9).await.unwrap().is_empty());
+}
+
 pub async fn files_are_listed_and_expired(bench: &mut Bench) {
     let s = &bench.storage;
     let (alice, eve) = (account(s, "alice").await, account(s, "eve").await);
@@ -336,14 +386,17 @@ pub async fn the_oldest_files_are_evicted(bench: &mut Bench) {
 }
 
 /// Whether each call leaves the file `alices` alone when `eve` makes it.
-pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 3] {
+pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 4] {
     let listed = s.upload_list(eve, None, at_second(0), 9).await.unwrap();
     let expired = s
         .upload_expire(eve, "alices", at_second(0), Cause::Request)
         .await
         .unwrap();
     let largest = s.upload_largest(eve, at_second(0), 9).await.unwrap();
+    s.upload_keep(eve, Some("eve@example.org")).await.unwrap();
+    let kept = s.upload_former_owners("", 9).await.unwrap();
     [
+        ("upload_keep", kept.is_empty()),
         ("upload_largest", largest.0.is_empty()),
         ("upload_list", listed.is_empty()),
         ("upload_expire", !expired),

@@ -1,0 +1,111 @@
+INSERT INTO meta (key, value) VALUES ('schema/49/usable_from', CAST('47' AS BLOB)) ON CONFLICT DO NOTHING;
+
+-- The bare JID of a removed account whose sent files stay. An erasure finds them by it.
+ALTER TABLE upload ADD COLUMN former_owner TEXT;
+CREATE INDEX upload_former_owner ON upload (former_owner) WHERE former_owner IS NOT NULL;
+
+DROP TRIGGER upload_of_removed;
+CREATE TRIGGER upload_of_removed AFTER DELETE ON account BEGIN
+    DELETE FROM upload WHERE account = old.id AND stored_at IS NULL;
+    UPDATE upload SET expires_at = 0 WHERE account = old.id AND former_owner IS NULL;
+END;
+
+-- The latest change of its password that an account's source has shown, and the latest one that has ended its logins.
+ALTER TABLE account ADD COLUMN source_password_at INTEGER;
+ALTER TABLE account ADD COLUMN logins_ended_at INTEGER;
+-- The keys that it had when a source took it over. They are refused while `credentials` equals this copy, so a new password ends
+-- that in every version.
+ALTER TABLE account ADD COLUMN retired_credentials BLOB;
+-- Since when a source without permanent ids has not known its name.
+ALTER TABLE account ADD COLUMN absent_since INTEGER;
+
+-- What is needed to recognise a client that was logged out. It outlasts the account, whose erasure the client has yet to learn of.
+CREATE TABLE client_logout (
+    id TEXT PRIMARY KEY,
+    account INTEGER NOT NULL,
+    first_seen INTEGER NOT NULL,
+    keys_fingerprint INTEGER NOT NULL,
+    token_expiry INTEGER,
+    previous_expiry INTEGER,
+    logged_out_at INTEGER NOT NULL,
+    refuses_password INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX client_logout_account ON client_logout (account);
+CREATE INDEX client_logout_time ON client_logout (logged_out_at);
+
+-- The text that a row of `archive` had before a user deleted it, on hosts that keep it for administrators.
+CREATE TABLE deleted_text (
+    account INTEGER NOT NULL REFERENCES account (id) ON DELETE CASCADE,
+    pos INTEGER NOT NULL,
+    bytes BLOB NOT NULL,
+    words TEXT NOT NULL,
+    PRIMARY KEY (account, pos)
+) STRICT;
+
+-- How far the messages of a deleted chat have been replaced with tombstones. It is derived from the marks in `private_xml`.
+CREATE TABLE deleted_chat (
+    account INTEGER NOT NULL REFERENCES account (id) ON DELETE CASCADE,
+    peer TEXT NOT NULL,
+    up_to INTEGER NOT NULL,
+    done_up_to INTEGER NOT NULL,
+    PRIMARY KEY (account, peer)
+) STRICT;
+
+CREATE INDEX deleted_chat_due ON deleted_chat (account, peer) WHERE done_up_to < up_to;
+
+-- When the access of an account or an API token last changed. Triggers maintain it, so it stays complete while 0.6.0 runs.
+CREATE TABLE revocation (
+    subject TEXT PRIMARY KEY,
+    at INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX revocation_time ON revocation (at, subject);
+
+CREATE TRIGGER revocation_of_changed AFTER UPDATE OF disabled, credentials, device_passwords ON account
+WHEN (old.disabled, old.credentials, old.device_passwords) <> (new.disabled, new.credentials, new.device_passwords) BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'account ' || old.id || ' ' || old.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_removed AFTER DELETE ON account BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'account ' || old.id || ' ' || old.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_client AFTER DELETE ON client BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'account ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = old.account ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_login_token AFTER UPDATE OF token_expiry ON client
+WHEN old.token_expiry IS NOT NULL AND new.token_expiry IS NULL BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'account ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = old.account ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_push AFTER DELETE ON push_registration BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'account ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = old.account ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_token AFTER DELETE ON api_token BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'token ' || old.id, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.
+CREATE TABLE upload_withdrawn (
+    id TEXT PRIMARY KEY,
+    made_at INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+CREATE TRIGGER upload_withdrawn AFTER DELETE ON upload WHEN old.made_at > (unixepoch() - 86400) * 1000000 BEGIN
+    INSERT INTO upload_withdrawn (id, made_at) VALUES (old.id, old.made_at) ON CONFLICT DO NOTHING;
+END;

@@ -1,0 +1,76 @@
+//! A removal by an administrator keeps an account's sent files. An erasure, or the user's own deletion, deletes them.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use eider_tests::scripts::client::Client;
+
+use super::bench::{Bench, Browser, FileLocation, TIMEOUT, log_in, slot};
+use crate::commands::{pages, run};
+
+const REMOVE: &str = "user remove anna@localhost";
+
+async fn upload(browser: &Browser, client: &mut Client) -> Result<String> {
+    let slot = slot(client, "a.txt", 3, "").await?;
+    browser.exchange(&slot, b"abc").await?;
+    Ok(slot.get)
+}
+
+async fn next_holder(bench: &Bench) -> Result<Client> {
+    let names = ["anna".to_owned()];
+    bench.server.add_accounts(&names, "pencil").await?;
+    log_in(&bench.server, "anna").await
+}
+
+#[tokio::test]
+async fn sent_files_stay_until_an_erasure() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
+    let server = &bench.server;
+    let sent = upload(&browser, &mut anna).await?;
+    run(server, REMOVE, "").await?;
+    ensure!(browser.get(&sent, "").await?.status == 200);
+
+    // The next holder of the name neither has the file, nor deletes it with her own account.
+    let mut next = next_holder(&bench).await?;
+    ensure!(pages(server, "upload list anna@localhost", "id", "id")?.is_empty());
+    let own = upload(&browser, &mut next).await?;
+    let deletion = "<iq type='set' id='d'><query xmlns='jabber:iq:register'><remove/></query></iq>";
+    next.send(deletion.as_bytes()).await?;
+    next.until(|node| node.attr("id") == Some("d")).await?;
+    ensure!(browser.get(&own, "").await?.status == 404);
+    ensure!(browser.get(&sent, "").await?.status == 200);
+
+    run(server, "user erase anna@localhost", "").await?;
+    ensure!(browser.get(&sent, "").await?.status == 404);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_start_repeats_the_erasure_of_kept_files() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
+    let erased = upload(&browser, &mut anna).await?;
+    run(&bench.server, REMOVE, "").await?;
+    // The previous release leaves the row as it is, and a restore brings it back.
+    let set_owner = |bench: &Bench, owner: &str| -> Result<usize> {
+        let sql = "UPDATE upload SET former_owner = ?1";
+        Ok(bench.database()?.execute(sql, [owner])?)
+    };
+    bench.server.terminate()?;
+    set_owner(&bench, "unknown@localhost")?;
+    run(&bench.server, "user erase anna@localhost", "").await?;
+    bench.server.run()?;
+    let later = upload(&browser, &mut next_holder(&bench).await?).await?;
+    run(&bench.server, REMOVE, "").await?;
+    ensure!(browser.get(&erased, "").await?.status == 200);
+
+    bench.server.terminate()?;
+    set_owner(&bench, "anna@localhost")?;
+    bench.server.run()?;
+    let began = Instant::now();
+    while browser.get(&erased, "").await?.status != 404 {
+        ensure!(began.elapsed() < TIMEOUT, "the file is still served");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    ensure!(browser.get(&later, "").await?.status == 200);
+    Ok(())
+}
