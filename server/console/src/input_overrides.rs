@@ -94,12 +94,30 @@ fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
             input.is_hidden = visit.query.get("enabled") == Some("false");
             input.is_advanced = true;
         }
+        "room_messages" => {
+            input.help =
+                "If you keep them, others still see them under the account's name.".to_owned();
+            input.kind = Kind::Choice(room_message_choices(is_limited));
+        }
         "body" => input.label = "Message".to_owned(),
         _ if operation == MessageSend::NAME => input.is_advanced = !input.is_required,
         "withdraw_messages" => input.is_advanced = true,
         "member" => input.is_hidden = !input.is_required && !visit.in_cluster(),
         _ => {}
     }
+}
+
+/// What an erasure can do with room messages. Only an administrator of the whole server may erase them on all hosts.
+fn room_message_choices(is_limited: bool) -> Vec<(String, String)> {
+    let mut choices = vec![
+        ("", "Keep them"),
+        ("host", "Erase them in this host's rooms"),
+    ];
+    if !is_limited {
+        choices.push(("all", "Erase them in the rooms of all hosts"));
+    }
+    let owned = |(value, label): (&str, &str)| (value.to_owned(), label.to_owned());
+    choices.into_iter().map(owned).collect()
 }
 
 /// The scopes that the caller has, and so can give to a token or a login link.

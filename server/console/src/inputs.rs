@@ -19,7 +19,7 @@ pub enum Kind {
     Password,
     Integer,
     Boolean,
-    /// One of these values, each with its label.
+    /// One of these values, each with its label. An empty value labels the default.
     Choice(Vec<(String, String)>),
     /// A number of seconds, chosen from [`DURATIONS`].
     Duration,
@@ -97,7 +97,8 @@ impl Input {
                 .map(|seconds| (seconds.to_string(), format::duration(seconds.into())))
                 .to_vec(),
         };
-        let default = (!self.is_required).then(|| pair("", "Default"));
+        let has_default = choices.iter().any(|(value, _)| value.is_empty());
+        let default = (!self.is_required && !has_default).then(|| pair("", "Default"));
         field.select(default.into_iter().chain(choices).collect())
     }
 

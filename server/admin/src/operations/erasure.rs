@@ -68,7 +68,11 @@ impl Operation for UserErase {
         .on(Placement::Keeper)
         .needs(Needs::Database)
         .title("Erase account")
-        .warning("Its contacts, messages and files are deleted. Not even a backup can undo this.");
+        .warning(
+            "Its contacts, profile, own message archive and files are deleted. Not even a backup can undo this. \
+             These stay: its messages in other people's direct chats, and all copies on other servers and on devices. \
+             Unless you erase its room messages too, these stay as well, under its name.",
+        );
     audit!(account, room_messages);
 
     fn concerns(&self) -> Vec<&str> {
@@ -95,6 +99,8 @@ impl Operation for UserErase {
         let (mut gone, mut remains) = (Vec::new(), Vec::new());
         if existed {
             gone.extend(DELETED_DATA.map(str::to_owned));
+        } else {
+            gone.push("any sent files that were kept at its removal".to_owned());
         }
         match scope {
             None => remains.push("its messages in rooms, with its address".to_owned()),
