@@ -370,6 +370,33 @@ describe("the API", { concurrency: 3 }, () => {
     assert.deepEqual((await bert.sees(anna, "")).elements, [order("1")]);
   });
 
+  test("a photo, a video and a profile picture lose their location", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const bytesOf = (text) => Buffer.from(text, "latin1");
+    const photo = bytesOf("\xff\xd8\xff\xe1\0\x0eExif\0\0Mantua\xff\xd9");
+    const plain = bytesOf("\xff\xd8\xff\xd9");
+    const video = bytesOf("\x1a\x45\xdf\xa3\x80\x12\x54\xc3\x67\x8cnear Mantua.");
+    async function received(text, content, options) {
+      await anna.with(bert).send({ text, ...content }, options);
+      const { url, size } = (await bert.sees(anna, text)).file;
+      const response = await fetch(`http://127.0.0.1:${server.port}${new URL(url).pathname}`);
+      const bytes = Buffer.from(await response.arrayBuffer());
+      assert.equal(size, bytes.length);
+      return bytes;
+    }
+
+    const file = new File([photo], "a.jpg", { type: "image/jpeg" });
+    const attachment = { uri: `data:;base64,${photo.toString("base64")}`, name: "a.JPG" };
+    assert.deepEqual(await received("file", { file }), plain);
+    assert.deepEqual(await received("uri", { attachment }), plain);
+    assert.deepEqual(await received("original", { file }, { keepsMetadata: true }), photo);
+    const clip = await received("video", { file: new File([video], "a.webm") });
+    assert(clip.length === video.length && !clip.includes("Mantua"));
+
+    await anna.chat.people.setProfile({ picture: file });
+    assert.match(anna.sent.join(), new RegExp(`<BINVAL>${plain.toString("base64")}<`));
+  });
+
   test("a file's type, size and dimensions arrive, and survive an edit", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const blob = new Blob(["picture"], { type: "image/png" });
@@ -687,6 +714,31 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => joins(anna, group).length, before + 1);
   });
 
+  test("a membership of unknown origin is joined only when the user agrees", async (t) => {
+    const address = await server.addUser("unrecorded");
+    const group = "unrecorded@conference.localhost";
+    // Like an imported member, a room's creator has no record, no invitation and no bookmark.
+    await plainSession(server, address, (exchange) =>
+      exchange([
+        `<presence to='${group}/x'><x xmlns='http://jabber.org/protocol/muc'/></presence>`,
+        `<iq type='set' id='c' to='${group}'><query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>
+          <field var='muc#roomconfig_persistentroom'><value>1</value></field>
+          <field var='muc#roomconfig_membersonly'><value>1</value></field></x></query></iq>`,
+      ]),
+    );
+    const anna = await deviceOf(t, { server, address });
+    const asked = () => anna.chat.groups.invitations.get().filter((one) => one.group === group);
+    await equals(() => asked().length, 1);
+
+    // The stored question does not count as an invitation after a restart.
+    await anna.chat.close();
+    anna.start();
+    await joinsBackendGroup(anna);
+    assert.deepEqual(joins(anna, group), []);
+    await anna.chat.groups.join(group);
+    await equals(asked, []);
+  });
+
   test("a contact's group is joined unasked, until the user blocks him", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     await bert.chat.people.add(anna.address);
@@ -832,6 +884,9 @@ describe("the API", { concurrency: 3 }, () => {
     await anna.chat.people.setProfile({ name: "Anna Berg" });
     const { name, picture } = await bert.chat.people.profile(anna.address);
     assert.deepEqual([name, await picture.text()], ["Anna Berg", "picture"]);
+    await server.command("user", "add", "stranger@closed.localhost");
+    const stranger = await deviceOf(t, { server, address: "stranger@closed.localhost" });
+    assert.equal((await stranger.chat.people.profile(anna.address)).picture, undefined);
     assert.match(await anna.chat.people.invitationLink(), /^https:\/\/localhost/);
     await anna.say(bert, "buy now");
     await bert.chat.people.report(await bert.sees(anna, "buy now"), "spam");

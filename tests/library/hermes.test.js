@@ -114,6 +114,19 @@ test(
       });
       assert.equal(await download(url), "picture");
     });
+
+    await t.test("a photo loses its location, and a video is uploaded from its URI", async () => {
+      for (const [name, content, expected] of [
+        ["b.webp", "RIFF....WEBPEXIF\x06\0\0\0Mantua", "RIFF....WEBPJUNK\x06\0\0\0\0\0\0\0\0\0"],
+        ["b.mp4", "frames", "frames"],
+      ]) {
+        const path = `${scratch()}/${name}`;
+        writeFileSync(path, content);
+        const attachment = { uri: `file://${path}`, name };
+        await phone.evaluate((content) => app.send(content), { text: name, attachment });
+        assert.equal(await download((await bert.sees(anna, name)).file.url), expected);
+      }
+    });
     assert.deepEqual(phone.errors, []);
 
     await t.test("an exception fails the message, and does not hold up the next one", async () => {

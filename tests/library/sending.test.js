@@ -1,10 +1,10 @@
-// What the web client does to files before it sends them. It needs neither a browser nor a server.
+// What the library and the web client do to files before they send them. This needs neither a browser nor a server.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { jpegWithoutMetadata } from "../../web/chat/composer/jpeg.js";
 import { mayContainPhotos, statesLocation } from "../../web/chat/composer/location.js";
 import { takeShare } from "../../web/chat/composer/share.js";
-import { videoWithoutMetadata } from "../../web/chat/composer/videos.js";
+import { photoWithoutLocation } from "../../web/client/src/metadata/photos.js";
+import { videoWithoutMetadata } from "../../web/client/src/metadata/videos.js";
 
 const PLACE = "+52.5200+013.4050/";
 const GPS_POINTER = "\x88\x25\0\x04\0\0\0\x01";
@@ -123,35 +123,85 @@ test("WebM loses its tags, also if its length is unknown", async () => {
   assert.equal(await textOf(result), video(`\xec\x01\0\0\0${words(9)}${"\0".repeat(9)}`));
 });
 
-describe("JPEG without a canvas", () => {
+function cleanedPhoto(text) {
+  const original = new Uint8Array(bytesOf(text));
+  const result = photoWithoutLocation(original);
+  assert.deepEqual(Buffer.from(original), bytesOf(text));
+  return result && Buffer.from(result).toString("latin1");
+}
+
+describe("other photos", () => {
+  /** EXIF data with a GPS directory between two other entries. The directory has a value of its own, and one outside. */
+  function exif(isLittle) {
+    const ordered = (text) => (isLittle ? [...text].reverse().join("") : text);
+    const short = (number) => ordered(words(number).slice(2));
+    const long = (number) => ordered(words(number));
+    const entry = (tag, type, count, value) => short(tag) + short(type) + long(count) + value;
+    const start = (isLittle ? "II" : "MM") + short(42) + long(8);
+    const [first, last] = [entry(0x112, 3, 1, "turn"), entry(0xc612, 1, 4, "last") + long(0)];
+    const gps = short(2) + entry(1, 2, 2, "N\0\0\0") + entry(2, 5, 1, long(80)) + long(0);
+    return [
+      start + short(3) + first + entry(0x8825, 4, 1, long(50)) + last + gps + "latitude",
+      start + short(2) + first + last + last.slice(4) + "\0".repeat(38),
+    ];
+  }
+
+  for (const [format, around] of Object.entries({
+    TIFF: (data) => `${data}picture`,
+    HEIC: (data) => `${words(12)}ftypheicII*\0 is no header here, Exif\0\0${data}picture`,
+    "a truncated JPEG": (data) => `\xff\xd8\xff\xe1\xff\xffExif\0\0${data}`,
+  })) {
+    test(`${format} loses its GPS data, and nothing moves`, () => {
+      for (const [before, after] of [exif(true), exif(false)])
+        assert.equal(cleanedPhoto(around(before)), around(after));
+    });
+  }
+
+  test("coordinates in XMP are blanked", () => {
+    const photo = (one, other) =>
+      `${words(12)}ftypavif<x exif:GPSLatitude="${one}"><exif:GPSLongitude>${other}</exif:GPSLongitude>`;
+    assert.equal(cleanedPhoto(photo("52,31.2N", "13,24E")), photo("        ", "      "));
+  });
+
+  test("PNG loses EXIF and XMP, and keeps other texts", () => {
+    const chunk = (type, content) => `${words(content.length)}${type}${content}hash`;
+    const png = (extras) =>
+      `\x89PNG\r\n\x1a\n${chunk("tEXt", "Title")}${extras}${chunk("IEND", "")}`;
+    const texts = chunk("iTXt", "XML:com.adobe.xmp") + chunk("zTXt", "Raw profile type exif");
+    assert.equal(cleanedPhoto(png(chunk("eXIf", PLACE) + texts)), png(""));
+  });
+
+  test("WebP loses EXIF and XMP, and no longer announces them", () => {
+    const webp = (flags, name, content) =>
+      `RIFF....WEBPVP8X\x01\0\0\0${flags}\0${name}\x04\0\0\0${content}`;
+    for (const name of ["EXIF", "XMP "])
+      assert.equal(cleanedPhoto(webp("\x0e", name, "Rome")), webp("\x02", "JUNK", "\0\0\0\0"));
+  });
+
+  test("other files are not recognised", () => {
+    for (const text of ["", "\xff\xd8", "GIF89a", `text ${exif(true)[0]}`])
+      assert.equal(cleanedPhoto(text), undefined);
+  });
+});
+
+describe("JPEG", () => {
   const segment = (code, content) => `\xff${code}${words(content.length + 2).slice(2)}${content}`;
   const exif = (entry) => segment("\xe1", `Exif\0\0${entry}${GPS_POINTER}Mantua`);
   const colours = segment("\xe2", "ICC_PROFILE\0");
   // A table between two scans can have the bytes that otherwise end the picture.
   const scans = `${segment("\xda", "1")}a\xff\0b\xff\xd0c${segment("\xc4", "\xff\xd9")}d\xff\xd9`;
-  const cleaned = (text) => textOf(jpegWithoutMetadata(new Uint8Array(bytesOf(text))));
 
-  test("only the picture and its colours remain", async () => {
+  test("only the picture and its colours remain", () => {
     const extras = exif("") + segment("\xed", "Photoshop 3.0") + segment("\xfe", "");
     const photo = `\xff\xd8${extras}${colours}${scans}motion${PLACE}`;
-    assert.equal(await cleaned(photo), `\xff\xd8${colours}${scans}`);
+    assert.equal(cleanedPhoto(photo), `\xff\xd8${colours}${scans}`);
   });
 
-  test("it stays upright", async () => {
+  test("it stays upright", () => {
     const turned = "\x01\x12\0\x03\0\0\0\x01\0\x06";
     const expected = segment("\xe1", `Exif\0\0MM\0*${words(8)}\0\x01${turned}\0\0${words(0)}`);
     for (const entry of [turned, "\x12\x01\x03\0\x01\0\0\0\x06\0"])
-      assert.equal(await cleaned(`\xff\xd8${exif(entry)}${scans}`), `\xff\xd8${expected}${scans}`);
-  });
-
-  test("a damaged one is an error", () => {
-    for (const text of [
-      "",
-      "\x89PNG\xff\xd9",
-      `\xff\xd8${exif("").slice(0, 9)}`,
-      "\xff\xd8\xff\xe1",
-    ])
-      assert.throws(() => jpegWithoutMetadata(new Uint8Array(bytesOf(text))));
+      assert.equal(cleanedPhoto(`\xff\xd8${exif(entry)}${scans}`), `\xff\xd8${expected}${scans}`);
   });
 });
 

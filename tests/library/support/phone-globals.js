@@ -64,8 +64,13 @@ Object.assign(globalThis, {
   /** The Blob of a local file is only a reference to it. */
   fetch: (uri) =>
     new Promise((resolve) => {
-      const end = (size) => resolve({ status: 200, blob: () => Promise.resolve({ uri, size }) });
-      host("measure", register({ end }), uri);
+      const end = (bytes) =>
+        resolve({
+          status: 200,
+          blob: () => Promise.resolve({ uri, size: bytes.length }),
+          arrayBuffer: () => Promise.resolve(new Uint8Array(bytes).buffer),
+        });
+      host("read", register({ end }), uri);
     }),
 
   AbortController: class {

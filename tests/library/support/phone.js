@@ -96,7 +96,7 @@ export class Phone {
     },
     send: (id, frame) => this.#sockets.get(id).send(frame),
     close: (id) => this.#sockets.get(id).terminate(),
-    measure: (id, uri) => this.#dispatch(id, "end", readFileSync(new URL(uri)).length),
+    read: (id, uri) => this.#dispatch(id, "end", [...readFileSync(new URL(uri))]),
     request: async (id, method, url, headers, content) => {
       const body = Array.isArray(content) ? Buffer.from(content) : readFileSync(new URL(content));
       this.#dispatch(id, "end", (await fetch(url, { method, headers, body })).status);

@@ -1,13 +1,13 @@
 // The files that the user has chosen for each chat. They stay until they are sent, or the page is closed.
 
+import { videoWithoutMetadata } from '../../client/src/metadata/videos.js';
 import { mediaOf } from '../messages/media.js';
 import { liveValue } from '../state/live.js';
 import { client, perAddress } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { fill, sizeText, texts } from '../texts/texts.js';
 import { mayContainPhotos, statesLocation } from './location.js';
-import { hasMetadata, isPhoto, preparePhoto } from './photos.js';
-import { videoWithoutMetadata } from './videos.js';
+import { hasMetadata, isPhoto, preparePhoto, withoutLocation } from './photos.js';
 
 /** @import { FileInfo } from '../../client/api.js' */
 
@@ -65,8 +65,12 @@ async function preparePicture(file) {
     try {
         return await preparePhoto(file);
     } catch {
-        const warning = (await hasMetadata(file)) ? 'locationKept' : undefined;
-        return { name: file.name, blob: file, warning };
+        const original = { name: file.name, blob: file };
+        if (!(await hasMetadata(file))) return original;
+        return withoutLocation(file).then(
+            (blob) => ({ ...original, blob, original }),
+            () => ({ ...original, warning: 'locationKept' }),
+        );
     }
 }
 

@@ -57,8 +57,9 @@ function useContent({ address, timeline, onShowNewest }) {
     /** @param {Content & {attachment?: Chosen}} content */
     async function queue(content) {
         const { attachment } = content;
+        // The tray has removed the metadata already, unless the user wants the originals.
         const queued = conversation
-            .send(content, SEND_OPTIONS)
+            .send(content, { ...SEND_OPTIONS, keepsMetadata: true })
             .then((key) => attachment && keepOutgoingPhoto(key, attachment));
         if (await attempt(queued)) return;
         if (content.text) setDraft(content.text);

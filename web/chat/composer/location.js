@@ -1,6 +1,8 @@
 // Looks for signs that a file states where it was taken.
 /* eslint-disable no-control-regex -- The patterns describe binary formats. */
 
+import { textAt } from '../../client/src/metadata/videos.js';
+
 /** EXIF's pointer to the GPS data in both byte orders, which also occurs in RAW files and in documents with photos. */
 const GPS_POINTER = /[\x88ˆ]%\0[\x04\r]\0\0\0\x01|%[\x88ˆ][\x04\r]\0\x01\0\0\0/;
 /** The names in XMP, QuickTime, Canon's RAW files and dashcam videos, and coordinates as in ISO 6709. */
@@ -11,13 +13,6 @@ const ARCHIVE = /\.(7z|rar|tar\.\w+|tgz)$/i;
 const ZIP_ENTRY = /PK\x01\x02[^]{42}[^\0]{1,1000}?\.(dng|hei[cf]|jpe?g|mov|mp4)/i;
 const CHUNK_BYTES = 4_000_000;
 const OVERLAP_BYTES = 100;
-
-/** One character for each byte. Browsers decode 0x80 to 0x9F as Windows-1252 does. @param {BufferSource} bytes */
-export const asText = (bytes) => new TextDecoder('latin1').decode(bytes);
-
-/** @param {Blob} blob @param {number} start @param {number} [end] */
-export const textAt = async (blob, start, end) =>
-    asText(await blob.slice(start, end).arrayBuffer());
 
 /** It cannot see into compressed parts. @param {Blob} blob */
 export async function statesLocation(blob) {

@@ -1,7 +1,7 @@
 // Makes a photo fit for a screen, and removes its metadata, which can tell where it was taken.
 
+import { photoWithoutLocation } from '../../client/src/metadata/photos.js';
 import { decodePicture, encodePicture, newCanvas } from '../ui/pictures.js';
-import { jpegWithoutMetadata } from './jpeg.js';
 
 /** @import { Chosen } from './attachments.js' */
 
@@ -20,21 +20,11 @@ export const isPhoto = (file) => PHOTO.test(file.name) || file.type === 'image/j
 /** @param {File} file */
 export const hasMetadata = async (file) => METADATA.test(await file.text());
 
-/** Blanks the EXIF and XMP chunks, because drawing would keep only the first frame. @param {File} file */
-async function animatedWebpWithoutMetadata(file) {
-    const bytes = new Uint8Array(await file.arrayBuffer());
-    const view = new DataView(bytes.buffer);
-    for (let start = 12; start + 8 < bytes.length;) {
-        const name = String.fromCharCode(...bytes.subarray(start, start + 4));
-        const size = view.getUint32(start + 4, true);
-        // These two flags announce the chunks.
-        if (name === 'VP8X') bytes[start + 8] &= ~0b1100;
-        if (name === 'EXIF' || name === 'XMP ') {
-            bytes.fill(0, start + 8, start + 8 + size).set(new TextEncoder().encode('JUNK'), start);
-        }
-        start += 8 + size + (size % 2);
-    }
-    return new Blob([bytes], { type: 'image/webp' });
+/** For a photo that is not drawn. Fails if the library does not know its format. @param {File} file */
+export async function withoutLocation(file) {
+    const bytes = photoWithoutLocation(new Uint8Array(await file.arrayBuffer()));
+    if (!bytes) throw new Error('The format is unknown.');
+    return new Blob([bytes], { type: file.type });
 }
 
 /** @param {CanvasRenderingContext2D} context */
@@ -74,14 +64,13 @@ export async function preparePhoto(file) {
     const isShownEverywhere = /\.(gif|jpe?g|png|webp)$/i.test(file.name);
 
     if (header.startsWith('GIF8')) return original;
+    // Drawing would keep only the first frame.
     if (isAnimated && header.startsWith('RIFF'))
-        return { ...original, blob: await animatedWebpWithoutMetadata(file) };
+        return { ...original, blob: await withoutLocation(file) };
     if ((isAnimated || isSmall) && isShownEverywhere && !(await hasMetadata(file))) return original;
     try {
         return { ...(await redraw(image, file)), original };
-    } catch (error) {
-        if (file.type !== 'image/jpeg') throw error;
-        const bytes = new Uint8Array(await file.arrayBuffer());
-        return { ...original, blob: jpegWithoutMetadata(bytes), original };
+    } catch {
+        return { ...original, blob: await withoutLocation(file), original };
     }
 }

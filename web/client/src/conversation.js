@@ -115,6 +115,7 @@ export class Conversation {
             mentions: mentions?.map((mention) => this.#mention(mention)),
             elements,
             ...attachment,
+            keepsMetadata: options.keepsMetadata || undefined,
         };
         return this.#submit([payload], options, blob);
     }

@@ -44,7 +44,13 @@ export function randomId() {
 }
 
 /** One character for each byte, as `btoa` needs it. @param {Uint8Array} bytes */
-export const binary = (bytes) => Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
+export function binary(bytes) {
+    let text = '';
+    // A call takes only so many arguments.
+    for (let at = 0; at < bytes.length; at += 8192)
+        text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+    return text;
+}
 
 /** @param {string} text One character for each byte. */
 export function fromBinary(text) {

@@ -19,6 +19,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {FileInfo} [file] Without a `uri` or a `url`, its bytes are stored separately.
  * @property {string} [uri] Where the device has the file.
  * @property {string} [url] The uploaded file.
+ * @property {boolean} [keepsMetadata] The file is uploaded unchanged.
  * @property {{id: string, to?: string, text: string, isEncrypted?: boolean}} [reply]
  * @property {readonly XmlElement[]} [elements]
  * @property {Mention[]} [mentions]

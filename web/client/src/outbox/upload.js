@@ -4,6 +4,8 @@ import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
 import { ChatError, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
+import { photoWithoutLocation } from '../metadata/photos.js';
+import { videoWithoutMetadata } from '../metadata/videos.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -22,6 +24,7 @@ import * as ns from '../protocol/ns.js';
 
 /** XEP-0363 §5 allows no others. */
 const HEADERS = ['authorization', 'cookie', 'expires'];
+const PHOTO = /^image\/|\.(avif|dng|hei[cf]|jfif|jpe?g|png|tiff?|webp)$/i;
 const STALL_MS = 60_000;
 /** Well within the time after which another tab takes over. */
 const HEARTBEAT_MS = 5000;
@@ -54,7 +57,9 @@ export async function upload(session, connection, outbox, entry) {
     try {
         const body = await (entry.isForwarded
             ? copyOf(session, connection, entry)
-            : bodyOf(session, entry));
+            : bodyOf(session, entry).then((own) =>
+                  entry.keepsMetadata ? own : withoutLocation(own),
+              ));
         const uploaded = body
             ? await transfer(session, connection, outbox, entry, body, beat)
             : { url: entry.uri };
@@ -239,7 +244,7 @@ async function download({ options, services }, connection, uri) {
  * @param {Entry} entry
  * @returns {Promise<Transfer['body']>}
  */
-async function bodyOf(session, { id, uri }) {
+async function bodyOf(session, { id, uri, file }) {
     if (!uri) {
         const bytes = await session.storage.file(id);
         if (!bytes) throw new ChatError('upload-failed', 'The file is no longer in the store.');
@@ -249,9 +254,25 @@ async function bodyOf(session, { id, uri }) {
         const response = await fetch(uri);
         // A local file can have the status 0.
         if (response.status >= 400) throw new Error(`status ${response.status}`);
-        return await response.blob();
+        // Only a photo is read into memory, where its location can be removed.
+        const isPhoto = PHOTO.test(file?.type ?? '') || PHOTO.test(file?.name ?? '');
+        return isPhoto ? new Uint8Array(await response.arrayBuffer()) : await response.blob();
     } catch (error) {
         throw new ChatError('upload-failed', `The file cannot be read from its uri: ${error}`);
+    }
+}
+
+/** @param {Transfer['body']} body @returns {Promise<Transfer['body']>} */
+async function withoutLocation(body) {
+    const photo = !('size' in body) && photoWithoutLocation(body);
+    if (photo) return photo;
+    try {
+        const blob = 'size' in body ? body : new Blob([body]);
+        const video = await videoWithoutMetadata(blob);
+        return video === blob ? body : video;
+    } catch {
+        // The video is damaged, or this is React Native, which cannot read or make a Blob.
+        return body;
     }
 }
 

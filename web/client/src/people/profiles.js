@@ -4,6 +4,7 @@
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal, invalid } from '../errors.js';
 import { Signal } from '../live.js';
+import { photoWithoutLocation } from '../metadata/photos.js';
 import { binary } from '../platform.js';
 import { bare, domainOf } from '../protocol/address.js';
 import { itemsOf, pubsub } from '../protocol/items.js';
@@ -105,8 +106,13 @@ export class Profiles {
         if (picture) {
             if (!PICTURE_TYPE.test(picture.type))
                 throw invalid('A picture must be PNG, JPEG, GIF or WebP.');
-            const data = btoa(binary(new Uint8Array(await picture.arrayBuffer())));
-            changed.push(xml('PHOTO', {}, xml('TYPE', {}, picture.type), xml('BINVAL', {}, data)));
+            const bytes = new Uint8Array(await picture.arrayBuffer());
+            const data = btoa(binary(photoWithoutLocation(bytes) ?? bytes));
+            const photo = xml('PHOTO', {}, xml('TYPE', {}, picture.type), xml('BINVAL', {}, data));
+            // Otherwise anybody who knows the user's address could see it.
+            if (address === this.#session.account)
+                photo.append(xml('restricted', { xmlns: ns.EIDER_PHOTO }));
+            changed.push(photo);
         }
         const kept = (await this.#card(address))
             ?.getChildElements()

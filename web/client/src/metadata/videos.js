@@ -1,6 +1,6 @@
 // Removes the metadata from a video without encoding it again. Parts are overwritten, so all offsets stay valid.
 
-import { asText, textAt } from './location.js';
+import { PHOTO_BRAND } from './photos.js';
 
 /**
  * @typedef {{start: number, end: number, prefix?: Iterable<number>}} Blank A range that becomes `prefix`, followed by zeros.
@@ -8,8 +8,6 @@ import { asText, textAt } from './location.js';
  */
 
 const VIDEO = /\.(3gp|avi|flv|m2ts|m4v|mov|mp4|mpe?g|mts|ogv|wmv)$/i;
-/** HEIF, AVIF and Canon's RAW files are made of boxes too, but need their `meta`. */
-const PHOTO_BRAND = /^.{4}ftyp(avi[fs]|crx |hei[cmsx]|hev[cx]|mif1|msf1)/s;
 /** Old QuickTime files have no `ftyp`. The zero of the size tells them from a text. */
 const FIRST_BOX = /^\0.{3}(ftyp|free|mdat|moov|skip|wide)/s;
 /** Cameras invent boxes for their data, so these two levels keep only what a player needs. */
@@ -26,6 +24,13 @@ const SEGMENT = 0x18538067;
 const TAGS = 0x1254c367;
 /** The id of an EBML element that means nothing, and the first byte of a size that takes eight. */
 const VOID = [0xec, 1];
+
+/** One character for each byte. Browsers decode 0x80 to 0x9F as Windows-1252 does. @param {BufferSource} bytes */
+const asText = (bytes) => new TextDecoder('latin1').decode(bytes);
+
+/** @param {Blob} blob @param {number} start @param {number} [end] */
+export const textAt = async (blob, start, end) =>
+    asText(await blob.slice(start, end).arrayBuffer());
 
 /** @param {Blob} blob @param {number} start @param {number} end */
 const viewAt = async (blob, start, end) => new DataView(await blob.slice(start, end).arrayBuffer());
@@ -177,17 +182,18 @@ function overwrite(blob, blanks) {
 
 /**
  * Returns the file itself if there is nothing to remove, or it is no video. Fails for a video that it cannot read.
- * @param {File} file
+ * @param {Blob & {name?: string}} file
  */
 export async function videoWithoutMetadata(file) {
     const header = await viewAt(file, 0, HEADER_BYTES);
     const text = asText(header.buffer);
     /** @type {Blank[]} */
     let blanks = [];
+    // Some photos are made of boxes too, but need their `meta`.
     if (FIRST_BOX.test(text) && !PHOTO_BRAND.test(text)) blanks = await blanksInBoxes(file);
     else if (text.length > 4 && header.getUint32(0) === EBML_HEADER)
         blanks = await blanksInElements(file);
-    else if (VIDEO.test(file.name)) throw new Error('The format is unknown.');
+    else if (VIDEO.test(file.name ?? '')) throw new Error('The format is unknown.');
 
     if (blanks.length > PARTS_MAX) throw new Error('The video has too many parts.');
     return blanks.length > 0 ? overwrite(file, blanks) : file;
