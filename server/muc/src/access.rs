@@ -66,7 +66,7 @@ impl From<Refusal> for StanzaError {
 /// The part of a room's history that a user can read, if she may read at all.
 pub(crate) enum History {
     All,
-    /// The messages since she became a member or subscriber.
+    /// The messages since she became a member or subscriber, or since the room was opened to her.
     After(Position),
     Hidden,
 }
@@ -146,14 +146,26 @@ impl Access<'_> {
         Err(Refusal::NoPublicLog)
     }
 
-    /// Applies the room's `hidehistory` setting.
-    pub(crate) fn history(self, user: &BareJid) -> History {
-        if !self.config.hides_history {
+    /// Decides which earlier messages a user gets, once [`Access::read`] has admitted her. This applies the setting `hidehistory`
+    /// and the room's private past (`private_past.rs`). `is_inside` is true for occupants and subscribers.
+    pub(crate) fn history(self, user: &BareJid, is_inside: bool) -> History {
+        let config = self.config;
+        if !config.hides_history && self.affiliations.of(user) >= Affiliation::Member {
             return History::All;
         }
-        self.affiliations
-            .start_of(user)
-            .map_or(History::Hidden, History::After)
+        let start = self.affiliations.start_of(user);
+        if config.hides_history && (config.members_only || !config.open_history) {
+            return start.map_or(History::Hidden, History::After);
+        }
+
+        // `None` hides nothing, and is less than any position.
+        let opened = config.past.private_up_to.map(Position);
+        let hidden = match start {
+            Some(_) => opened.min(start),
+            None if is_inside => opened,
+            None => opened.max(config.past.unlogged_up_to.map(Position)),
+        };
+        hidden.map_or(History::All, History::After)
     }
 
     /// Checks the ban lists and the owners' contact policies. The outer error means that an account cannot be read.
@@ -288,7 +300,7 @@ pub fn readable_after<'a>(
                 && access
                     .may_read(accounts, config, user, is_subscribed)
                     .await?;
-            let after = match access.history(user) {
+            let after = match access.history(user, is_subscribed) {
                 History::All if may_read => Some(Position::default()),
                 History::After(start) if may_read => Some(start),
                 _ => None,

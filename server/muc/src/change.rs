@@ -111,11 +111,19 @@ struct Removal {
 
 impl Room {
     /// Completes a change before it is stored: ends the subscriptions and reserved nicknames of unaffiliated users who could no
-    /// longer join, and records mutes, who has begun new memberships, and at which archive position.
+    /// longer join, and records mutes, who has begun new memberships, and at which archive position these begin or the room
+    /// is opened.
     pub(crate) fn complete(&self, change: &mut Change, update: &mut Update) {
+        let last = Position(self.live_position().position);
         let (config, ranks) = match update {
             Update::RankChanges(ranks) => (&self.config, ranks),
-            Update::Config(config, ranks) => (&**config, ranks),
+            Update::Config(config, ranks) => {
+                config.keep_past_private(&self.config, last);
+                if let Change::Set(Some(settings), _) = change {
+                    *settings = config.stored(self.subject.as_ref());
+                }
+                (&**config, ranks)
+            }
             _ => return,
         };
         self.affiliations
@@ -127,7 +135,7 @@ impl Room {
         }
         for new in &mut ranks.affiliations {
             let before = self.affiliations.row(&new.jid);
-            new.set_positions(before.as_ref(), Position(self.live_position().position));
+            new.set_positions(before.as_ref(), last);
         }
         if let Change::Set(_, rows) = change {
             // The database must get the same completed rows that will be applied in memory.
@@ -142,6 +150,9 @@ impl Room {
             Update::RankChanges(ranks) => self.apply_ranks(ranks, NO_LONGER_MEMBER, out),
             Update::Config(config, ranks) => {
                 let before = std::mem::replace(&mut self.config, *config);
+                if self.config.opens(&before) {
+                    self.history.note_start();
+                }
                 // Occupant ids change whenever an unlocked room starts or stops showing real JIDs.
                 let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
                 if has_new_ids {
@@ -162,6 +173,7 @@ impl Room {
             }
             Update::Subject(reflected, delayed, _) => {
                 self.subject = Some(delayed);
+                self.config.past.has_private_subject = false;
                 out.broadcast(reflected);
             }
             Update::Destroyed { destroy, by } => {
@@ -259,6 +271,10 @@ impl Room {
         let visible: HashSet<&str> = visible.map(|occupant| occupant.account.as_str()).collect();
         let mut unannounced = Vec::new();
         for new in changes {
+            let took_part = (self.affiliations.row(&new.jid)).is_some_and(|old| old.takes_part());
+            if new.takes_part() && !took_part {
+                self.history.note_start();
+            }
             let before = self.affiliations.own(&new.jid);
             let was_muted = self
                 .affiliations

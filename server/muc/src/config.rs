@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use self::roles::{PrivateSenders, Roles};
 use crate::hats::Hat;
+use crate::private_past::PrivatePast;
 use crate::slow_mode;
 
 /// Maximum length of a field's value.
@@ -83,6 +84,12 @@ pub struct RoomConfig {
     /// value, because older cluster members and repeated imports compare the JSON.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hides_history: bool,
+    /// Whether `hides_history` spares the messages since the room was opened, for as long as it is not members-only.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub open_history: bool,
+    /// Not a setting: [`RoomConfig::keep_past_private`] derives it from the changes of the settings.
+    #[serde(skip_serializing_if = "PrivatePast::is_empty")]
+    pub past: PrivatePast,
     /// MUC/Sub: whether users may subscribe, if the host allows it. `Clone::clone` omits the field when it is true.
     #[serde(skip_serializing_if = "Clone::clone")]
     pub open_subscriptions: bool,
@@ -135,6 +142,8 @@ impl Default for RoomConfig {
             hats: Vec::new(),
             avatars: Vec::new(),
             hides_history: false,
+            open_history: false,
+            past: PrivatePast::default(),
             open_subscriptions: true,
             retention_days: 0,
             announces_members: false,
@@ -161,6 +170,7 @@ const WHOIS: &str = "muc#roomconfig_whois";
 const MAX_USERS: &str = "muc#roomconfig_maxusers";
 const HISTORY: &str = "muc#maxhistoryfetch";
 const RETENTION: &str = "x-muc#roomconfig_retentiondays";
+pub const HIDE_HISTORY: &str = "x-muc#roomconfig_hidehistory";
 const ADMINS: &str = entrants::ADMINS_FIELD;
 const OWNERS: &str = entrants::OWNERS_FIELD;
 const PRIVATE: &str = "muc#roomconfig_allowpm";
@@ -193,7 +203,7 @@ const TEXTS: [Text; 4] = [
     }),
 ];
 
-const SWITCHES: [Switch; 14] = [
+const SWITCHES: [Switch; 15] = [
     (
         "muc#roomconfig_enablelogging",
         "Public log: if the room is open, anyone may read its archive without joining",
@@ -248,9 +258,14 @@ const SWITCHES: [Switch; 14] = [
         |c| &mut c.forwards_mentions,
     ),
     (
-        "x-muc#roomconfig_hidehistory",
+        HIDE_HISTORY,
         "Members see only the messages sent after they were added",
         |c| &mut c.hides_history,
+    ),
+    (
+        "x-muc#roomconfig_openhistory",
+        "Even then, while the room is open, everybody sees the messages since it was opened",
+        |c| &mut c.open_history,
     ),
     (
         "x-muc#roomconfig_announcemembers",
@@ -296,7 +311,7 @@ impl RoomConfig {
             && self.public_log
             && !self.members_only
             && self.password.is_none()
-            && !self.hides_history
+            && !self.hides_history_from_outsiders()
     }
 
     /// The configuration form with the current values.

@@ -16,6 +16,7 @@ use std::time::Duration;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::step::Step;
 use eider_xep::archive::Senders;
+use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Kind;
 use tokio::sync::oneshot;
 
@@ -109,8 +110,8 @@ impl Task {
                 sender,
                 is_archived,
             } => {
-                // A message that is not archived is sent at once, unless it would overtake others that await their commit.
-                if !is_archived && self.committing.is_empty() {
+                // A transient message is sent at once, unless it would overtake others that await their commit.
+                if !is_archived && !hints::is_kept(&stanza) && self.committing.is_empty() {
                     return self.broadcast_unstored(stanza, &sender);
                 }
                 let nothing = Redaction::default();
@@ -155,7 +156,7 @@ impl Task {
     ) {
         if let RoomState::Room(room) = &self.state {
             let (shared, id) = (self.shared.clone(), room.id());
-            let hidden = room.hidden_up_to(&input.from.bare);
+            let hidden = room.hidden_up_to(&input.from.bare, room.is_inside(&input));
             let work = async move { shared.read_archive(&input, id, senders, hidden).await };
             spawn_job(work, done);
         }

@@ -1,36 +1,43 @@
-//! Hides the messages from before a user became a member or subscriber, in rooms that are configured so.
+//! Applies `Access::history` to what a loaded room sends: its archive, the history on joining, and the subject.
 
-use eider_storage::Position;
+use eider_storage::{Position, Timestamp};
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::stanza_id;
+use eider_xmpp::payload::muc::{Affiliation, HistoryWanted};
 use eider_xmpp::stanza::Stanza;
 
 use crate::access::History;
+use crate::history::Place;
 use crate::room::Room;
 
 impl Room {
-    /// The position up to which the archive is hidden from an account. All of it is hidden from those who take no part.
-    pub(crate) fn hidden_up_to(&self, account: &BareJid) -> Option<Position> {
-        match self.access().history(account) {
+    /// The position up to which the archive is hidden from an account. `is_inside` is true for occupants and subscribers.
+    pub(crate) fn hidden_up_to(&self, account: &BareJid, is_inside: bool) -> Option<Position> {
+        match self.access().history(account, is_inside) {
             History::All => None,
             History::After(start) => Some(start),
             History::Hidden => Some(Position(self.live_position().position)),
         }
     }
 
-    /// Removes the messages that are hidden from an account from the history that it gets on joining.
+    /// The history that an account gets on joining.
     pub(crate) fn visible_history(
         &self,
         account: &BareJid,
-        mut history: Vec<Stanza>,
+        wanted: &HistoryWanted,
+        now: Timestamp,
     ) -> Vec<Stanza> {
-        if let Some(hidden) = self.hidden_up_to(account) {
-            // Imported messages and those that were not archived have no position to compare, and are left out.
-            history.retain(|message| {
-                let id = stanza_id::id_by(message, self.jid.as_str());
-                id.and_then(|id| self.ids.messages.decode(self.id, &id)) > Some(hidden.0)
-            });
-        }
-        history
+        let readable = self.access().history(account, true);
+        self.history
+            .wanted(wanted, now, |place| match (&readable, place) {
+                (History::All, _) | (History::After(_), Place::AfterEveryStart) => true,
+                (History::After(start), Place::Archived(position)) => position > *start,
+                (History::After(_), Place::Unknown) | (History::Hidden, _) => false,
+            })
+    }
+
+    /// Whether an occupant gets the stored subject.
+    pub(crate) fn shows_subject_to(&self, account: &BareJid) -> bool {
+        !self.config.past.has_private_subject
+            || self.affiliations.of(account) >= Affiliation::Member
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use eider_storage::Timestamp;
+use eider_storage::{Position, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -15,8 +15,18 @@ use crate::slow_mode::SlowMode;
 /// Maximum total size of a room's history.
 const BYTES_MAX: usize = 1 << 20;
 
+/// Where a message of the history is, compared with the positions at which people's histories start.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    Archived(Position),
+    /// It has no position, but nobody has begun to take part since, and the room has not been opened.
+    AfterEveryStart,
+    Unknown,
+}
+
 struct Entry {
     at: Timestamp,
+    place: Place,
     /// Includes the `<delay/>`.
     stanza: Stanza,
     /// The number of archive rows from this message up to the next one in the history, such as receipts and reactions.
@@ -62,7 +72,14 @@ impl History {
     }
 
     /// Adds an archived message, and forgets the oldest beyond `max`.
-    pub fn push(&mut self, stanza: &Stanza, room: &BareJid, at: Timestamp, max: usize) {
+    pub fn push(
+        &mut self,
+        stanza: &Stanza,
+        position: Option<Position>,
+        room: &BareJid,
+        at: Timestamp,
+        max: usize,
+    ) {
         if !belongs(stanza) {
             if let Some(newest) = self.entries.back_mut() {
                 newest.rows = (newest.rows + 1).min(ROWS_PER_MESSAGE_MAX);
@@ -72,6 +89,7 @@ impl History {
             self.bytes += stanza.as_bytes().len();
             self.entries.push_back(Entry {
                 at,
+                place: position.map_or(Place::AfterEveryStart, Place::Archived),
                 stanza,
                 rows: 1,
             });
@@ -81,6 +99,15 @@ impl History {
                 break;
             };
             self.bytes -= oldest.stanza.as_bytes().len();
+        }
+    }
+
+    /// Records that somebody's history starts now, after all messages so far.
+    pub fn note_start(&mut self) {
+        for entry in &mut self.entries {
+            if entry.place == Place::AfterEveryStart {
+                entry.place = Place::Unknown;
+            }
         }
     }
 
@@ -118,8 +145,13 @@ impl History {
         }
     }
 
-    /// The newest messages within all of the requested limits, oldest first.
-    pub fn wanted(&self, wanted: &HistoryWanted, now: Timestamp) -> Vec<Stanza> {
+    /// The newest readable messages within all of the requested limits, oldest first.
+    pub fn wanted(
+        &self,
+        wanted: &HistoryWanted,
+        now: Timestamp,
+        is_readable: impl Fn(Place) -> bool,
+    ) -> Vec<Stanza> {
         let since = wanted.since.unwrap_or(i64::MIN);
         let recent = wanted
             .seconds
@@ -129,7 +161,7 @@ impl History {
         let newest = self.entries.iter().rev();
         let newest = newest.take(wanted.max_stanzas.unwrap_or(usize::MAX));
         let mut found: Vec<Stanza> = newest
-            .take_while(|entry| entry.at.0 >= since)
+            .take_while(|entry| entry.at.0 >= since && is_readable(entry.place))
             .map_while(|entry| {
                 let text = String::from_utf8_lossy(entry.stanza.as_bytes());
                 chars_left = chars_left.checked_sub(text.chars().count())?;
@@ -162,7 +194,7 @@ mod tests {
         for n in 0..count {
             let message = format!("<message id='{n}' type='groupchat'><body>{n}</body></message>");
             let stanza = Stanza::parse_stored(message.into()).expect("well-formed");
-            history.push(&stanza, &room, Timestamp(n * SECOND), 5);
+            history.push(&stanza, None, &room, Timestamp(n * SECOND), 5);
         }
         history
     }
@@ -171,7 +203,7 @@ mod tests {
     fn history_respects_every_requested_limit() {
         let history = history_of(9);
         let shown = |wanted: HistoryWanted| {
-            let stanzas = history.wanted(&wanted, Timestamp(9 * SECOND));
+            let stanzas = history.wanted(&wanted, Timestamp(9 * SECOND), |_| true);
             let ids = stanzas.iter().filter_map(Stanza::id);
             ids.map(|id| id.into_owned()).collect::<String>()
         };

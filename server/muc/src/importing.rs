@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use aws_lc_rs::{hmac, rand};
 use eider_base::sealed_ids::KEY_LEN_BYTES;
 use eider_config::Host;
-use eider_storage::{AccountId, Error, RoomSettings, Storage, Timestamp};
+use eider_storage::{AccountId, Error, Position, RoomSettings, Storage, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -24,6 +24,7 @@ use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::creating::initial_config;
 use crate::moderation::tombstone;
 use crate::presence::is_reserved_element;
+use crate::private_past::PrivatePast;
 use crate::room::occupant_id;
 use crate::service::Rooms;
 use crate::task::{Job, Work};
@@ -47,6 +48,7 @@ fn comparable(config: RoomConfig) -> String {
     let config = RoomConfig {
         anonymous_up_to: 0,
         anonymity_changes: 0,
+        past: PrivatePast::default(),
         hats: Vec::new(),
         avatars: Vec::new(),
         data: String::new(),
@@ -110,15 +112,15 @@ pub fn configuration(
     Ok(comparable(submitted.config))
 }
 
-/// The settings with a result of [`configuration`] applied.
-pub fn configured(settings: &RoomSettings, configuration: &str) -> RoomSettings {
+/// The settings with a result of [`configuration`] applied. `last` is the end of the room's archive.
+pub fn configured(settings: &RoomSettings, configuration: &str, last: Position) -> RoomSettings {
     let before = config_of(settings);
     let mut config = RoomConfig {
         anonymous_up_to: before.anonymous_up_to,
         anonymity_changes: before.anonymity_changes,
-        hats: before.hats,
-        avatars: before.avatars,
-        data: before.data,
+        hats: before.hats.clone(),
+        avatars: before.avatars.clone(),
+        data: before.data.clone(),
         ..serde_json::from_str(configuration).unwrap_or_default()
     };
     if before.is_open && config.shows_jids != before.shows_jids {
@@ -126,6 +128,21 @@ pub fn configured(settings: &RoomSettings, configuration: &str) -> RoomSettings 
         config.anonymous_up_to = UNTIL_NEXT_MESSAGE;
         config.anonymity_changes = before.anonymity_changes.wrapping_add(1);
     }
+    config.keep_past_private(&before, last);
+    stored(&config, settings)
+}
+
+/// The private past that a room's settings record.
+pub fn past_of(settings: &RoomSettings) -> PrivatePast {
+    config_of(settings).past
+}
+
+/// The settings of a room that has this private past.
+pub fn with_past(settings: &RoomSettings, past: PrivatePast) -> RoomSettings {
+    let config = RoomConfig {
+        past,
+        ..config_of(settings)
+    };
     stored(&config, settings)
 }
 

@@ -11,6 +11,7 @@ use eider_xmpp::stanza::IqType;
 
 use crate::access::Refusal;
 use crate::affiliation::Entry;
+use crate::config::HIDE_HISTORY;
 use crate::room::{AccountRequest, Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
 
@@ -260,6 +261,9 @@ impl Room {
         ] {
             let value = if is_on { "1" } else { "0" };
             form = form.with(Field::new(var, FieldKind::Boolean).value(value));
+        }
+        if config.hides_history {
+            form = form.with(Field::new(HIDE_HISTORY, FieldKind::Boolean).value("1"));
         }
         let private = Field::new("muc#roomconfig_allowpm", FieldKind::ListSingle);
         form.with(private.value(config.private_messages.as_str()))

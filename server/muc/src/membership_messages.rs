@@ -25,7 +25,9 @@ impl Room {
         // Only in such a room may everybody who reads the messages see the list of members.
         let is_private_group = config.members_only && config.shows_jids && config.is_permanent();
         let is_announced = config.announces_members && is_private_group && self.is_archived();
-        if !is_announced || ranks.affiliations.len() > ROWS_MAX {
+        // The messages would follow the change, and so be the first that outsiders read.
+        let is_opened = matches!(update, Update::Config(new, _) if !new.members_only);
+        if !is_announced || is_opened || ranks.affiliations.len() > ROWS_MAX {
             return Vec::new();
         }
 

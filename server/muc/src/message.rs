@@ -111,10 +111,10 @@ impl Room {
     /// `config.archived` whether the room has enabled its own.
     ///
     /// A room that has disabled its archive still writes messages, because the history for joining clients is read from them, and
-    /// later deletes them (`Task::trim`). Only a room that has enabled its archive on a host that allows none writes nothing. Its
-    /// existing rows stay.
+    /// later deletes them (`Task::trim`). A room writes nothing if it has enabled its archive on a host that has none, or if the
+    /// host forbids storing messages. Its existing rows stay.
     pub(crate) fn may_archive(&self) -> bool {
-        self.limits.archives || !self.config.archived
+        !self.limits.stores_nothing && (self.limits.archives || !self.config.archived)
     }
 
     fn groupchat_message(
@@ -154,7 +154,8 @@ impl Room {
             self.limiter.note_message(&input.from.bare);
         }
         // `is_kept` rejects messages without lasting content, such as chat states, and those whose hints forbid archiving.
-        let to_archive = self.may_archive() && hints::is_kept(&message);
+        let is_forced = self.limits.keeps_everything && hints::is_kept_by_force(&message);
+        let to_archive = self.may_archive() && (is_forced || hints::is_kept(&message));
         if to_archive {
             // If the room has begun to show real JIDs, store the position up to which senders stay anonymous in the archive.
             self.end_anonymous_period(out);
@@ -227,7 +228,9 @@ impl Room {
         }
         let message = self.reflected(speaker, &input.stanza);
         let with_delay = delayed(&message, &self.jid, now);
-        let settings = self.config.stored(Some(&with_delay));
+        let mut config = self.config.clone();
+        config.past.has_private_subject = false;
+        let settings = config.stored(Some(&with_delay));
         let change = Change::Set(Some(settings), Vec::new());
         let update = Update::Subject(message, with_delay, input.clone());
         out.0.push(Effect::Store(change, Box::new(update)));

@@ -1,7 +1,7 @@
 //! Reads a room's settings and occupants for administrative operations, and invites the members that they add.
 
 use eider_base::retry;
-use eider_storage::{AccountId, Error, RoomSettings};
+use eider_storage::{AccountId, Error, RoomSettings, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use crate::config::RoomConfig;
+use crate::invite::ANONYMOUS;
 use crate::operator_commands::{is_setting, short_name};
 use crate::room::{Event, Room};
 use crate::service::Rooms;
@@ -38,6 +39,24 @@ pub fn fields_of(settings: &RoomSettings) -> Vec<Field> {
         }
     }
     fields
+}
+
+/// The names of a service's rooms that have members although anybody can enter, at most `limit`. The database searches the stored
+/// JSON, so that a service with a million private rooms need not send them all. Quotes within a JSON string are escaped, so no
+/// name or description can match.
+///
+/// # Errors
+/// If the database fails.
+pub async fn open_with_members(
+    storage: &dyn Storage,
+    service: &str,
+    limit: u32,
+) -> Result<Vec<String>, Error> {
+    let is_open = br#""members_only":false"#;
+    let has_no_password = br#""password":null"#;
+    storage
+        .room_list_with_members(service, is_open, has_no_password, limit)
+        .await
 }
 
 impl Rooms {
@@ -85,15 +104,17 @@ impl Rooms {
         }))
     }
 
-    /// §7.8.2: sends an invitation from the room. The membership stands even if the invitation is refused.
+    /// §7.8.2: sends an invitation from the room. The membership stands even if the invitation is refused. Without an `inviter`,
+    /// it looks like that of an anonymous user.
     pub fn invite_member<'a>(
         &'a self,
         room: &'a BareJid,
         member: &'a BareJid,
-        inviter: &'a BareJid,
+        inviter: Option<&'a BareJid>,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let invite = Element::new("invite", ns::MUC_USER).with_attr("from", inviter.as_str());
+            let from = inviter.map_or_else(|| format!("{room}/{ANONYMOUS}"), BareJid::to_string);
+            let invite = Element::new("invite", ns::MUC_USER).with_attr("from", from);
             let message = Element::new("message", ns::CLIENT)
                 .with_attr("from", room.as_str())
                 .with_attr("id", eider_xep::pep::token())

@@ -279,13 +279,14 @@ impl Room {
             let retained = self.config.retention_days.saturating_mul(86_400);
             wanted.seconds = Some(wanted.seconds.unwrap_or(u32::MAX).min(retained));
         }
-        let history = self.history.wanted(&wanted, now);
-        let history = self.visible_history(&to.bare, history).into_iter();
+        let history = self.visible_history(&to.bare, &wanted, now).into_iter();
         out.0
             .extend(history.map(|stanza| Effect::Show(to.clone(), stanza)));
         // Sent even if the client blocks its author, because clients wait for the subject.
-        let subject = self.subject.clone();
-        let subject = subject.unwrap_or_else(|| no_subject(&self.jid));
+        let subject = match &self.subject {
+            Some(subject) if self.shows_subject_to(&to.bare) => subject.clone(),
+            _ => no_subject(&self.jid),
+        };
         out.0.push(Effect::Answer(to.clone(), subject));
     }
 

@@ -21,6 +21,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 use smallvec::SmallVec;
 
 use crate::delivery::is_unavailable_presence;
+use crate::message::is_subject;
 use crate::nick;
 use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::room::{Frame, Room};
@@ -297,6 +298,8 @@ impl Room {
         let notes = notes.filter(|note| {
             note.step > since && !note.except.contains(&session) && is_relevant(note)
         });
+        let shows_subject = self.shows_subject_to(&own.account);
+        let notes = notes.filter(|note| shows_subject || !is_subject(&note.forms.with_jid));
         let mut changed = self.changed_since(since);
         // The client's own presence is replayed even if the room does not broadcast the presence of its role.
         changed.retain(|occupant| occupant.jid != own.jid);

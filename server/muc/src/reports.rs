@@ -90,7 +90,7 @@ impl Shared {
         let may_read = access
             .may_read(&self.cache, &server, user, is_inside)
             .await?;
-        let start = match access.history(user) {
+        let start = match access.history(user, is_inside) {
             History::All => Some(i64::MIN),
             History::After(start) => Some(start.0),
             // An occupant gets new messages even if she may read none of the history.

@@ -242,6 +242,10 @@ pub struct HostLimits {
     pub history: u32,
     /// Whether the host allows archives.
     pub archives: bool,
+    /// Whether the host forbids storing messages, even for the history (`archive_force = "off"`).
+    pub stores_nothing: bool,
+    /// Whether the host keeps every message, whatever its sender and the room's owner want (`archive_force = "on"`).
+    pub keeps_everything: bool,
     /// Maximum number of changes (such as joins and invitations) per account and minute.
     pub changes: u32,
     /// Whether the host allows subscriptions (MUC/Sub).
@@ -434,7 +438,7 @@ impl Room {
         out: &mut Effects,
     ) {
         let mut stanza = stanza.clone();
-        if let Some(position) = position {
+        if let Some(position) = position.or_else(|| self.unstored_position(&stanza)) {
             let id = self.ids.messages.encode(self.id, position.0);
             let id = stanza_id::fragment(self.jid.as_str(), &id);
             stanza = stanza.rewrite().append(&id).build();
@@ -443,7 +447,7 @@ impl Room {
         let to_archive = hints::is_kept(&stanza);
         if to_archive {
             let max = self.history_max();
-            self.history.push(&stanza, &self.jid, now, max);
+            self.history.push(&stanza, position, &self.jid, now, max);
         }
         out.reflect(stanza.clone(), position);
         if to_archive {
@@ -458,6 +462,9 @@ impl Room {
 
     /// Maximum number of history messages sent on joining.
     pub fn history_max(&self) -> usize {
+        if self.limits.stores_nothing {
+            return 0;
+        }
         let max = self.config.history_max.unwrap_or(u32::MAX);
         max.min(self.limits.history) as usize
     }
@@ -477,7 +484,8 @@ impl Room {
     pub fn restore_to_history(&mut self, row: &ArchivedRow) {
         let max = self.history_max();
         if let Some(stanza) = self.for_late_delivery(row) {
-            self.history.push(&stanza, &self.jid, row.at, max);
+            self.history
+                .push(&stanza, Some(row.pos), &self.jid, row.at, max);
         }
     }
 

@@ -227,7 +227,6 @@ impl Operation for RoomCreate {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-create")
         .tagged_in("room", "create")
-        .on(Placement::Keeper)
         .needs(Needs::Database)
         .title("Create room")
         .success("The room was created.");
@@ -253,7 +252,7 @@ impl Operation for RoomCreate {
         change
             .affiliations
             .push((owner.clone(), "owner".to_owned()));
-        // This adds the subscriptions to `change`, and returns the host's accounts that become members.
+        // This adds the subscriptions to `change`, and returns the new members to invite.
         let added = members::prepare(context, &room, &[], &mut change, self.subscribe).await?;
         let info = create(context, &room, &owner, &change).await?;
         members::invite(context, &room, &info, &added, Some(&owner)).await;
@@ -282,7 +281,6 @@ impl Operation for RoomSet {
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-set")
         .tagged_in("room", "set")
         .withholding(room_details)
-        .on(Placement::Keeper)
         .needs(Needs::Database)
         .title("Change room")
         .success("The room was changed.");
@@ -643,8 +641,9 @@ pub async fn set(
     {
         let archives = host_of(config, room).archives();
         let stored = changed(found.settings, known, change.clone(), archives).await?;
+        let complete = eider_muc::with_private_past;
         accounts
-            .change_room(config, room, found.id, change, stored)
+            .change_room(config, room, found.id, change, stored, complete)
             .await?;
     }
     // This also reports a room that does not exist.

@@ -2,7 +2,7 @@
 //! her rights there, and has not just invited her. Admins cannot be muted.
 
 use eider_config::Config;
-use eider_storage::{Error, MembershipFilter, RoomAffiliation, RoomFound, Storage};
+use eider_storage::{Error, MembershipFilter, RoomAffiliation, RoomFound, RoomSettings, Storage};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::Affiliation;
 use serde_json::json;
@@ -146,8 +146,10 @@ async fn hand_over_room(
         ..RoomChange::default()
     };
     let stored = (record.settings, vec![row]);
+    // The settings stay as they are, even if somebody has changed them meanwhile.
+    let unchanged = |current: &RoomSettings, _, _| current.clone();
     match changes
-        .change_room(config, room, record.id, change, stored)
+        .change_room(config, room, record.id, change, stored, unchanged)
         .await
     {
         Ok(()) => {

@@ -134,7 +134,9 @@ impl Follower {
         } else {
             live
         };
-        let position = self.position.max(start).min(live);
+        // An imported subscription has no start, so the room's history may begin later for the account.
+        let hidden = room.hidden_up_to(account, true).unwrap_or_default();
+        let position = self.position.max(start).max(hidden.0).min(live);
         // A page that is being read for the old position will be discarded. Clearing `is_behind` makes the caller start a new
         // replay if one is needed.
         if position != self.position {

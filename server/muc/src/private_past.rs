@@ -1,0 +1,83 @@
+//! Records where the archive ended when a room's settings last let more people read, so that its audience never grows backwards.
+//! `Access::history` in `access.rs` decides what that hides from whom.
+
+use eider_storage::{Position, RoomSettings};
+use serde::{Deserialize, Serialize};
+
+use crate::config::RoomConfig;
+
+/// The parts of a room's past that were written for fewer readers than its settings admit now.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PrivatePast {
+    /// The end of the archive when the room was last opened. Messages up to here are not for outsiders.
+    pub private_up_to: Option<i64>,
+    /// The end of the archive when the public log was last turned on. Messages up to here are not part of that log.
+    pub unlogged_up_to: Option<i64>,
+    /// Whether the subject was set before outsiders could enter.
+    pub has_private_subject: bool,
+}
+
+impl PrivatePast {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == PrivatePast::default()
+    }
+}
+
+impl RoomConfig {
+    /// Whether `hidehistory` hides the whole archive from outsiders, even if they may enter.
+    pub(crate) fn hides_history_from_outsiders(&self) -> bool {
+        self.hides_history && !self.open_history
+    }
+
+    /// Whether people may enter who could not under `before`.
+    fn admits_more_than(&self, before: &RoomConfig) -> bool {
+        (before.members_only && !self.members_only)
+            || (before.password.is_some() && self.password.is_none())
+    }
+
+    /// Whether the change from `before` opens the room: outsiders get messages that they did not get before.
+    ///
+    /// A locked room is not opened by its first configuration, because its owner has written for those who will join (§7.9).
+    pub(crate) fn opens(&self, before: &RoomConfig) -> bool {
+        let history_max = |config: &RoomConfig| config.history_max.unwrap_or(u32::MAX);
+        // A room without an archive stores more messages than it sends on joining.
+        let shows_more_stored =
+            !before.archived && (self.archived || history_max(self) > history_max(before));
+        let stops_hiding =
+            before.hides_history_from_outsiders() && !self.hides_history_from_outsiders();
+
+        before.is_open && (self.admits_more_than(before) || shows_more_stored || stops_hiding)
+    }
+
+    /// Takes over the private past of the configuration that this one replaces, and extends it to `last`, the end of the archive,
+    /// if this one lets more people read.
+    pub(crate) fn keep_past_private(&mut self, before: &RoomConfig, last: Position) {
+        self.past = before.past;
+        if self.opens(before) {
+            self.past.private_up_to = Some(last.0);
+            self.past.has_private_subject |= self.admits_more_than(before);
+        }
+        if before.is_open && self.public_log && !before.public_log {
+            self.past.unlogged_up_to = Some(last.0);
+        }
+    }
+}
+
+/// The settings to store in place of `before`, for a change that no loaded room has applied. `last` is the end of the archive.
+pub fn with_private_past(
+    before: &RoomSettings,
+    wanted: RoomSettings,
+    last: Position,
+) -> RoomSettings {
+    let parse = |settings: &RoomSettings| -> RoomConfig {
+        serde_json::from_slice(&settings.config).unwrap_or_default()
+    };
+    let mut config = parse(&wanted);
+    config.keep_past_private(&parse(before), last);
+
+    RoomSettings {
+        subject: wanted.subject,
+        ..config.stored(None)
+    }
+}
