@@ -100,6 +100,8 @@ pub enum Record {
         name: String,
         members: Vec<String>,
         viewers: Viewers,
+        /// The address of its room.
+        room: Option<String>,
     },
     /// An Eider-specific setting of an account or a room, from Eider's own export. The value is JSON.
     Setting {
@@ -211,6 +213,18 @@ pub struct Room {
     pub config: Fields,
     pub subject: Option<Subject>,
     pub created_at: Option<i64>,
+    #[serde(default)]
+    pub past: PrivatePast,
+}
+
+/// What outsiders do not read in a room that was opened. Only Eider's own export has it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct PrivatePast {
+    /// The time of the last message before the room was opened.
+    pub private_until: Option<i64>,
+    /// The time of the last message before its public log was turned on.
+    pub unlogged_until: Option<i64>,
+    pub has_private_subject: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -232,6 +246,9 @@ pub struct Affiliation {
     /// The reserved nick.
     pub nick: Option<String>,
     pub reason: Option<String>,
+    /// The time of the last message before the membership or subscription began. Only Eider's own export has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hidden_until: Option<i64>,
 }
 
 /// Messages are stored in the order of their times, and those with equal times in the order in which they were read.

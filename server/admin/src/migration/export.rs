@@ -4,6 +4,7 @@
 
 mod account;
 mod archive;
+pub(crate) mod boundaries;
 pub(crate) mod directory;
 mod nodes;
 mod output;

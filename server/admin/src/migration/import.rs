@@ -20,6 +20,7 @@ mod pep;
 mod removals;
 mod retractions;
 mod room;
+mod starts;
 mod unwanted;
 
 use eider_import::record::Record;
@@ -177,6 +178,7 @@ async fn store(
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;
+    starts::hold(owner, &batch.records).await?;
     messages::store(owner, batch.pass, messages, outcome).await?;
     // An earlier pass may have stored room messages that have since been retracted on the old server.
     retractions::apply(owner, &batch.records).await?;
@@ -184,6 +186,7 @@ async fn store(
     // `keep`.
     if batch.last {
         removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
+        starts::resolve(owner).await?;
     }
     Ok(())
 }

@@ -101,7 +101,7 @@ impl Reader<'_> {
         let room = Room {
             config: config(&options)?,
             subject: subject(&options),
-            created_at: None,
+            ..Room::default()
         };
         self.emit(&owner, Record::Room(room))?;
         let mut subscribers = self.subscribers(&owner, &format!("{service}/{name}"), &options)?;
@@ -198,6 +198,7 @@ impl Reader<'_> {
                 .nick
                 .or_else(|| non_empty(nick?.values::<1>()[0])),
             reason: reason.and_then(non_empty),
+            hidden_until: None,
         };
         self.emit(room, Record::Affiliation(record))
     }
@@ -210,7 +211,7 @@ fn subscriber(jid: &str, nick: &str, nodes: &Term) -> Affiliation {
         affiliation: "none".to_owned(),
         nodes: Some(nodes.join(" ")),
         nick: non_empty(nick),
-        reason: None,
+        ..Affiliation::default()
     }
 }
 

@@ -87,6 +87,7 @@ impl Reader<'_> {
             config,
             subject: subject(optional(row, "subject")?),
             created_at: time(row, "creationdate")?,
+            ..Room::default()
         };
         self.emit(&owner, Record::Room(room))
     }
@@ -125,8 +126,7 @@ impl Reader<'_> {
                 jid,
                 affiliation: affiliation.to_owned(),
                 nick: nick.clone(),
-                reason: None,
-                nodes: None,
+                ..Affiliation::default()
             };
             self.emit(&owner, Record::Affiliation(record))?;
         }

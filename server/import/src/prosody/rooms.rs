@@ -68,7 +68,7 @@ impl Reader<'_> {
                 nick: setter.and_then(|from| Some(from.split_once('/')?.1.to_owned())),
                 at: time(data.get("subject_time")),
             }),
-            created_at: None,
+            ..Room::default()
         };
         self.sink.record(at.place, &owner, Record::Room(room))?;
 
@@ -95,7 +95,7 @@ impl Reader<'_> {
                 affiliation,
                 nick: detail("reserved_nickname"),
                 reason: detail("reason"),
-                nodes: None,
+                ..Affiliation::default()
             });
             self.sink.record(at.place, &owner, record)?;
         }

@@ -4,7 +4,7 @@ use eider_xmpp::{Element, ns};
 
 use super::document::Document;
 use super::{Reader, fields, optional, required, time, user};
-use crate::record::{Affiliation, Kind, Owner, Record, Room, Subject};
+use crate::record::{Affiliation, Kind, Owner, PrivatePast, Record, Room, Subject};
 use crate::sink::{Error, Place};
 
 impl Reader<'_> {
@@ -23,6 +23,11 @@ impl Reader<'_> {
         let (file, line, depth) = (start.file.to_owned(), start.line, document.depth());
         let mut room = Room {
             created_at: time(tag.attr("created").or(tag.attr("createdAt"))),
+            past: PrivatePast {
+                private_until: boundary(tag, "private-until"),
+                unlogged_until: boundary(tag, "unlogged-until"),
+                has_private_subject: tag.attr("private-subject") == Some("true"),
+            },
             ..Room::default()
         };
         while let Some(child) = document.child()? {
@@ -63,9 +68,16 @@ impl Reader<'_> {
                 nick: optional(&entry, "nick"),
                 reason: optional(&entry, "reason"),
                 nodes: entry.attr("nodes").map(str::to_owned),
+                hidden_until: boundary(&entry, "hidden-until"),
             }))
         })
     }
+}
+
+/// The time up to which messages are hidden. An invalid one hides all of them.
+fn boundary(element: &Element, name: &str) -> Option<i64> {
+    let text = element.attr(name)?;
+    Some(time(Some(text)).unwrap_or(i64::MAX))
 }
 
 /// The element contains the message that set the subject.

@@ -6,6 +6,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::payload::muc::sub::Nodes;
 use eider_xmpp::{datetime, ns};
 
+use super::boundaries::Boundaries;
 use super::output::Output;
 use super::{Error, Export, form, settings};
 
@@ -20,11 +21,15 @@ impl Export {
         affiliations: Vec<RoomAffiliation>,
     ) -> Result<(), Error> {
         let created = datetime::format(room.created_at.0);
-        let attributes = [
+        let storage = self.storage.clone();
+        let mut boundaries = Boundaries::new(&*storage, room.id);
+        let past = private_past(config, &mut boundaries).await?;
+        let mut attributes = vec![
             ("xmlns", ns::EIDER_EXPORT),
             ("jid", jid),
             ("created", created.as_str()),
         ];
+        attributes.extend(past.iter().map(|(name, value)| (*name, value.as_str())));
         out.open("room", &attributes);
         out.element(&configuration(jid, config), ns::EIDER_EXPORT);
         let subject = Some(&room.settings.subject).filter(|subject| !subject.is_empty());
@@ -37,7 +42,8 @@ impl Export {
             .into_iter()
             .filter(|one| one.affiliation != "none" || one.nick.is_some())
         {
-            out.element(&affiliation(one), ns::EIDER_EXPORT);
+            let hidden_until = boundaries.time_of(Some(one.since.0)).await?;
+            out.element(&affiliation(one, hidden_until), ns::EIDER_EXPORT);
             out.drain().await?;
         }
         out.close("affiliations");
@@ -58,6 +64,25 @@ impl Export {
     }
 }
 
+/// The attributes that say what outsiders do not read.
+async fn private_past(
+    config: &RoomConfig,
+    boundaries: &mut Boundaries<'_>,
+) -> Result<Vec<(&'static str, String)>, Error> {
+    let mut attributes = Vec::new();
+    for (name, position) in [
+        ("private-until", config.past.private_up_to),
+        ("unlogged-until", config.past.unlogged_up_to),
+    ] {
+        let until = boundaries.time_of(position).await?;
+        attributes.extend(until.map(|until| (name, datetime::format(until))));
+    }
+    if config.past.has_private_subject {
+        attributes.push(("private-subject", "true".to_owned()));
+    }
+    Ok(attributes)
+}
+
 /// The form of XEP-0045 §10.1.3, without its lists of owners and admins.
 fn configuration(jid: &str, config: &RoomConfig) -> Element {
     const OMITTED: [&str; 3] = [
@@ -72,7 +97,7 @@ fn configuration(jid: &str, config: &RoomConfig) -> Element {
     Element::new("config", ns::EIDER_EXPORT).with_child(form(ns::MUC_ROOM_CONFIG, fields.collect()))
 }
 
-fn affiliation(one: RoomAffiliation) -> Element {
+fn affiliation(one: RoomAffiliation, hidden_until: Option<i64>) -> Element {
     let nodes = one
         .subscription
         .map(|subscription| Vec::from_iter(Nodes(subscription.nodes).uris()).join(" "));
@@ -82,4 +107,5 @@ fn affiliation(one: RoomAffiliation) -> Element {
         .with_attr_opt("nick", one.nick)
         .with_attr_opt("reason", one.reason)
         .with_attr_opt("nodes", nodes)
+        .with_attr_opt("hidden-until", hidden_until.map(datetime::format))
 }

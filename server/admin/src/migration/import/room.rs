@@ -8,10 +8,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use eider_muc::importing;
+use eider_base::clock;
+use eider_muc::{PrivatePast, importing};
 use eider_storage::{
-    AccountId, Error, RoomAffiliation, RoomRecord, RoomSettings, RoomSubscription, Storage,
-    Timestamp,
+    AccountId, Error, Position, RoomAffiliation, RoomFound, RoomRecord, RoomSettings,
+    RoomSubscription, Storage, Timestamp,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -132,7 +133,8 @@ impl RoomValues {
     ) -> Result<(), Problem> {
         match (key, text) {
             (Key::Configuration, Some(text)) => {
-                self.settings = importing::configured(&self.settings, text)
+                let last = storage.archive_last_position(self.id).await?;
+                self.settings = importing::configured(&self.settings, text, last);
             }
             (Key::Subject, Some(text)) => {
                 let (from, text): (String, String) = decode(text)?;
@@ -142,6 +144,10 @@ impl RoomValues {
                     .with_child(Element::new("subject", ns::CLIENT).with_text(text))
                     .with_child(Delay::new(at.0, self.jid.clone()).to_element());
                 self.settings.subject = Stanza::from_element(&message).into_bytes();
+                self.set_past(PrivatePast {
+                    has_private_subject: false,
+                    ..importing::past_of(&self.settings)
+                });
             }
             (Key::Subject, None) => self.settings.subject = Bytes::new(),
             (Key::Affiliation(jid), Some(text)) => {
@@ -182,6 +188,52 @@ impl RoomValues {
         };
         self.affiliations.insert(jid.to_owned(), new.clone());
         self.new_affiliations.push(new);
+    }
+
+    /// Stores the buffered changes, and reads the room again, because Eider-specific settings such as hats are written directly.
+    pub async fn refresh(&mut self, storage: &dyn Storage) -> Result<(), Error> {
+        self.flush(storage).await?;
+        let name = self.jid.localpart().unwrap_or_default();
+        let found = storage.room_find(self.jid.domain(), name, clock::timestamp());
+        if let Some(RoomFound::Room(record, affiliations, _)) = found.await?
+            && record.id == self.id
+        {
+            *self = RoomValues::new(&self.jid, &record, affiliations);
+        }
+        Ok(())
+    }
+
+    /// Buffers the room's private past, if it differs.
+    pub fn set_past(&mut self, past: PrivatePast) {
+        if past != importing::past_of(&self.settings) {
+            self.settings = importing::with_past(&self.settings, past);
+            self.has_new_settings = true;
+        }
+    }
+
+    /// The archive position at which each address has begun to take part.
+    pub fn starts(&self) -> impl Iterator<Item = (&str, Position)> {
+        let rows = self.affiliations.values();
+        rows.map(|row| (row.jid.as_str(), row.since))
+    }
+
+    pub fn start_of(&self, jid: &str) -> Option<i64> {
+        self.affiliations.get(jid).map(|row| row.since.0)
+    }
+
+    /// Buffers the start of a member or subscriber, if it differs.
+    pub fn set_start(&mut self, jid: &str, start: Position) {
+        if let Some(row) = self.affiliations.get_mut(jid)
+            && row.takes_part()
+            && row.since != start
+        {
+            row.since = start;
+            self.new_affiliations.push(row.clone());
+        }
+    }
+
+    pub fn has_changes(&self) -> bool {
+        self.has_new_settings || !self.new_affiliations.is_empty()
     }
 
     /// Stores the buffered changes, if there are any. The final `&[]` means that they cause no hook events.
