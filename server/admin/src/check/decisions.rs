@@ -1,4 +1,4 @@
-//! Reports what Eider leaves to the operator: the next owner of a room, and the accounts of a removed account source.
+//! Reports what Eider leaves to the operator: the next owner of a room, who may enter one, and the accounts of a removed account source.
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;
@@ -13,16 +13,34 @@ const OWNERLESS: Kind = Kind {
     remedy: "run `eider room set {room} --owner ACCOUNT`, or `eider room destroy {room}`",
 };
 
+const OPEN_ROOMS: Kind = Kind {
+    id: "rooms-open",
+    severity: Severity::Note,
+    symptom: Symptom::Messages,
+    what: "these rooms have members, but are open to everybody: {rooms}",
+    effect: "anybody who knows a room's address can join it and read its messages, also from another server",
+    remedy: "if a room is meant only for its members, run `eider room set ROOM membersonly=1 publicroom=0`",
+};
+
 const SOURCE_REMOVED: Kind = Kind {
     id: "source-removed",
     severity: Severity::Warning,
     symptom: Symptom::Authentication,
     what: "{host} has accounts of an account source, but no source",
-    effect: "passwords from before the source work again, also for people who have left since",
-    remedy: "set the host's `source.kind` again, or list the accounts that should stay in `source.local_accounts`",
+    effect: "their users cannot log in with the source's passwords, and nobody is logged out on leaving",
+    remedy: "set the host's `source.kind` again, or run `eider user reset` for each account that should stay and remove the others",
 };
 
-pub const KINDS: &[&Kind] = &[&OWNERLESS, &SOURCE_REMOVED];
+const OLD_PASSWORDS: Kind = Kind {
+    id: "source-old-passwords",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "{host} left its account source before version 0.7.0",
+    effect: "passwords from before the source may work again, also for people who have left since",
+    remedy: "give its accounts new passwords or remove them; list those whose passwords should stay in `source.local_accounts`",
+};
+
+pub const KINDS: &[&Kind] = &[&OWNERLESS, &OPEN_ROOMS, &SOURCE_REMOVED, &OLD_PASSWORDS];
 
 pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     // Another check reports a database that does not answer.
@@ -31,8 +49,14 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     for room in &open.ownerless_rooms {
         findings.push(OWNERLESS.finding(&[("room", room)]));
     }
+    if !open.open_rooms.is_empty() {
+        findings.push(OPEN_ROOMS.finding(&[("rooms", &open.open_rooms.join(", "))]));
+    }
     for host in &open.hosts_without_source {
         findings.push(SOURCE_REMOVED.finding(&[("host", host)]));
+    }
+    for host in &open.hosts_with_old_passwords {
+        findings.push(OLD_PASSWORDS.finding(&[("host", host)]));
     }
     findings
 }

@@ -81,6 +81,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("record", "`_xmpp-client._tcp.example.org`"),
     ("role", "eider"),
     ("room", "team@conference.example.org"),
+    ("rooms", "team@conference.example.org"),
     ("schema", "7"),
     ("seconds", "90"),
     ("sections", "limits"),

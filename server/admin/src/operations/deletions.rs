@@ -6,7 +6,7 @@ use eider_config::{Config, Host};
 use eider_maintenance::pace::Record;
 use eider_maintenance::waiting::WaitingDeletions;
 use eider_maintenance::{pace, waiting};
-use eider_storage::{AccountFilter, AccountSource, Error, Storage};
+use eider_storage::{AccountFilter, AccountSource, Error, OwnPassword, Storage};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
@@ -17,6 +17,8 @@ use crate::protocol::Failure;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The rooms without an owner that are listed for one host.
 const ROOMS_MAX: u32 = 20;
+/// The open rooms that are listed for one host.
+const OPEN_ROOMS_MAX: u32 = 1_000;
 
 pub(super) const OPERATIONS: &[Entry] =
     &[Entry::of::<DeletionsConfirm>(), Entry::of::<DecisionList>()];
@@ -38,13 +40,24 @@ inputs! {
 pub struct OpenDecisions {
     /// Some of the persistent rooms that have no owner.
     pub ownerless_rooms: Vec<String>,
+    /// The rooms that have members although anybody can enter them, up to 1,000 for each host.
+    #[serde(default)]
+    pub open_rooms: Vec<String>,
     /// The hosts that have accounts of an account source, but no source.
     #[serde(default)]
     pub hosts_without_source: Vec<String>,
+    /// Those of them on which passwords from before the source work again.
+    #[serde(default)]
+    pub hosts_with_old_passwords: Vec<String>,
 }
 
 /// Whether a host without a source has an account that a source has managed, and that the operator has not declared local.
-async fn has_lost_source(storage: &dyn Storage, host: &Host) -> Result<bool, Error> {
+/// With `own_password`, only accounts whose password is in that state count.
+async fn has_lost_source(
+    storage: &dyn Storage,
+    host: &Host,
+    own_password: Option<OwnPassword>,
+) -> Result<bool, Error> {
     if host.source.kind.is_some() {
         return Ok(false);
     }
@@ -56,6 +69,7 @@ async fn has_lost_source(storage: &dyn Storage, host: &Host) -> Result<bool, Err
         }
         let filter = AccountFilter {
             source: Some(source),
+            own_password,
             ..AccountFilter::default()
         };
         let accounts = storage
@@ -117,8 +131,14 @@ impl Operation for DecisionList {
             for name in storage.room_list_ownerless(&service, ROOMS_MAX).await? {
                 open.ownerless_rooms.push(format!("{name}@{service}"));
             }
-            if has_lost_source(storage, host).await? {
+            for name in eider_muc::open_with_members(storage, &service, OPEN_ROOMS_MAX).await? {
+                open.open_rooms.push(format!("{name}@{service}"));
+            }
+            if has_lost_source(storage, host, None).await? {
                 open.hosts_without_source.push(host.name.clone());
+                if has_lost_source(storage, host, Some(OwnPassword::Current)).await? {
+                    open.hosts_with_old_passwords.push(host.name.clone());
+                }
             }
         }
         Ok(open)

@@ -433,6 +433,20 @@ pub async fn lists_of_rooms(bench: &mut Bench) {
     assert_eq!(names(RoomsListed::Temporary, None, 2).await, "ab");
     let elsewhere = s.room_list("conference.example.com", RoomsListed::All, None, 9);
     assert_eq!(elsewhere.await.unwrap(), []);
+
+    let member = [affiliated("bob@example.org", "member", None)];
+    for (name, config, members) in [
+        ("e", "one two", &member[..]),
+        ("f", "one", &member[..]),
+        ("g", "one two", &[]),
+    ] {
+        let room = create_room(s, name, "alice@example.org").await;
+        let config = settings(config);
+        let changed = s.room_change(room, Some(&config), members, &[]);
+        changed.await.unwrap();
+    }
+    let with_members = s.room_list_with_members(SERVICE, b"one", b"two", 9);
+    assert_eq!(with_members.await.unwrap(), ["e"]);
 }
 
 /// The limit on rooms applies to each owner, and removing an account removes its affiliations but not its rooms.

@@ -1,0 +1,144 @@
+//! What a room hides from outsiders and from new members, where that needs a stopped server or a second one. The script
+//! `xep-0045-private-past` covers the settings themselves.
+
+use anyhow::{Context as _, Result};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, Transport};
+use eider_tests::scripts::run::PASSWORD;
+
+const ROOM: &str = "parents@conference.localhost";
+const TEXTS: [&str; 4] = ["alpha", "beta", "gamma", "delta"];
+
+async fn run(server: &Server, line: &str) -> Result<String> {
+    let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+    server.command(&words, "").await
+}
+
+async fn with_room(settings: &str) -> Result<Server> {
+    let server = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    let create = format!("room create {ROOM} {settings} --owner anna@localhost");
+    run(&server, &create).await?;
+    Ok(server)
+}
+
+async fn say(server: &Server, text: &str) -> Result<String> {
+    run(server, &format!("send {ROOM} {text} --from anna@localhost")).await
+}
+
+async fn set(server: &Server, change: &str) -> Result<String> {
+    run(server, &format!("room set {ROOM} {change}")).await
+}
+
+/// The texts that a user finds in the room's archive, with or without joining first.
+async fn read_by(server: &Server, user: &str, joins: bool) -> Result<String> {
+    let mut client = Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk").await?;
+    let mut stanzas = String::new();
+    if joins {
+        stanzas = format!(
+            "<presence to='{ROOM}/{user}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        );
+    }
+    stanzas += &format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    client.send(stanzas.as_bytes()).await?;
+
+    let mut received = String::new();
+    loop {
+        let stanza = client.until(|_| true).await?;
+        received += &stanza.to_string();
+        if stanza.attr("id") == Some("q") {
+            assert_eq!(stanza.attr("type"), Some("result"), "{received}");
+            break;
+        }
+    }
+    client.close().await?;
+    let found = TEXTS
+        .into_iter()
+        .filter(|text| received.contains(&format!(">{text}<")));
+    Ok(found.collect::<Vec<_>>().join(" "))
+}
+
+/// Exports `from` to a new directory, and imports that into `to`.
+async fn transfer(from: &Server, to: &Server, name: &str) -> Result<()> {
+    let directory = from.directory.join(name);
+    run(from, &format!("export {}", directory.display())).await?;
+    run(to, &format!("import {}", directory.display())).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_room_that_is_opened_while_the_server_is_stopped_keeps_its_past() -> Result<()> {
+    let server = with_room("--member bert@localhost").await?;
+    say(&server, "alpha").await?;
+    server.terminate()?;
+    set(&server, "membersonly=0").await?;
+    server.run()?;
+    say(&server, "beta").await?;
+
+    assert_eq!(read_by(&server, "cleo", true).await?, "beta");
+    assert_eq!(read_by(&server, "bert", true).await?, "alpha beta");
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_import_keeps_each_members_start() -> Result<()> {
+    let old = with_room("hidehistory=1").await?;
+    say(&old, "alpha").await?;
+    set(&old, "--member bert@localhost").await?;
+    say(&old, "beta").await?;
+    set(&old, "--member cleo@localhost").await?;
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&old, &new, "first").await?;
+    assert_eq!(read_by(&new, "anna", false).await?, "alpha beta");
+    assert_eq!(read_by(&new, "bert", true).await?, "beta");
+    assert_eq!(read_by(&new, "cleo", true).await?, "");
+
+    // Only the start of Bert's membership differs in the second pass.
+    set(&old, "--none bert@localhost").await?;
+    say(&old, "gamma").await?;
+    set(&old, "--member bert@localhost").await?;
+    say(&old, "delta").await?;
+    transfer(&old, &new, "second").await?;
+    assert_eq!(read_by(&new, "bert", true).await?, "delta");
+    assert_eq!(read_by(&new, "cleo", true).await?, "gamma delta");
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_import_keeps_the_private_past() -> Result<()> {
+    let old = with_room("--member bert@localhost").await?;
+    say(&old, "alpha").await?;
+    set(&old, "membersonly=0").await?;
+    say(&old, "beta").await?;
+    set(&old, "enablelogging=1").await?;
+    say(&old, "gamma").await?;
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&old, &new, "export").await?;
+    say(&new, "delta").await?;
+
+    assert_eq!(read_by(&new, "cleo", false).await?, "gamma delta");
+    assert_eq!(read_by(&new, "cleo", true).await?, "beta gamma delta");
+    assert_eq!(read_by(&new, "bert", false).await?, TEXTS.join(" "));
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_check_lists_open_rooms_that_have_members() -> Result<()> {
+    let server = with_room("membersonly=0 --member bert@localhost").await?;
+    for room in [
+        "channel@conference.localhost membersonly=0",
+        "private@conference.localhost --member bert@localhost",
+        "secret@conference.localhost membersonly=0 roomsecret=word --member bert@localhost",
+    ] {
+        let create = format!("room create {room} --owner anna@localhost");
+        run(&server, &create).await?;
+    }
+
+    let findings = server.json_rows(&["check", "--no-dns"])?;
+    let finding = findings.iter().find(|one| one["id"] == "rooms-open");
+    let what = finding.and_then(|one| one["what"].as_str());
+    let rooms = what.and_then(|what| what.split_once(": "));
+    assert_eq!(rooms.context("no finding")?.1, ROOM);
+    Ok(())
+}
