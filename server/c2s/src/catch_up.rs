@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use eider_core::account::cache::AccountCache;
+use eider_core::conversations::Deletions;
 use eider_core::messages::delivery::{LocalDelivery, Stored};
 use eider_core::messages::stanza_ids::imported_time;
 use eider_core::sessions::SessionHandle;
 use eider_muc::is_withdrawn_mention;
 use eider_storage::{AccountId, ArchivedRow, Position, Storage};
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::{amp, delay};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
@@ -25,7 +27,8 @@ pub struct Owed {
     pub stanza: Stanza,
     /// Whether an archive query can return it.
     pub is_archived: bool,
-    /// Whether it is a copy of a room's message that has since been retracted or deleted. It must not be delivered.
+    /// Whether its chat was deleted, or it is a copy of a room's message that has since been retracted or deleted. It must not be
+    /// delivered.
     pub is_withdrawn: bool,
 }
 
@@ -129,12 +132,18 @@ impl OwedMessages {
                 .archive_debts(owner, Position(cursor), PAGE_MESSAGES, PAGE_BYTES)
                 .await?;
             let mut messages = Vec::with_capacity(page.rows.len());
-            for mut owed in page
-                .rows
-                .iter()
-                .filter_map(|row| this.owed(owner, &bare, row))
-            {
-                owed.is_withdrawn = this.is_withdrawn(&owed.stanza).await?;
+            let deletions = if page.rows.is_empty() {
+                Deletions::default()
+            } else {
+                this.deletions(&bare).await?
+            };
+            for row in &page.rows {
+                let Some(mut owed) = this.owed(owner, &bare, row) else {
+                    continue;
+                };
+                // A message that is not archived was never part of the chat that the user saw and deleted.
+                let is_deleted = row.flags.archived && deletions.hides(row);
+                owed.is_withdrawn = is_deleted || this.is_withdrawn(&owed.stanza).await?;
                 messages.push(owed);
             }
             Ok(OwedPage {
@@ -143,6 +152,19 @@ impl OwedMessages {
                 messages,
             })
         })
+    }
+
+    /// The chats that an account has deleted.
+    async fn deletions(&self, bare: &str) -> Result<Deletions, eider_storage::Error> {
+        let account = match BareJid::parse(bare) {
+            Ok(jid) => self.cache.load(&jid).await?,
+            Err(_) => None,
+        };
+        let Some(account) = account else {
+            return Ok(Deletions::default());
+        };
+        let ids = self.delivery.ids();
+        Deletions::read(account.states(), &*self.storage, ids, account.id, None).await
     }
 
     /// Whether a message is a copy of a room's message that has since been retracted or deleted.

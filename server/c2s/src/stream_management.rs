@@ -1,5 +1,7 @@
 //! XEP-0198: Stream Management. Keeps the counters and the queue of unacknowledged stanzas. It does no I/O.
 
+mod retraction;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 

@@ -197,10 +197,11 @@ fn row(message: &ArchivedMessage) -> Vec<String> {
         .as_deref()
         .unwrap_or("(no text)")
         .replace(char::is_control, " ");
+    let mark = if message.deleted { "(deleted) " } else { "" };
     vec![
         message.at.clone(),
         direction.to_owned(),
         message.with.clone(),
-        text,
+        format!("{mark}{text}"),
     ]
 }

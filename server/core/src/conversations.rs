@@ -13,6 +13,7 @@
 
 mod cache;
 mod change;
+mod deleted;
 mod entry;
 mod group;
 mod notices;
@@ -33,6 +34,7 @@ use futures_util::future::BoxFuture;
 
 use self::cache::Cache;
 pub use self::change::{Change, StateWriter, Target};
+pub use self::deleted::Deletions;
 use self::entry::Entries;
 pub use self::entry::{Conversation, Place, index_after, total};
 pub use self::group::{
@@ -166,6 +168,7 @@ impl Conversations {
             let entries = Entries {
                 account: account.id,
                 states,
+                deletions: self.deletions(account.id, states, &archived).await?,
                 bookmarks,
                 ids: &self.ids,
                 now: eider_base::clock::timestamp(),
@@ -195,6 +198,23 @@ impl Conversations {
                 is_truncated: cache.is_truncated || memberships.is_truncated,
             })
         })
+    }
+
+    /// What the account has deleted in its own archive and in those of its rooms, by the archive's owner.
+    async fn deletions(
+        &self,
+        account: AccountId,
+        states: &States,
+        rooms: &[Room],
+    ) -> Result<HashMap<AccountId, Deletions>, Error> {
+        let read = |owner, room| Deletions::read(states, &*self.storage, &self.ids, owner, room);
+        let mut all = HashMap::from([(account, read(account, None).await?)]);
+        for room in rooms {
+            if !states.deletion_marks(Some(&room.jid)).is_empty() {
+                all.insert(room.id, read(room.id, Some(room.jid.as_str())).await?);
+            }
+        }
+        Ok(all)
     }
 
     /// The rooms whose messages the account may read.

@@ -1,6 +1,7 @@
 //! The path of a message: `pipeline` applies the rules, `writer` commits it, and `delivery` passes it to sessions.
 
 pub mod cross_member;
+pub mod deletion;
 pub mod delivery;
 pub mod federation;
 pub mod file_use;

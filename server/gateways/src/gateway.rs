@@ -25,6 +25,7 @@ use std::time::Duration;
 use eider_config::ExternalComponent;
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::Refused;
+use eider_s2s::outbox::PendingDeletes;
 use eider_s2s::queue::{Queue, QueueLimits, QueuedStanza};
 use eider_xmpp::error::StreamError;
 use eider_xmpp::stanza::{IqType, Kind, Stanza};
@@ -186,6 +187,7 @@ impl Gateway {
         component: &ExternalComponent,
         outbound: Outbound,
         limits: QueueLimits,
+        pending_deletes: &PendingDeletes,
     ) -> Result<(), Refused> {
         let (Some(from), Some(to)) = (outbound.stanza.from(), outbound.stanza.to()) else {
             return Ok(());
@@ -207,6 +209,12 @@ impl Gateway {
             _ => (Route::Share(share), owner),
         };
         let line = inner.line((from, to, route), &self.all_bytes)?;
+        // With a connection, the retracted message is about to leave anyway.
+        if target.is_none() {
+            for number in line.queue.withdraw(&outbound.stanza) {
+                pending_deletes.add(number);
+            }
+        }
         line.queue.push(outbound, limits)?;
         if let Some(connection) = inner
             .connections

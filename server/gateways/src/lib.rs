@@ -67,7 +67,6 @@ struct Shared {
     bytes: Arc<AtomicUsize>,
     /// Confirmed or bounced messages, which are deleted from the outbox in batches.
     pending_deletes: PendingDeletes,
-    change_lock: tokio::sync::Mutex<()>,
     /// The name and address of each component that this server connects to itself.
     targets: Mutex<BTreeSet<(String, String)>>,
     stop: CancellationToken,
@@ -85,7 +84,6 @@ impl Components {
             gateways: Mutex::default(),
             bytes: Arc::default(),
             pending_deletes: PendingDeletes::default(),
-            change_lock: tokio::sync::Mutex::default(),
             targets: Mutex::default(),
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
@@ -115,11 +113,6 @@ impl Components {
             }
         }
         Ok(())
-    }
-
-    /// The lock to hold while adding or removing components.
-    pub async fn lock_changes(&self) -> impl Drop + '_ {
-        self.0.change_lock.lock().await
     }
 
     /// Writes the queued stanzas, and closes all connections.
@@ -152,7 +145,8 @@ impl Shared {
             return Err(Refused::Closed);
         };
         let gateway = self.gateway(component);
-        gateway.push(component, outbound, QueueLimits::of(&config.federation))
+        let limits = QueueLimits::of(&config.federation);
+        gateway.push(component, outbound, limits, &self.pending_deletes)
     }
 
     fn gateway(&self, component: &ExternalComponent) -> Arc<Gateway> {

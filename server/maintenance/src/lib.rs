@@ -8,6 +8,7 @@
 
 pub mod archive_mover;
 mod audit;
+mod deleted_chats;
 pub mod files;
 pub mod health;
 pub mod interrupted_uploads;
@@ -115,7 +116,9 @@ pub fn run(
                         return rows_or_warn("acquiring the maintenance lock", Err(error));
                     }
                 };
-                if next_full_run > Instant::now() {
+                let is_full_run = next_full_run <= Instant::now();
+                empty_deleted_chats(&*storage, &current, is_full_run).await;
+                if !is_full_run {
                     return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }
                 let prepared = storage.prepare_ahead(clock::timestamp()).await.map(|()| 0);
@@ -191,6 +194,16 @@ async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut
     let reclaimed = storage.reclaim_space().await.map(|()| 0);
     rows_or_warn("freeing disk space", reclaimed);
     rows
+}
+
+/// Removes the messages of deleted chats. Only a full run looks for deletions that are not recorded yet.
+async fn empty_deleted_chats(storage: &dyn Storage, config: &Config, is_full_run: bool) {
+    if is_full_run {
+        let found = deleted_chats::find(storage).await.map(|()| 0);
+        rows_or_warn("finding deleted chats", found);
+    }
+    let emptied = deleted_chats::empty(storage, config).await.map(|()| 0);
+    rows_or_warn("removing the messages of deleted chats", emptied);
 }
 
 /// Applies retention and quota to a host, and returns the number of deleted messages.

@@ -5,7 +5,8 @@ use eider_config::Host;
 use eider_core::automatic::{Pace, QUOTA_MESSAGES, RETENTION_DAYS, retention_of};
 use eider_muc::RoomConfig;
 use eider_storage::{
-    AccountId, ArchiveRetention, Cause, Error, RoomRecord, RoomsListed, Storage, Timestamp,
+    AccountId, ArchiveRetention, Cause, Error, Position, RoomRecord, RoomsListed, Storage,
+    Timestamp,
 };
 
 use super::{PAUSE, ROWS_PER_STEP};
@@ -152,8 +153,31 @@ pub async fn retain(
             .await?;
         rows += step.rows_deleted;
         if !step.more {
+            remove_deleted_texts(storage, owner).await?;
             return Ok(rows);
         }
         tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Deletes the texts that were kept for administrators, if their rows are gone.
+async fn remove_deleted_texts(storage: &dyn Storage, owner: AccountId) -> Result<(), Error> {
+    let mut after = Position(0);
+    loop {
+        let kept = storage
+            .deleted_text_below_floor(owner, after, ROWS_PER_STEP)
+            .await?;
+        let Some(last) = kept.last() else {
+            return Ok(());
+        };
+        after = *last;
+
+        // Undelivered messages outlast retention, and a restore raises the floor above existing rows.
+        let exists = storage.archive_exists(owner, &kept).await?;
+        let gone = kept.iter().zip(exists).filter(|(_, exists)| !exists);
+        let gone = Vec::from_iter(gone.map(|(pos, _)| *pos));
+        storage
+            .deleted_text_remove(owner, &gone, Cause::Consequence)
+            .await?;
     }
 }

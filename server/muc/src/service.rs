@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use aws_lc_rs::hmac;
 use eider_base::errors::storage_error;
 use eider_base::metrics::{Counted, Metrics};
-use eider_config::{ConfigWatch, Host};
+use eider_config::{ArchiveForce, ConfigWatch, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::delivery::LocalDelivery;
 use eider_core::messages::federation::RemoteDomains;
@@ -336,6 +336,8 @@ impl Shared {
             occupants: host.rooms.occupants,
             history: host.rooms.history,
             archives: host.archives(),
+            stores_nothing: host.archive_force == ArchiveForce::Off,
+            keeps_everything: host.archives_everything(),
             changes: host.rooms.changes_per_minute,
             subscriptions: host.rooms.subscriptions,
         })

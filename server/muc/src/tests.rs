@@ -34,6 +34,8 @@ const BOUNDS: HostLimits = HostLimits {
     occupants: 100,
     history: 20,
     archives: true,
+    stores_nothing: false,
+    keeps_everything: false,
     changes: 1_000,
     subscriptions: false,
 };

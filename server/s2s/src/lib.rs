@@ -257,6 +257,12 @@ impl Shared {
         let limits = QueueLimits::of(&self.config.borrow().federation);
         let is_kept = outbound.outbox_seq.is_some();
         self.with_pair(from.domain(), to.domain(), |pair| {
+            // With a stream, the retracted message is about to leave anyway.
+            if !pair.has_stream() {
+                for number in pair.queue.withdraw(&stanza) {
+                    self.pending_deletes.add(number);
+                }
+            }
             pair.push(outbound, limits)
         })?;
         if is_kept {

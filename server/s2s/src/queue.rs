@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use eider_base::clock;
 use eider_config::Federation;
+use eider_core::messages::versions::retracted_in_queue;
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::{Refused, STANZA_OVERHEAD_BYTES};
 use eider_xmpp::ns;
@@ -264,6 +265,21 @@ impl Queue {
         let bytes = given_up.iter().map(QueuedStanza::bytes).sum();
         self.remove_usage(&mut inner, given_up.len(), bytes);
         given_up
+    }
+
+    /// Removes the unsent versions of the message that `stanza` retracts, if it is a retraction. Returns their sequence numbers,
+    /// which the caller deletes from the outbox.
+    pub fn withdraw(&self, stanza: &Stanza) -> Vec<i64> {
+        let mut inner = self.inner.lock();
+        let unsent = inner.waiting.iter().map(|one| &one.outbound.stanza);
+        let mut numbers = Vec::new();
+        for index in retracted_in_queue(stanza, unsent).into_iter().rev() {
+            if let Some(removed) = inner.waiting.remove(index) {
+                self.remove_usage(&mut inner, 1, removed.bytes());
+                numbers.extend(removed.outbound.outbox_seq);
+            }
+        }
+        numbers
     }
 
     /// Whether anything waits to be sent.

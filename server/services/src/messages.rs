@@ -171,13 +171,17 @@ impl Post {
                 // The size of the account's offline backlog.
                 Next::LoadOwed(account) => self.cache.load_owed(&account).await,
                 Next::LoadContacts(account) => self.load_contacts(&account).await,
-                Next::Commit(mut message) => {
+                Next::Commit(mut message) | Next::Deliver(mut message) => {
                     // If the message retracts an earlier one, find the archive rows that tombstones replace in the same commit.
-                    if let Some(retraction) = Retraction::of(&config, &message) {
+                    if let Some(retraction) = Retraction::of(&config, &message, sides) {
                         let found = retraction.tombstones(&self.cache, &self.writer).await;
                         message.tombstones = found.map_err(|error| storage_error(&error))??;
                     }
-                    return Ok(Next::Commit(message));
+                    return Ok(if message.needs_commit() {
+                        Next::Commit(message)
+                    } else {
+                        Next::Deliver(message)
+                    });
                 }
                 next => return Ok(next),
             };

@@ -27,6 +27,7 @@ mod config;
 mod conversations;
 mod copy;
 mod damage;
+mod deleted_messages;
 mod device_passwords;
 pub mod disk;
 mod dsn;
@@ -57,11 +58,13 @@ mod pubsub_last_items;
 mod push;
 mod quotas;
 mod reports;
+mod revocations;
 mod rooms;
 mod roster;
 mod schema_version;
 mod search;
 mod sessions;
+mod sourced_accounts;
 mod sql;
 mod sqlite;
 mod stored_hosts;
@@ -81,7 +84,7 @@ use futures_util::future::BoxFuture;
 pub use access::{AdminAccess, ApiToken, Creator};
 pub use account_status::{
     AccountFilter, AccountOrigin, AccountSource, AccountStatus, ContactPolicy, DisabledBy,
-    StatusUpdate, Trust,
+    OwnPassword, StatusUpdate, Trust,
 };
 pub use account_table::{AccountRow, AccountTable};
 pub use accounts::{
@@ -94,14 +97,15 @@ pub use archive::{
     MessageKind, NewMessage, OwnerRow, PageRequest, PosRange, Position, RecentRange, ResendKey,
     Retained, RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark, WordPage, WordRange,
 };
-pub use audit::{Audit, AuditEntry};
+pub use audit::{Audit, AuditEntry, AuditShare};
 pub use backup_file::{BackupFile, backup_meta, open_uncached};
 pub use captchas::Captchas;
 pub use cause::Cause;
-pub use clients::{ClientRecord, Clients};
+pub use clients::{ClientLogout, ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use conversations::{ArchiveHead, Conversations, Window};
 pub use copy::{check_restorable, copy, restore};
+pub use deleted_messages::{DeletedChat, DeletedMatches, DeletedMessages};
 pub use device_passwords::DevicePassword;
 pub use dsn::Dsn;
 pub use erasures::Erasures;
@@ -147,6 +151,10 @@ pub use quotas::{
     CREDIT_ENTRIES_MAX, Credit, CreditEntry, OwnQuotas, QuotaKind, Quotas, UNLIMITED_BYTES,
 };
 pub use reports::{Report, ReportMark, ReportedVersion, Reports};
+pub use revocations::{
+    Access, AccountAccess, Devices, NAME_SALT_KEY, Replaced, Revocation, Revocations, Revoked,
+    read_replaced,
+};
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,
     RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
@@ -157,6 +165,7 @@ pub use roster::{
 };
 pub use search::{Search, SearchPage};
 pub use sessions::{DeliveryProgress, SavedSession, SavedSessions, SessionRecord, TakenSession};
+pub use sourced_accounts::SourceHistory;
 pub use sqlite::reserve::release_disk_reserve;
 pub use sqlite::salvage::salvage;
 pub use stored_hosts::{
@@ -186,6 +195,7 @@ pub trait Storage:
     + UserSearch
     + Captchas
     + Conversations
+    + DeletedMessages
     + Erasures
     + HookEvents
     + Idempotency
@@ -202,6 +212,7 @@ pub trait Storage:
     + Push
     + Quotas
     + Reports
+    + Revocations
     + Rooms
     + SavedSessions
     + StoredHosts
@@ -209,6 +220,7 @@ pub trait Storage:
     + Strangers
     + Uploads
     + Clients
+    + SourceHistory
     + Maintenance
     + Send
     + Sync

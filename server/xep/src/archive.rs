@@ -420,8 +420,7 @@ impl Archives {
         let backwards = page.direction == Direction::Backward;
         let rows = rows_that_fit(&archive_page.rows, backwards, MAX_PAGE_BYTES);
         let complete = archive_page.complete && rows.len() == archive_page.rows.len();
-        // With Bind 2, offline messages are fetched from the archive, and acknowledging a result clears its delivery debt. A
-        // message with such a debt is sent even if the user has deleted its conversation.
+        // With Bind 2, offline messages are fetched from the archive, and acknowledging a result clears its delivery debt.
         let counts_as_delivery =
             request.session.fetches_owed() && request.session.account == Some(request.owner);
         let delivery = |row: &ArchivedRow| {
@@ -430,10 +429,7 @@ impl Archives {
                 ..Delivery::answer(self.result(request, query, row)?)
             })
         };
-        let is_owed = |row: &ArchivedRow| counts_as_delivery && row.flags.debt;
-        let visible = rows
-            .iter()
-            .filter(|row| is_owed(row) || !deleted.hides(row));
+        let visible = rows.iter().filter(|row| !deleted.hides(row));
         let mut results: Vec<Delivery> = visible.filter_map(delivery).collect();
         if query.flip {
             results.reverse();

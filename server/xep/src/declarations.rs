@@ -137,7 +137,7 @@ pub const RETRACTION: Spec = Spec {
     name: "Message Retraction",
     version: "0.4.2",
     status: Status::Partial,
-    note: "room archives replace the message with a tombstone; account archives do so with `erase_retracted`",
+    note: "archives replace the message with a tombstone, except a private message in a room",
     features: &[],
     switch: None,
 };

@@ -192,7 +192,7 @@ pub fn features(config: &Config, host: &Host, target: Target) -> Vec<&'static st
         .filter(|(of, _)| *of == target)
         .map(|(_, feature)| *feature)
         .collect();
-    if host.erase_retracted && matches!(target, Target::Server | Target::Account) {
+    if matches!(target, Target::Server | Target::Account) {
         features.extend([
             eider_xmpp::ns::RETRACTION,
             eider_xmpp::ns::RETRACTION_TOMBSTONE,

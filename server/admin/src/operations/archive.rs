@@ -1,8 +1,10 @@
 //! Operations that read archived messages. They are disabled by default, need a reason, and are audited.
 
+mod deleted;
+
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id};
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Search, Timestamp,
+    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp,
 };
 use eider_xep::archive::has_fulltext;
 use eider_xmpp::stanza::Stanza;
@@ -130,24 +132,26 @@ impl Operation for ArchiveMessages {
             bytes_max: BYTES_MAX,
             count_max: 0,
         };
-        let search = Search::new(context.storage(), owner, &filter);
-        let mut found = search.page(page).await?.page;
-        // A page's rows are in ascending order, whatever its direction.
-        if is_backward {
-            found.rows.reverse();
-        }
-        let (mut messages, mut rows) = (Vec::new(), found.rows.iter());
-        let mut last = None;
+        let found = deleted::search(context.storage(), owner, &filter, page).await?;
+        let (mut messages, mut rows) = (Vec::new(), found.rows.into_iter());
+        let (mut last, mut bytes) = (None, 0);
+        // A kept text is larger than its tombstone, so the size is counted again.
         while messages.len() < limit as usize
-            && let Some(row) = rows.next()
+            && bytes <= BYTES_MAX
+            && let Some(mut row) = rows.next()
         {
-            last = Some(row.pos.0);
-            let message = ArchivedMessage::new(row, ids, owner, &self.account);
+            last = Some(row.pos);
+            let is_deleted = deleted::restore(context.storage(), owner, &mut row).await?;
+            bytes += row.bytes.len() as u64;
+            let message = ArchivedMessage {
+                deleted: is_deleted,
+                ..ArchivedMessage::new(&row, ids, owner, &self.account)
+            };
             if self.thread.is_none() || self.thread == message.thread {
                 messages.push(message);
             }
         }
-        let next = last.filter(|_| !found.complete || rows.next().is_some());
+        let next = rows.next().and(last).or(found.next).map(|pos| pos.0);
         Ok(MessagePage { messages, next })
     }
 }
@@ -244,6 +248,9 @@ pub struct ArchivedMessage {
     pub thread: Option<String>,
     /// Its text. An end-to-end encrypted message has none, or only a notice.
     pub body: Option<String>,
+    /// Whether it was retracted, or its chat was deleted. It then has its content only if the host keeps that for administrators.
+    #[serde(default)]
+    pub deleted: bool,
     /// The whole stanza.
     pub xml: String,
 }
@@ -263,6 +270,7 @@ impl ArchivedMessage {
             outgoing: row.flags.outgoing,
             thread: text("thread"),
             body: text("body"),
+            deleted: false,
             xml: String::from_utf8_lossy(&row.bytes).into_owned(),
         }
     }

@@ -61,7 +61,8 @@ inputs! {
         pub archived: Option<bool>,
         /// Marks it as read, or as unread if false.
         pub read: Option<bool>,
-        /// Hides its history from this account, and removes it from the list until the next message. This cannot be undone.
+        /// Deletes this account's copy of a chat, or hides a room's history from it. This cannot be undone. The conversation
+        /// leaves the list until the next message.
         pub delete: Option<bool>,
     }
 

@@ -224,7 +224,7 @@ impl Router {
         }
         // The sender's home gets `Accepted` once the message is stored or delivered.
         message.receipt = Some(receipt.accepting());
-        if message.is_stored() || is_behind {
+        if message.needs_commit() || is_behind {
             drop(self.writer.submit(message, weight));
         } else {
             self.delivery.deliver(&message, &[]);

@@ -27,7 +27,7 @@ use eider_core::sessions::resends::{DuplicateCheck, Resends, Suspicion};
 use eider_core::sessions::resumable::Lineage;
 use eider_storage::AccountId;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::stanza::{Kind, Stanza};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
@@ -43,6 +43,10 @@ impl Router {
         stanza: &Stanza,
         message: &Message,
     ) -> Option<Step> {
+        // Only the room knows whether it has got a groupchat message. The sender's archive may have one that was lost on the way.
+        if message.stanza.message_type() == MessageType::Groupchat {
+            return None;
+        }
         let mut watch = from.resends.lock();
         watch.forget_if_over(Instant::now());
         // A client that has failed to resume, or has announced a resend, is likely to resend, and also by plain ids.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use eider_config::Config;
 use eider_core::messages::message::Message;
+use eider_core::messages::pipeline::Sides;
 use eider_core::messages::retraction::Retraction;
 use eider_core::messages::versions::BeyondSearch;
 use eider_core::sessions::SessionHandle;
@@ -20,8 +21,9 @@ impl Router {
         from: &Arc<SessionHandle>,
         stanza: &Stanza,
         message: &mut Message,
+        sides: Sides,
     ) -> Option<Step> {
-        let retraction = Retraction::of(config, message)?;
+        let retraction = Retraction::of(config, message, sides)?;
         let loaded = from.retracting.lock().take();
         if let Some(loaded) = loaded.filter(|loaded| loaded.0 == *stanza) {
             let Some(tombstones) = loaded.1 else {

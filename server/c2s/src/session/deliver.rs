@@ -160,6 +160,8 @@ impl Session {
         };
         if let Some(stream) = self.stream.as_mut() {
             write(stream, &self.handle, &delivery.stanza);
+        } else if let Some(sm) = self.sm.as_mut() {
+            sm.apply_retraction(&delivery.stanza);
         }
         if self.is_recent_login && delivery.debt.is_some() {
             self.request_ack_early();

@@ -80,9 +80,15 @@ async fn messages(visit: &Visit, account: &str, reason: &str) -> Result<Section,
         .next
         .map(|next| visit.url_with("after", &next.to_string()));
     let rows = found.messages.into_iter().map(|one| {
+        let note = match (one.outgoing, one.deleted) {
+            (true, false) => "sent",
+            (true, true) => "sent, deleted",
+            (false, false) => "received",
+            (false, true) => "received, deleted",
+        };
         [
             cell::optional(one.body),
-            text(one.with).note(if one.outgoing { "sent" } else { "received" }),
+            text(one.with).note(note),
             cell::optional(one.thread),
             cell::exact_time(&one.at),
         ]

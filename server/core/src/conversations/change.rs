@@ -31,7 +31,7 @@ pub struct Change {
     pub archived: Option<bool>,
     /// False marks the conversation as unread.
     pub read: Option<bool>,
-    /// Whether its history is hidden from the user. That also removes its other marks, but not a mute or `mentions_only`.
+    /// Whether the user loses its history. That also removes its other marks, but not a mute or `mentions_only`.
     pub deletes: bool,
 }
 

@@ -13,6 +13,7 @@ use eider_storage::{AccountId, Position, Timestamp};
 use eider_xmpp::jid::BareJid;
 
 use super::cache::Summary;
+use super::deleted::Deletions;
 use super::group::Group;
 use super::notices::Notices;
 use super::state::{Bookmarked, State, States};
@@ -108,6 +109,8 @@ pub fn index_after(list: &[Conversation], with: &str, place: Place) -> usize {
 pub(super) struct Entries<'a> {
     pub account: AccountId,
     pub states: &'a States,
+    /// By the owner of the archive.
+    pub deletions: HashMap<AccountId, Deletions>,
     pub bookmarks: HashMap<BareJid, Bookmarked>,
     pub ids: &'a StanzaIds,
     pub now: Timestamp,
@@ -139,7 +142,8 @@ impl Entries<'_> {
         self.states.complete(&with, &mut state, covers_latest);
         // Messages are never unread if the user has deleted them, or if they were sent before the user took part in the room
         // (`room.start`).
-        let deleted = self.states.deleted_up_to(&with, owner, self.ids);
+        let deleted = self.deletions.get(&owner).and_then(|all| all.up_to(&with));
+        state.is_deleted = deleted >= Some(Position(latest));
         let start = deleted.max(room.map(|room| room.start));
         summary.mark_read(start.unwrap_or_default().0);
         if state.has_left {

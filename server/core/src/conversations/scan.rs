@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
-use eider_storage::{AccountId, ArchivePage, ArchivedRow, Position, Window};
+use eider_storage::{AccountId, ArchivePage, ArchivedRow, MessageKind, Position, Window};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::calls::{CallAnswer, answered_call, proposed_call, superseded_call};
@@ -224,6 +224,10 @@ impl Scan {
             return;
         };
         let is_room = self.is_room();
+        // A chat has such rows only because the host archives everything. They are not unread messages.
+        if !is_room && matches!(row.kind, MessageKind::Groupchat | MessageKind::Headline) {
+            return;
+        }
         // In a room's archive, `peer` is the author. In the account's, it is the contact, or the account for a note to self.
         let is_own = row.peer == account || (!is_room && row.flags.outgoing);
         // In a chat, each side can only retract its own messages, so a retraction must match the side as well as the id. A room

@@ -7,14 +7,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use eider_storage::{AccountId, Error, Position, PubsubItem, Storage, Timestamp};
+use eider_storage::{AccountId, Error, PubsubItem, Storage, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::push::{Notify, RoomSetting};
 use eider_xmpp::{boolean, datetime, ns};
 use futures_util::future::BoxFuture;
 
-use crate::messages::stanza_ids::StanzaIds;
 use crate::push::room_list;
 
 /// The names of the lists in private XML.
@@ -115,6 +114,9 @@ async fn read_list(
 }
 
 impl States {
+    /// The namespace of the private XML that has the marks.
+    pub const NAMESPACE: &str = ns::EIDER_CONVERSATIONS;
+
     /// Reads an account's choices from the database. The account cache has a copy.
     ///
     /// # Errors
@@ -214,10 +216,16 @@ impl States {
         self.flags.get(chat).is_some_and(|one| one.unread.is_some())
     }
 
-    /// The position in the archive of `owner` up to which the user has deleted a chat.
-    pub fn deleted_up_to(&self, chat: &str, owner: AccountId, ids: &StanzaIds) -> Option<Position> {
-        let id = self.flags.get(chat)?.deleted.as_deref()?;
-        ids.decode(owner, id).map(Position)
+    /// The deleted conversations, or `only` that one, each with the stanza-id up to which it is deleted.
+    pub fn deletion_marks(&self, only: Option<&str>) -> Vec<(&str, &str)> {
+        let chats = match only {
+            Some(chat) => Vec::from_iter(self.flags.get_key_value(chat)),
+            None => Vec::from_iter(&self.flags),
+        };
+        let marks = chats
+            .into_iter()
+            .filter_map(|(chat, flags)| Some((chat.as_str(), flags.deleted.as_deref()?)));
+        marks.collect()
     }
 
     /// The parts of a conversation's state that a new message does not change.
@@ -247,7 +255,7 @@ impl States {
         }
     }
 
-    /// Adds the choices that last until the next message. `covers_latest` tells whether an id is not older than the latest one.
+    /// Adds the marks "archived" and "unread". `covers_latest` tells whether an id is not older than the latest message.
     pub(super) fn complete(
         &self,
         chat: &str,
@@ -255,7 +263,6 @@ impl States {
         covers_latest: impl Fn(&str) -> bool,
     ) {
         if let Some(flags) = self.flags.get(chat) {
-            state.is_deleted = flags.deleted.as_deref().is_some_and(&covers_latest);
             state.is_archived = flags.archived.as_deref().is_some_and(&covers_latest);
             state.is_marked_unread = flags.unread.as_deref().is_some_and(&covers_latest);
         }

@@ -20,7 +20,11 @@ pub fn store_sender_side(
     weight: u32,
     done: oneshot::Sender<Stored>,
 ) {
-    if own.rows.is_empty() && own.resend_key.is_none() && !own.carbons.sent {
+    if own.rows.is_empty()
+        && own.tombstones.is_empty()
+        && own.resend_key.is_none()
+        && !own.carbons.sent
+    {
         let _ = done.send(Ok(None));
         return;
     }

@@ -146,7 +146,7 @@ fn is_own(row: &ArchivedRow, owner: &BareJid) -> bool {
     row.flags.outgoing || row.peer == owner.as_str()
 }
 
-/// Whether the owner has retracted a message of a chat. Without `erase_retracted`, its row stays as it is.
+/// Whether the owner has retracted a message of a chat. Releases before 0.7.0 left its row as it was by default.
 async fn is_retracted(
     storage: &dyn Storage,
     (owner, id): (&BareJid, AccountId),

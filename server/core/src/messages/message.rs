@@ -103,6 +103,11 @@ impl Message {
     pub fn is_stored(&self) -> bool {
         !self.rows.is_empty() || self.outward.and_then(RemoteDelivery::outbox_seq).is_some()
     }
+
+    /// Whether it must pass the archive writer, because it is stored or it retracts stored messages.
+    pub fn needs_commit(&self) -> bool {
+        self.is_stored() || !self.tombstones.is_empty()
+    }
 }
 
 /// A message's row in one account's archive.

@@ -21,7 +21,7 @@ mod refusing;
 
 use std::sync::Arc;
 
-use eider_config::{ArchiveDefault, ArchiveForce, Config, Feature, Host};
+use eider_config::{ArchiveDefault, Config, Feature, Host};
 use eider_storage::ArchiveDefault as Preference;
 use eider_xmpp::error::StanzaCondition;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -335,17 +335,16 @@ impl Pipeline {
         let recipients = match verdict {
             Verdict::Deliver(recipients) => recipients,
             Verdict::Refuse => return self.refuse_or_wake(host, out, recipient, stanza),
-            Verdict::Drop => return Next::End(None),
+            Verdict::Drop => return self.drop_message(host, out, recipient, stanza),
         };
 
         let mut rows = match self.rows(host, out, recipient, &stanza, store_offline) {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
-        let is_stored = rows.iter().any(|row| !row.outgoing);
         let wake = match with_push(host, recipient) {
             Some(account) if !is_local_mention(out, &stanza) => {
-                Wake::for_message(account, &self.sessions, &stanza, is_stored)
+                Wake::for_message(account, &self.sessions, &stanza, waits(&rows, &stanza))
             }
             _ => None,
         };
@@ -353,7 +352,7 @@ impl Pipeline {
         // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
         // bare JID (RFC 6121 §8.5.3.1).
         let is_online = reachable || recipients == Recipients::Resource;
-        if !is_online && can_expire(&stanza) {
+        if !is_online && can_expire(&stanza) && !out.must_archive(host, &stanza) {
             // Do not archive a message with an expiry time, because an archive query would still return it after it has expired.
             rows.iter_mut().for_each(|row| row.archived &= !row.debt);
         }
@@ -408,7 +407,7 @@ impl Pipeline {
 
         if let (Some(sender), Some(sender_host)) = (out.sender, out.config.host(out.from.domain()))
             && !to_self
-            && is_archivable
+            && (is_archivable || out.must_archive(sender_host, stanza))
             && self.archives(sender_host, sender, out.to)?
         {
             rows.push(Row {
@@ -419,7 +418,8 @@ impl Pipeline {
             });
         }
         if let Some(cached) = recipient {
-            let archived = is_archivable && self.archives(host, cached, out.from)?;
+            let archived = (is_archivable || out.must_archive(host, stanza))
+                && self.archives(host, cached, out.from)?;
             if archived || store_offline {
                 rows.push(Row {
                     owner: cached.id,
@@ -508,6 +508,13 @@ fn within_offline_limits(
     cached.owed.has_room(bytes, &limit, Instant::now())
 }
 
+/// Whether the recipient's devices are meant to get a message later. A row that only the host has forced does not count, so that
+/// the sender's hints still decide about push notifications.
+fn waits(rows: &[Row], stanza: &Stanza) -> bool {
+    rows.iter()
+        .any(|row| !row.outgoing && (row.debt || hints::archivable(stanza)))
+}
+
 /// The recipient, if it has registered for push notifications and the host has them enabled.
 fn with_push<'a>(host: &Host, recipient: Option<&'a CachedAccount>) -> Option<&'a CachedAccount> {
     recipient.filter(|account| account.push.is_some() && host.has(Feature::Push))
@@ -535,7 +542,7 @@ fn archiving(host: &Host, cached: &CachedAccount, peer: &Jid) -> Archiving {
     if !host.archives() {
         return Archiving::Nothing;
     }
-    if host.archive_force == ArchiveForce::On {
+    if host.archives_everything() {
         return Archiving::All;
     }
     match cached.archive_choice(peer) {

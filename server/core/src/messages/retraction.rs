@@ -1,18 +1,21 @@
-//! XEP-0424 §4: replaces a retracted one-to-one message and its corrections with tombstones, on hosts with `erase_retracted`.
+//! XEP-0424 §4: replaces a retracted one-to-one message and its corrections with tombstones.
 //!
 //! The tombstones are looked up before the retraction reaches the archive writer, so that only its sender waits. Each archive
-//! gets them in the commit that stores the retraction.
+//! gets them in the commit that stores the retraction. They are written even if the retraction itself is not stored, because the
+//! preferences and hints that applied to the message may have been different.
 
 use eider_config::Config;
-use eider_storage::{Error, Tombstone};
-use eider_xmpp::ns;
+use eider_storage::{AccountId, Error, Storage, Tombstone};
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::retraction;
-use eider_xmpp::stanza::{Child, Fragment, Stanza};
+use eider_xmpp::stanza::{MessageType, Stanza};
 use futures_util::future::BoxFuture;
 
+use super::deletion::{keep_for_administrators, tombstone};
 use super::message::{Message, Row};
+use super::pipeline::Sides;
 use super::recent::RecentMessages;
-use super::versions::{self, BeyondSearch};
+use super::versions::{self, BeyondSearch, Version};
 use super::writer::Writer;
 use crate::account::cache::AccountCache;
 
@@ -22,40 +25,73 @@ pub type Tombstones = Result<Vec<Tombstone>, BeyondSearch>;
 /// A retraction that must be applied to at least one archive.
 #[derive(Clone)]
 pub struct Retraction {
-    stanza: Stanza,
+    /// The retraction's own id.
+    id: Option<String>,
     /// The id that the sender gave the retracted message.
     target: String,
-    /// The retraction's own rows in these archives, each with the bare JID of the other side.
-    rows: Vec<(Row, String)>,
+    parties: Vec<Party>,
+}
+
+/// The sender or the recipient, if that is a local account.
+#[derive(Clone)]
+struct Party {
+    account: BareJid,
+    /// The bare JID of the other side.
+    peer: String,
+    is_sender: bool,
+    /// The retraction's own row in this account's archive.
+    row: Option<Row>,
+    /// Whether the account's host keeps deleted texts for its administrators.
+    keeps_text: bool,
+}
+
+/// The id of the one-to-one message that a stanza retracts. In a room, the senders share a bare JID, and the room decides.
+pub(super) fn chat_target(stanza: &Stanza) -> Option<String> {
+    let target = retraction::target(stanza)?;
+    let is_other = matches!(
+        stanza.message_type(),
+        MessageType::Groupchat | MessageType::Error
+    );
+    (!is_other).then_some(target)
 }
 
 impl Retraction {
-    /// `None` if the message is no retraction, or none of its rows is on a host with `erase_retracted`.
-    pub fn of(config: &Config, message: &Message) -> Option<Retraction> {
-        let target = retraction::target(&message.stanza)?;
-        let mut rows = Vec::new();
-        for row in &message.rows {
-            let (own, peer) = if row.outgoing {
-                (&message.from, &message.to)
-            } else {
-                (&message.to, &message.from)
-            };
-            if config
-                .host(own.domain())
-                .is_some_and(|host| host.erase_retracted)
+    /// `None` if the message is no retraction, or none of the `sides` that this member processes is a local account.
+    pub fn of(config: &Config, message: &Message, sides: Sides) -> Option<Retraction> {
+        let target = chat_target(&message.stanza)?;
+        let (from, to) = (&message.from, &message.to);
+        // A note to oneself has only the recipient's row.
+        let has_sender = sides != Sides::Recipient && from.bare_str() != to.bare_str();
+        let has_recipient = sides != Sides::Sender;
+
+        let mut parties = Vec::new();
+        for (is_processed, is_sender, own, peer) in [
+            (has_sender, true, from, to),
+            (has_recipient, false, to, from),
+        ] {
+            if is_processed
+                && own.localpart().is_some()
+                && let Some(host) = config.host(own.domain())
             {
-                rows.push((*row, peer.bare_str().to_owned()));
+                let mut rows = message.rows.iter();
+                parties.push(Party {
+                    account: own.bare(),
+                    peer: peer.bare_str().to_owned(),
+                    is_sender,
+                    row: rows.find(|row| row.outgoing == is_sender).copied(),
+                    keeps_text: config.keeps_deleted_text(host),
+                });
             }
         }
-        let stanza = message.stanza.clone();
-        (!rows.is_empty()).then_some(Retraction {
-            stanza,
+        (!parties.is_empty()).then(|| Retraction {
+            id: message.stanza.id().map(String::from),
             target,
-            rows,
+            parties,
         })
     }
 
-    /// Builds the tombstones. There are none if the archives do not have the message.
+    /// Builds the tombstones, and keeps the texts for administrators if a host does that. There are no tombstones if the archives
+    /// do not have the message.
     ///
     /// # Errors
     /// If the database fails.
@@ -72,43 +108,55 @@ impl Retraction {
                 ));
             }
             let (storage, mut tombstones) = (&*cache.storage, Vec::new());
-            for (row, peer) in &self.rows {
-                let recent = if row.archived {
-                    RecentMessages::archived(storage, row.owner, peer, row.outgoing).deep()
-                } else {
-                    RecentMessages::undelivered(storage, row.owner, peer).await?
+            for party in &self.parties {
+                let Some(owner) = cache.load(&party.account).await?.map(|known| known.id) else {
+                    continue;
                 };
-                let Ok(found) = versions::by_sender_id(recent, &self.target).await? else {
+                let Ok(found) = self.versions(storage, party, owner).await? else {
                     return Ok(Err(BeyondSearch));
                 };
-                for version in found {
-                    let bytes = self.tombstone(&version.stanza).as_bytes().clone();
-                    tombstones.push(Tombstone {
-                        owner: row.owner,
-                        pos: version.position,
-                        bytes,
-                    });
-                }
+                tombstones.extend(
+                    found
+                        .iter()
+                        .map(|one| tombstone(owner, one, self.id.as_deref())),
+                );
             }
             Ok(Ok(tombstones))
         })
     }
 
-    /// Builds the tombstone for a message. It keeps the ids and the delay: duplicate detection needs the origin-id, and an imported
-    /// message needs the others.
-    fn tombstone(&self, message: &Stanza) -> Stanza {
-        let now = eider_base::clock::timestamp();
-        let retracted = Fragment::new(&retraction::retracted(
-            self.stanza.id().as_deref(),
-            now.0,
-            None,
-        ));
-        let is_content =
-            |child: &Child<'_>| !matches!(child.ns.as_ref(), ns::STANZA_ID | ns::DELAY);
-        message
-            .rewrite()
-            .strip(&is_content)
-            .append(&retracted)
-            .build()
+    /// The versions in an account's archive and among its undelivered messages. The message is probably stored in the same way
+    /// as the retraction, so only that search must be complete. Otherwise an old archive would prevent every retraction.
+    async fn versions(
+        &self,
+        storage: &dyn Storage,
+        party: &Party,
+        owner: AccountId,
+    ) -> Result<Result<Vec<Version>, BeyondSearch>, Error> {
+        let recent = RecentMessages::archived(storage, owner, &party.peer, party.is_sender);
+        let mut found = match versions::by_sender_id(recent.deep(), &self.target).await? {
+            Err(BeyondSearch) if party.row.is_some_and(|row| row.archived) => {
+                return Ok(Err(BeyondSearch));
+            }
+            archived => archived.unwrap_or_default(),
+        };
+        found.retain(|one| one.stanza.message_type() != MessageType::Groupchat);
+        if party.keeps_text {
+            keep_for_administrators(storage, owner, &found).await?;
+        }
+        if party.is_sender {
+            return Ok(Ok(found));
+        }
+
+        let waiting = RecentMessages::undelivered(storage, owner, &party.peer).await?;
+        let mut waiting = match versions::by_sender_id(waiting, &self.target).await? {
+            Err(BeyondSearch) if party.row.is_some_and(|row| !row.archived) => {
+                return Ok(Err(BeyondSearch));
+            }
+            undelivered => undelivered.unwrap_or_default(),
+        };
+        waiting.retain(|one| found.iter().all(|other| other.position != one.position));
+        found.append(&mut waiting);
+        Ok(Ok(found))
     }
 }

@@ -111,6 +111,21 @@ pub(super) const ARCHIVE: Table = Table {
     ],
 };
 
+/// The stanzas that tombstones have replaced in an account's archive, on hosts that keep them for administrators.
+pub(super) const DELETED_TEXT: Table = Table {
+    name: "deleted_text",
+    key: 2,
+    account: &[Removed(Id("account"))],
+    host: WithOwner,
+    export: No("deleted by a user"),
+    columns: &[
+        ("account", Integer),
+        ("pos", Integer),
+        ("bytes", Bytes),
+        ("words", Text),
+    ],
+};
+
 /// The search index of compact rows: hashes of the words in an owner's rows above `after_pos`, up to `last_pos`.
 pub(super) const WORDS: Table = Table {
     name: "archive_words",

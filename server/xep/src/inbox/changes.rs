@@ -4,7 +4,8 @@
 
 use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::{Change, Conversation, Target};
-use eider_storage::Error;
+use eider_core::messages::deletion::delete_chat;
+use eider_storage::{Error, Position};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
@@ -30,15 +31,18 @@ impl Inbox {
         if change == Change::default() {
             return Err(bad_request("the request changes nothing"));
         }
-        let mut last_id = None;
+        let (mut last_id, mut deleted_up_to) = (None, None);
         // Deleting, archiving, and marking as read or unread apply to the messages so far, and not to later ones. The state
         // therefore records the stanza-id of `found.last`, the end of the archive that holds this conversation.
-        if change.needs_messages() {
-            let found = self.find(&request, &account, &chat).await?;
+        if change.needs_messages()
+            && let Some(found) = self.find(&request, &account, &chat).await?
+        {
             if change.read == Some(true) && found.has_message() {
                 self.publish_read(&account, &found).await?;
             }
             last_id = Some(self.conversations.ids.encode(found.owner, found.last.0));
+            // A room's messages belong to the room, so they are only hidden.
+            deleted_up_to = (change.deletes && found.owner == account.id).then_some(found.last);
         }
         let mut target = Target {
             last_id: last_id.as_deref(),
@@ -59,26 +63,49 @@ impl Inbox {
                 .await?;
         }
         // The push service stores the new state, because it must then update the badges and notifications on the devices.
-        match self
-            .push
-            .change_state(&request.from, &chat, change, target)
-            .await
-        {
-            Ok(()) => Ok(None),
-            Err(Error::Full(_)) => Err(StanzaError::over("private_bytes")),
-            Err(error) => Err(storage_error(&error)),
+        let changed = self.push.change_state(&request.from, &chat, change, target);
+        match changed.await {
+            Ok(()) => {}
+            Err(Error::Full(_)) => return Err(StanzaError::over("private_bytes")),
+            Err(error) => return Err(storage_error(&error)),
+        }
+        if let Some(up_to) = deleted_up_to {
+            self.remove_messages(&request, &account, &chat, up_to).await;
+        }
+        Ok(None)
+    }
+
+    /// Removes the messages of a deleted chat. Its stored mark already hides them, and lets maintenance finish after a failure.
+    async fn remove_messages(
+        &self,
+        request: &Request,
+        account: &CachedAccount,
+        chat: &BareJid,
+        up_to: Position,
+    ) {
+        let (storage, config) = (&*self.conversations.storage, &request.config);
+        let removed = delete_chat(
+            storage,
+            config,
+            request.host(),
+            account.id,
+            chat.as_str(),
+            up_to,
+        );
+        if let Err(error) = removed.await {
+            tracing::warn!(%error, account = %account.bare(), "cannot remove the messages of a deleted chat; will retry");
         }
     }
 
     /// Finds a conversation in the account's list, even if the user has deleted it. Computing the list reads archives, so it
     /// counts towards the account's limit on concurrent archive queries. A room without an archive is not found, because no
-    /// message would end its marks.
+    /// message would end its marks. The result is `None` for a deleted chat that has no messages left.
     async fn find(
         &self,
         request: &Request,
         account: &CachedAccount,
         chat: &BareJid,
-    ) -> Result<Conversation, StanzaError> {
+    ) -> Result<Option<Conversation>, StanzaError> {
         let turn = self
             .archives
             .turn(&request.config, account.id, request.to.as_str());
@@ -95,10 +122,15 @@ impl Inbox {
             .into_iter()
             .find(|one| one.with == chat.as_str())
             .filter(|one| one.group.as_ref().is_none_or(|group| group.has_archive));
+        let marks = account.states().deletion_marks(Some(chat.as_str()));
+        let is_emptied = !marks.is_empty() && !listed.is_incomplete;
+        if found.is_some() || is_emptied {
+            return Ok(found);
+        }
         let text = format!("the conversation list has no entry for {chat}");
         // The error is `item-not-found`, unless the list is incomplete. Then it is a temporary error, because the entry may
         // exist.
-        found.ok_or_else(|| unknown_anchor(listed.is_incomplete).text(text))
+        Err(unknown_anchor(listed.is_incomplete).text(text))
     }
 
     /// Publishes the displayed marker. It names `chat.latest`, the conversation's own latest message, whereas `chat.last` may

@@ -46,6 +46,11 @@ pub fn is_kept(stanza: &Stanza) -> bool {
             .any(|child| conversational(child.ns.as_ref(), child.name))
 }
 
+/// Whether a host that must keep all messages archives this one, whatever its type and its hints.
+pub fn is_kept_by_force(stanza: &Stanza) -> bool {
+    stanza.has("body", ns::CLIENT) && !stanza.is_error()
+}
+
 /// Whether a message has a receipt (XEP-0184) or a chat marker (XEP-0333).
 pub fn has_marker(stanza: &Stanza) -> bool {
     stanza

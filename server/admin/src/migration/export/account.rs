@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eider_core::account::privacy::Lists;
 use eider_core::roster::shared_groups::{HostGroups, merged_roster};
+use eider_net::stream::accepts_own_password;
 use eider_storage::{
     AccountId, AccountSummary, ArchiveDefault, ArchivePreferences, Credentials, LoginRecord,
     RosterItem, ScramKeys, Subscription,
@@ -58,8 +59,12 @@ impl Export {
         let mut about = Element::new("account", ns::EIDER_EXPORT)
             .with_attr("created", datetime::format(account.created_at.0))
             .with_attr_opt("disabled", record.disabled.then_some("true"));
+        let host = self.config.host(&account.host);
+        let is_current = accepts_own_password(host, &account.localpart, &record.status);
         for keys in credentials(&record.credentials) {
             match self.reader {
+                // A password from before an account source would work again on the next server.
+                _ if !is_current => {}
                 Reader::User => {}
                 // A disabled account's keys go inside Eider's own element, so that a server that ignores it does not let the
                 // account log in.
@@ -117,10 +122,12 @@ impl Export {
         }
         let private = self.storage.private_list(id).await?;
         if !private.is_empty() {
-            let elements = private
-                .iter()
-                .filter_map(|xml| self.parse(jid, xml.as_bytes()));
-            let query = Element::new("query", ns::PRIVATE).with_children(elements);
+            let mut query = Element::new("query", ns::PRIVATE);
+            for xml in &private {
+                if let Some(element) = self.parse(jid, xml.as_bytes()) {
+                    query.push(self.with_exported_marks(element).await?);
+                }
+            }
             out.element(&query, ns::PIE);
         }
         Ok(out.drain().await?)

@@ -1,10 +1,12 @@
 //! XEP-0227 §4.5 and §4.11: offline messages and archives, with the stanza-ids that clients know.
 
+use eider_core::conversations::{Deletions, States};
 use eider_core::messages::stanza_ids::{imported_id, imported_time};
 use eider_muc::is_withdrawn_mention;
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, LoginRecord, PageRequest, Position,
 };
+use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::delay::{self, Delay};
 use eider_xmpp::payload::{forwarding, stanza_id};
@@ -26,6 +28,38 @@ struct Message {
 }
 
 impl Export {
+    /// The chats that an account has deleted. Their messages are left out, so that no import can bring them back.
+    async fn deletions(&self, account: AccountId) -> Result<Deletions, Error> {
+        let storage = &*self.storage;
+        let states = States::read(storage, account).await?;
+        Ok(Deletions::read(&states, storage, &self.ids, account, None).await?)
+    }
+
+    /// Makes the marks of deleted rooms in an account's private XML name their messages as the rooms' exports do. That differs
+    /// for a message that was itself imported.
+    pub(super) async fn with_exported_marks(&self, list: Element) -> Result<Element, Error> {
+        if !list.is("conversations", ns::EIDER_CONVERSATIONS) {
+            return Ok(list);
+        }
+        let mut exported = Element::new("conversations", ns::EIDER_CONVERSATIONS);
+        for chat in list.children() {
+            let mut copy = chat.clone();
+            if let (Some(room), Some(mark)) = (chat.attr("jid"), chat.attr("deleted"))
+                && self
+                    .ids
+                    .locate(mark)
+                    .is_some_and(|(_, at)| Position(at).is_imported())
+                && let Some((_, row)) = self.ids.row(&*self.storage, mark).await?
+                && let Ok(stored) = Stanza::parse_stored(row.bytes)
+                && let Some(id) = imported_id(&stored, room)
+            {
+                copy.set_attr("deleted", id);
+            }
+            exported.push(copy);
+        }
+        Ok(exported)
+    }
+
     /// Writes the messages that none of the account's clients has acknowledged.
     pub(super) async fn offline_messages(
         &mut self,
@@ -35,6 +69,7 @@ impl Export {
     ) -> Result<(), Error> {
         let host = jid.rsplit('@').next().unwrap_or(jid);
         let mut after = account.watermark.acked_up_to;
+        let deletions = self.deletions(account.id).await?;
         out.open("offline-messages", &[]);
         loop {
             let page = self
@@ -42,6 +77,9 @@ impl Export {
                 .archive_debts(account.id, after, PAGE_ROWS, PAGE_BYTES)
                 .await?;
             for row in &page.rows {
+                if row.flags.archived && deletions.hides(row) {
+                    continue;
+                }
                 let Some(message) = self.message(account.id, jid, row) else {
                     continue;
                 };
@@ -90,11 +128,16 @@ impl Export {
             bytes_max: PAGE_BYTES,
             count_max: 0,
         };
+        let deletions = match senders_after {
+            Some(_) => None,
+            None => Some(self.deletions(owner).await?),
+        };
         out.open("archive", &[("xmlns", ns::PIE_MAM)]);
         loop {
             let page = self.storage.archive_query(owner, &filter, &request).await?;
             for row in &page.rows {
-                if let Some(message) = self.message(owner, jid, row) {
+                let is_hidden = deletions.as_ref().is_some_and(|all| all.hides(row));
+                if !is_hidden && let Some(message) = self.message(owner, jid, row) {
                     let is_named = senders_after.is_some_and(|after| row.pos > after);
                     result(out, &message, is_named.then(|| sender(row, jid)).flatten());
                 }

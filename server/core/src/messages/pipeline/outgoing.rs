@@ -1,10 +1,11 @@
 //! The sender's rules for a message: the elements that it may not set, and its key for duplicate detection.
 
-use eider_config::Config;
+use eider_config::{Config, Host};
 use eider_storage::ResendKey;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::{Child, Stanza};
 
 use super::Sides;
@@ -78,6 +79,14 @@ impl Outgoing<'_> {
             }
             _ => None,
         }
+    }
+
+    /// Whether `host` archives the message whatever its type and its hints. The API and the server's own services write from a
+    /// bare JID, and keep their choice.
+    pub(super) fn must_archive(&self, host: &Host, stanza: &Stanza) -> bool {
+        host.archives_everything()
+            && hints::is_kept_by_force(stanza)
+            && (!self.from.is_bare() || self.is_from_remote_domain())
     }
 
     fn is_from_remote_domain(&self) -> bool {
