@@ -293,3 +293,20 @@ describe("notifications", () => {
     assert.deepEqual(["old", "new", "new", "old"].map(count), [0, 1, 0, 0]);
   });
 });
+
+test("a deletion warns of the administrators' copy if one of the accounts' hosts may keep it", async (t) => {
+  globalThis.location = new URL("https://example.org/chat/");
+  t.after(() => delete globalThis.location);
+  t.mock.method(globalThis, "fetch", async () => Response.json({ domain: "example.org" }));
+  const settings = await import("../../web/chat/state/settings.js");
+  await settings.settingsLoaded;
+  const warns = (isKeptHere, isKeptAnywhere, addresses) => {
+    const flags = { keeps_deleted: isKeptHere, any_keeps_deleted: isKeptAnywhere };
+    Object.assign(settings.serverSettings, flags);
+    return settings.mayKeepDeleted(addresses);
+  };
+  assert(warns(true, true, ["anna@example.org"]));
+  assert(!warns(false, true, ["anna@example.org", "bert@example.org"]));
+  assert(warns(false, true, ["anna@example.org", "carl@other.example.org"]));
+  assert(!warns(false, false, ["carl@other.example.org"]));
+});

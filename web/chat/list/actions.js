@@ -4,6 +4,7 @@ import { confirmLeave } from '../groups/leaving.js';
 import { nameOf } from '../state/profiles.js';
 import { closeChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
+import { mayKeepDeleted } from '../state/settings.js';
 import { fill, texts } from '../texts/texts.js';
 import { confirmAction } from '../ui/dialog.js';
 import { notificationItems } from './muting.js';
@@ -29,7 +30,9 @@ export function chatActions(summary) {
     }
 
     function confirmDelete() {
-        const consequence = fill(texts.deleteChatHint, { name: nameOf(address, name) });
+        const hint = fill(texts.deleteChatHint, { name: nameOf(address, name) });
+        const isKept = !isGroup && mayKeepDeleted([client().address]);
+        const consequence = isKept ? `${hint} ${texts.keptForAdmins}` : hint;
         confirmAction(texts.deleteChat, consequence, () => conversation.delete().then(closeIfOpen));
     }
 

@@ -7,6 +7,7 @@ import { startSelection } from '../selection/selection.js';
 import { authorOf, obstacleIn, rightsOf } from '../state/members.js';
 import { openChat } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
+import { mayKeepDeleted } from '../state/settings.js';
 import { texts } from '../texts/texts.js';
 import { confirmAction, showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
@@ -150,7 +151,9 @@ export function showMessageMenu(event, message, caption, viewed) {
             label: texts.delete,
             isDanger: true,
             run: () =>
-                confirmAction(texts.deleteForAll, texts.deleteHint, () => deleteMessages(parts)),
+                confirmAction(texts.deleteForAll, deletionHint(texts.deleteHint, message), () =>
+                    deleteMessages(parts),
+                ),
         },
         !isOwn && {
             icon: 'Flag',
@@ -168,4 +171,11 @@ export function showMessageMenu(event, message, caption, viewed) {
             hasReactions &&
             html`<${QuickReactions} message=${message} close=${close} />`,
     );
+}
+
+/** Adds to `hint` that administrators keep the text, if they do. @param {string} hint @param {Message} message */
+export function deletionHint(hint, { conversation }) {
+    const isKept =
+        !summaryOf(conversation).isGroup && mayKeepDeleted([client().address, conversation]);
+    return isKept ? `${hint} ${texts.keptForAdmins}` : hint;
 }

@@ -1,7 +1,7 @@
 // The checkboxes of a selection, and the bar that forwards, copies, saves or deletes it. This is loaded on demand.
 
 import '../app.js';
-import { deleteMessages, mayDelete } from '../messages/actions.js';
+import { deleteMessages, deletionHint, mayDelete } from '../messages/actions.js';
 import { isForwardable, showForward } from '../messages/forward.js';
 import { useLayer } from '../state/layers.js';
 import { useLive } from '../state/live.js';
@@ -80,7 +80,8 @@ export function Bar({ keys, timeline }) {
 
     function remove() {
         if (!messages.every(mayDelete)) return showToast(texts.cannotDeleteAll);
-        const consequence = fill(texts.deleteSelectedHint, { count: selected.length });
+        const hint = fill(texts.deleteSelectedHint, { count: selected.length });
+        const consequence = deletionHint(hint, messages[0]);
         const parts = selected.flatMap(({ message, caption }) =>
             caption ? [message, caption] : message,
         );

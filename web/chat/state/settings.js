@@ -3,7 +3,7 @@
 /**
  * `encryption` is this page's, and `omemo` that of the classic client.
  * @type {{domain: string | null, registration: boolean, sign_in: string | null, uploads: string[], encryption?: boolean,
- *     omemo?: unknown, calls?: boolean}}
+ *     omemo?: unknown, calls?: boolean, keeps_deleted?: boolean, any_keeps_deleted?: boolean}}
  */
 export const serverSettings = {
     domain: location.hostname,
@@ -24,6 +24,12 @@ async function loadSettings() {
 }
 
 export const settingsLoaded = loadSettings();
+
+/** Whether administrators may keep a deleted text in the archive of one of these accounts. @param {string[]} addresses */
+export function mayKeepDeleted(addresses) {
+    const { domain, keeps_deleted: isKeptHere, any_keeps_deleted: isKeptAnywhere } = serverSettings;
+    return addresses.some((one) => (one.endsWith(`@${domain}`) ? isKeptHere : isKeptAnywhere));
+}
 
 /** Whether a file can be loaded without telling another site about the user. @param {string} url */
 export function isOwnSite(url) {

@@ -253,9 +253,13 @@ export const ENGLISH = {
     publicGroup: 'Anybody with the address can join',
     makePublic: 'Make group public',
     makePublicHint:
-        'Anybody with the address can then join, and read earlier messages. Only mentions will notify.',
+        'Anybody with the address can then join, and read what is written from now on. Only mentions will notify.',
     makePrivate: 'Make group private',
     makePrivateHint: 'People who joined while the group was public may need a new invitation.',
+    showHistory: 'Show history to new members',
+    showHistoryHint: 'All members can then read the messages from before they were added.',
+    hideHistory: 'Hide history from new members',
+    hideHistoryHint: 'Members can then read only the messages since they were added.',
 
     // The history
     chatOptions: 'Chat options',
@@ -309,6 +313,7 @@ export const ENGLISH = {
     delete: 'Delete',
     deleteForAll: 'Delete for everyone',
     deleteHint: 'The others will see that a message was deleted. They may have read it already.',
+    keptForAdmins: 'This server keeps a copy that its administrators may read.',
     select: 'Select',
     selectMessage: 'Message: {name}',
     selectAlbum: 'Album: {name}',
