@@ -114,6 +114,72 @@ async fn with_anna() -> Result<(Server, String)> {
     Ok((server, ticket))
 }
 
+/// The id of anna's only client that is not a device password.
+fn only_device(server: &Server) -> Result<String> {
+    let mut listed = server.json_rows(&["client", "list", "anna@localhost"])?;
+    listed.retain(|one| one["device_password"] != true);
+    ensure!(listed.len() == 1, "{listed:?}");
+    Ok(listed[0]["id"].as_str().context("no id")?.to_owned())
+}
+
+#[tokio::test]
+async fn a_device_that_was_logged_out_cannot_return_with_what_it_has_saved() -> Result<()> {
+    let (server, ticket) = with_anna().await?;
+    let by_password = async |password: &str| {
+        let plain = BASE64_STANDARD.encode(format!("\0anna\0{password}"));
+        anyhow::Ok(outcome(
+            &one_round_trip(&server, "PLAIN", &plain, "").await?.1,
+        ))
+    };
+    let log_out = async |fields: &str| {
+        act(
+            &server,
+            &ticket,
+            &format!("revoke&client={}{fields}", only_device(&server)?),
+        )
+        .await
+    };
+
+    // An app that names itself is recognised.
+    with_token(&server, PASSWORD).await?;
+    log_out("")
+        .await?
+        .expect(200, &["saved password is refused"]);
+    assert_eq!(by_password(PASSWORD).await?, "not-authorized");
+
+    // A device password lets it in again, and ends with the next logout.
+    let device = create(&server, &ticket, "Phone").await?;
+    assert_eq!(by_password(&device).await?, "success");
+    act(&server, &ticket, "none")
+        .await?
+        .lacks("Choose a new one");
+    log_out("")
+        .await?
+        .expect(200, &["its device password was revoked"]);
+    assert_eq!(by_password(&device).await?, "not-authorized");
+
+    // Only a new password stops any other app, so its form asks for one.
+    let mut old_app = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "old").await?;
+    act(&server, &ticket, "none")
+        .await?
+        .expect(200, &["Choose a new one"]);
+    log_out("&password=a-typo&new_password=second-password")
+        .await?
+        .expect(403, &["current password is wrong"]);
+    log_out(&format!(
+        "&password={PASSWORD}&new_password=second-password"
+    ))
+    .await?
+    .expect(200, &["password was changed"]);
+    ends(&mut old_app).await?;
+    assert_eq!(
+        scram(&server, Hash::Sha256, PASSWORD).await?,
+        "not-authorized"
+    );
+    assert_eq!(by_password("second-password").await?, "success");
+    Ok(())
+}
+
 #[tokio::test]
 async fn revoking_one_ends_the_push_registration_of_a_device_that_is_offline() -> Result<()> {
     let (server, ticket) = with_anna().await?;

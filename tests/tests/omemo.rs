@@ -136,6 +136,8 @@ async fn every_member_can_remove_keys() -> Result<()> {
         .await?;
     for turn in 0..3 {
         remove_keys(member(turn), member(turn + 1)).await?;
+        // The device that was logged out can return only once the password has been set again.
+        crate::commands::run(member(0), "user passwd anna@localhost", PASSWORD).await?;
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ mod first_contact;
 mod jwt;
 mod lockout;
 mod logout;
+mod new_password;
 mod outage;
 mod reused_names;
 mod switching;
@@ -153,5 +154,6 @@ async fn accounts_are_created_and_logged_out_on_three_members() -> Result<()> {
     first_contact::scenario(members).await?;
     logout::scenario(&slapd, members).await?;
     reused_names::scenario(&slapd, members).await?;
+    new_password::scenario(&slapd, members).await?;
     outage::scenario(&mut slapd, members).await
 }

@@ -60,7 +60,7 @@ pub async fn run(global: &Global, command: Client) -> Result<(), Failure> {
         output::line(format_args!("device password revoked"));
     } else if let Some((account, id)) = revoked {
         output::line(format_args!(
-            "client {id} revoked\nIf it has stored a password, it can log in again. To prevent that, revoke its device password, or run: eider user passwd {account}"
+            "client {id} revoked\nIf the device is lost and has saved the password, also change that: eider user passwd {account}"
         ));
     } else {
         let rows: Vec<_> = clients.into_iter().map(row).collect();

@@ -58,7 +58,7 @@ pub use negotiation::{handshake, negotiate};
 pub use passwords::PasswordWorkers;
 pub use revocation::{Kick, LoginBasis, Revocations};
 pub use secret::LoginKeys;
-pub use source_login::{NoAccount, SourceAccounts};
+pub use source_login::{NoAccount, SourceAccounts, accepts_own_password};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 pub use transport::{MayWrite, Secured, Transport};

@@ -144,7 +144,11 @@ pub async fn submit(
             Ok(file) => return file,
             Err(problem) => Err(problem),
         },
-        "revoke" => session.revoke(form.get("client")).await,
+        "revoke" if form.get("new_password").is_empty() => session.revoke(form.get("client")).await,
+        "revoke" => match session.revoke_with_new_password(&form).await {
+            Ok(()) => return password_changed(texts, &session.account),
+            Err(problem) => Err(problem),
+        },
         "delete_key" => {
             omemo_devices::delete(&pages, texts, &session.account, form.get("device")).await
         }
@@ -374,20 +378,32 @@ impl<'a> Session<'a> {
     async fn revoke(&self, id: &str) -> Result<Html, Problem> {
         let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
         let revoked = clients.revoke(&self.account, id).await;
-        // A revoked app may have saved a password, so the text says how to keep it out. If the account has device passwords, that
-        // could be any of its passwords. Otherwise an app with a login token needs the password again, and one without can simply
-        // log in again.
-        let text = match revoked.map_err(|error| Problem::unavailable(texts, &error))? {
-            Some(client) if client.is_password => &texts.device_password_revoked,
-            Some(_) if !self.record.device_passwords.is_empty() => &texts.devices_hint_passwords,
-            Some(client) if client.has_token => &texts.device_revoked,
-            Some(_) => &texts.device_has_password,
-            None => &texts.device_gone,
-        };
+        let revoked = revoked.map_err(|error| Problem::unavailable(texts, &error))?;
         Ok(html!(
             "<section role='status'><p>{text}</p></section>",
-            text = text
+            text = devices::outcome(texts, revoked.as_ref())
         ))
+    }
+
+    /// The password changes first, so that the device cannot return between the two steps.
+    async fn revoke_with_new_password(&self, form: &Form) -> Result<(), Problem> {
+        self.change_password(form).await?;
+        self.revoke(form.get("client")).await.map(drop)
+    }
+
+    /// The fields for a change of the password, if the user may make one.
+    fn password_fields(&self) -> Option<Html> {
+        let texts = self.visitor.texts;
+        // The hidden address tells password managers which entry to update.
+        self.may_change_password().then(|| {
+            html!(
+                "<input name='address' value='{account}' autocomplete='username' hidden>\
+                 <label>{current}<input type='password' name='password' autocomplete='current-password' required></label>{new}",
+                account = self.account.as_str(),
+                current = texts.current_password,
+                new = layout::new_password_fields(texts, &self.config),
+            )
+        })
     }
 
     /// Whether an external account source, such as LDAP, checks the account's password.
@@ -465,13 +481,14 @@ impl<'a> Session<'a> {
         let listed = listed.map_err(|error| Problem::unavailable(texts, &error))?;
         let (passwords, others): (Vec<_>, Vec<_>) =
             listed.into_iter().partition(|one| one.is_password);
-        let hint = if passwords.is_empty() {
-            &texts.devices_hint
-        } else {
-            &texts.devices_hint_passwords
-        };
+        let password_fields = self.password_fields();
         let form = |fields: Html| self.form("revoke", fields, &texts.revoke_device);
-        let mut sections = vec![devices::list(texts, &others, hint, form)];
+        let mut sections = vec![devices::list(
+            texts,
+            &others,
+            password_fields.as_ref(),
+            form,
+        )];
 
         let keys = self.pages.parts.pep.omemo_devices(&self.account).await;
         let keys = keys.map_err(|error| Problem::unavailable(texts, &error))?;
@@ -534,15 +551,7 @@ impl<'a> Session<'a> {
             Ok(setting) => parts.push(setting),
             Err(error) => problem = problem.or(Some(Problem::unavailable(texts, &error))),
         }
-        if self.may_change_password() {
-            // The hidden address tells password managers which entry to update.
-            let fields = html!(
-                "<input name='address' value='{account}' autocomplete='username' hidden>\
-                 <label>{current}<input type='password' name='password' autocomplete='current-password' required></label>{new}",
-                account = self.account.as_str(),
-                current = texts.current_password,
-                new = layout::new_password_fields(texts, &self.config),
-            );
+        if let Some(fields) = self.password_fields() {
             let form = self.form("password", fields, &texts.change_password);
             parts.push(section(&texts.password, form));
         }

@@ -8,17 +8,39 @@ use crate::language::{Text, Texts};
 use crate::layout;
 use crate::layout::section;
 
-/// The section that lists `clients`. `form` puts the fields of one client into a form that revokes it.
-pub fn list(texts: &Texts, clients: &[Client], hint: &Text, form: impl Fn(Html) -> Html) -> Html {
+/// The section that lists `clients`. `form` puts the fields of one client into a form that revokes it. If the user can change her
+/// password, the form of a device that may have saved it also has the `password_fields`.
+pub fn list(
+    texts: &Texts,
+    clients: &[Client],
+    password_fields: Option<&Html>,
+    form: impl Fn(Html) -> Html,
+) -> Html {
     if clients.is_empty() {
         let body = html!("<p>{text}</p>", text = texts.no_devices);
         return section(&texts.devices, body);
     }
-    let item = |client: &Client| html!("<li>{form}</li>", form = form(fields(texts, client)));
+    let item = |client: &Client| {
+        let id = html!(
+            "<input type='hidden' name='client' value='{id}'>",
+            id = client.id
+        );
+        let about = describe(texts, client);
+        let Some(password_fields) = password_fields.filter(|_| client.may_have_password()) else {
+            return html!("<li>{form}</li>", form = form(Html::from_iter([id, about])));
+        };
+        let why = html!("<p>{text}</p>", text = texts.logout_needs_password);
+        html!(
+            "<li><details><summary>{about}<span>{action}</span></summary>{form}</details></li>",
+            about = about,
+            action = texts.revoke_device,
+            form = form(Html::from_iter([id, why, password_fields.clone()])),
+        )
+    };
     let body = html!(
         "<ul class='devices'>{items}</ul><p><small>{hint}</small></p>",
         items = clients.iter().map(item).collect::<Html>(),
-        hint = hint,
+        hint = texts.devices_hint,
     );
     section(&texts.devices, body)
 }
@@ -38,12 +60,23 @@ pub fn name(client: &Client) -> String {
     names.join(", ")
 }
 
-fn fields(texts: &Texts, client: &Client) -> Html {
+/// What a logout without a new password has achieved.
+pub fn outcome<'t>(texts: &'t Texts, revoked: Option<&Client>) -> &'t Text {
+    match revoked {
+        Some(client) if client.is_password => &texts.device_password_revoked,
+        Some(client) if client.password_id.is_some() => &texts.device_and_password_revoked,
+        Some(client) if !client.may_have_password() => &texts.device_revoked,
+        Some(client) if client.is_kept_out() => &texts.device_kept_out,
+        Some(_) => &texts.device_has_password,
+        None => &texts.device_gone,
+    }
+}
+
+fn describe(texts: &Texts, client: &Client) -> Html {
     // The time tells more than `connected`, which includes a session that has waited for days to be resumed.
     let last_used = layout::time(Timestamp(client.last_seen));
     html!(
-        "<input type='hidden' name='client' value='{id}'><p><b>{name}</b><br><small>{last_used}</small></p>",
-        id = client.id,
+        "<p><b>{name}</b><br><small>{last_used}</small></p>",
         name = name(client),
         last_used = texts.last_used.with("time", last_used),
     )

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 /// Markup that is safe to send. Build it with [`html!`].
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub struct Html(pub(crate) String);
 
 /// A value that can be inserted into a template, as element content or inside a quoted attribute.

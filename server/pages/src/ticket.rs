@@ -31,13 +31,13 @@ impl Ticket {
         Ticket {
             account: account.clone(),
             id: login.id.0,
-            fingerprint: password_fingerprint(&login.credentials),
+            fingerprint: password_fingerprint(login),
         }
     }
 
     /// Whether the account and its password are still those of the login.
     pub fn is_valid_for(&self, login: &LoginRecord) -> bool {
-        login.id.0 == self.id && is_same_password(&login.credentials, self.fingerprint)
+        login.id.0 == self.id && is_same_password(login, self.fingerprint)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Accounts from a product's own JSON Web Tokens. A valid token is the only proof of a user, so nothing is looked up or polled.
 
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -15,10 +15,7 @@ use crate::tokens::issuer::{Issuer, Location};
 use crate::tokens::keys::Key;
 use crate::tokens::{self, Rejected, Token};
 use crate::usability::Usability;
-use crate::{Checked, Fault, Found, Person, Source, Steps};
-
-/// An `exp` or `iat` above this is in milliseconds. In seconds, it would be after the year 5000.
-const EXPIRY_MAX: f64 = 1e11;
+use crate::{Checked, Fault, Found, Person, Source, Steps, unix_seconds};
 
 /// The result of checking a token.
 pub enum Verdict {
@@ -40,7 +37,6 @@ pub struct Jwt {
     issuer: Option<Arc<Issuer>>,
     /// Lets `eider check` report that no verified token so far has named a valid account.
     usability: Usability,
-    expiry_warning: Once,
 }
 
 impl Jwt {
@@ -62,7 +58,6 @@ impl Jwt {
             listed,
             issuer: issuer.transpose()?,
             usability: Usability::default(),
-            expiry_warning: Once::new(),
         })
     }
 
@@ -81,7 +76,7 @@ impl Jwt {
         let claims: Value = insecure_decode_claims(token).unwrap_or_default();
         let is_expired = claims["exp"]
             .as_f64()
-            .is_some_and(|end| end <= get_current_timestamp() as f64);
+            .is_some_and(|end| unix_seconds(end) <= get_current_timestamp() as f64);
         match rejected {
             _ if is_expired => Ok(Verdict::Expired),
             Rejected::Invalid(reason) => Ok(Verdict::Invalid(reason)),
@@ -137,18 +132,8 @@ impl Jwt {
         if name.is_some() && name != account.localpart() {
             return Err(Rejected::Invalid(format!("the token is for {account}")));
         }
-        if claims["exp"].as_f64().is_some_and(|end| end > EXPIRY_MAX) {
-            self.expiry_warning.call_once(|| {
-                tracing::warn!(
-                    %account,
-                    "accepted a JWT that never expires, because its `exp` seems to be in milliseconds; sign it in seconds"
-                );
-            });
-        }
-        // A time in milliseconds would be later than every revocation.
-        let seconds = |time: f64| if time > EXPIRY_MAX { time / 1e3 } else { time };
         let person = Person {
-            issued_at: claims["iat"].as_f64().map(|time| seconds(time) as i64),
+            issued_at: claims["iat"].as_f64().map(|time| unix_seconds(time) as i64),
             id: claims
                 .get("sub")
                 .map(|_| tokens::subject(claims))

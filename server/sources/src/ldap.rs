@@ -149,6 +149,7 @@ impl Directory {
         let person = Person {
             id: identity::id(&entry),
             password_version: identity::password_version(&entry),
+            password_changed_at: identity::password_changed_at(&entry),
             may_be_locked: identity::may_be_locked(&entry),
             is_expired: disabled_by.is_some_and(status::is_expiry),
             names: self.names_of(&entry),

@@ -25,6 +25,7 @@ use eider_base::waiting::{self, Overloaded};
 use eider_base::{https, random, text};
 use eider_config::Host;
 use eider_config::sources::SourceKind;
+use eider_storage::Timestamp;
 use eider_xmpp::sasl::{ScramHash, ScramKeys};
 pub use registry::{AccountSources, HostSource};
 use rustls::RootCertStore;
@@ -70,6 +71,8 @@ pub struct Person {
     pub id: Option<String>,
     /// Changes when the password is set or a lockout is lifted, as far as the source shows that.
     pub password_version: String,
+    /// When the password was last set, if the source shows that.
+    pub password_changed_at: Option<Timestamp>,
     /// Whether the source shows a lockout that can expire without a change of `password_version`.
     pub may_be_locked: bool,
     /// Whether the user is disabled because a date has passed, which depends on this server's clock.
@@ -122,6 +125,12 @@ fn permanent_id(value: Option<Value>) -> Result<Option<String>, Fault> {
             "permanent_id must be a number, or a text of 1 to {ID_BYTES} bytes"
         ))),
     }
+}
+
+/// A Unix time in seconds, from one in seconds or milliseconds. Many programs write the latter by mistake.
+fn unix_seconds(time: f64) -> f64 {
+    // In seconds, this would be after the year 5000.
+    if time > 1e11 { time / 1e3 } else { time }
 }
 
 /// The result of a password check.

@@ -90,7 +90,7 @@ impl Oidc {
                 "the token lacks the scope {FULL_ACCESS}"
             )));
         }
-        let time = |name: &str| claims[name].as_f64().unwrap_or_default() as i64;
+        let time = |name: &str| claims[name].as_f64().map_or(0.0, crate::unix_seconds) as i64;
         let (issued, expires) = (time("iat"), time("exp"));
         let mut vouched =
             self.vouched(&claims, &claims, Evidence::AccessToken { issued, expires })?;

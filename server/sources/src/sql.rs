@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use eider_base::waiting::{Queue, wait_for};
 use eider_config::Host;
 use eider_config::sources::StoredScram;
-use eider_storage::{AccountRow, AccountTable};
+use eider_storage::{AccountRow, AccountTable, Timestamp};
+use eider_xmpp::datetime;
 use eider_xmpp::sasl::ScramHash;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -47,6 +48,27 @@ struct Row {
     person: Person,
 }
 
+/// Reads `password_changed_at`: a Unix time, or a date with an optional time and zone. The default zone is UTC.
+fn change_time(value: Option<Value>) -> Result<Option<Timestamp>, Fault> {
+    let micros = match value.unwrap_or_default() {
+        Value::Null => return Ok(None),
+        Value::String(text) if text.is_empty() || text.ends_with("infinity") => return Ok(None),
+        Value::Number(time) => time
+            .as_f64()
+            .map(|time| (crate::unix_seconds(time) * 1e6) as i64),
+        Value::String(text) => {
+            let text = text.replacen(' ', "T", 1);
+            let mut endings = ["", "Z", ":00", "T00:00:00Z"].into_iter();
+            endings.find_map(|ending| datetime::parse(&format!("{text}{ending}")).ok())
+        }
+        _ => None,
+    };
+    let invalid =
+        || Fault::new("the column password_changed_at must be a timestamp or a Unix time");
+    let micros = micros.ok_or_else(invalid)?;
+    Ok((micros > 0).then_some(Timestamp(micros)))
+}
+
 impl Row {
     fn read(mut columns: AccountRow) -> Result<Row, Fault> {
         let hash = match columns.remove("password") {
@@ -72,14 +94,17 @@ impl Row {
         };
         let display_name = columns.remove("display_name").unwrap_or_default();
         let id = permanent_id(columns.remove("permanent_id"))?;
+        let password_changed_at = change_time(columns.remove("password_changed_at"))?;
         // Refuse unknown columns. Ignoring a column such as `enabled` would let disabled users in.
         if let Some(column) = columns.keys().next() {
             return Err(Fault(format!(
-                "the query returns the column {column}; only password, disabled, display_name and permanent_id are allowed"
+                "the query returns the column {column}; only password, disabled, display_name, permanent_id and \
+                 password_changed_at are allowed"
             )));
         }
         let mut person = Person::named(display_name.as_str());
         person.id = id;
+        person.password_changed_at = password_changed_at;
         if let Some(Ok(Hash::Scram(keys))) = &hash {
             person.keys.push(keys.clone());
         }
@@ -210,5 +235,32 @@ impl Source for Sql {
             StoredScram::Sha256 => ScramHash::Sha256,
             StoredScram::Sha512 => ScramHash::Sha512,
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_change_time_is_read_as_both_engines_write_it() {
+        for value in [
+            json!(1_700_000_000),
+            json!(1_700_000_000_000_u64),
+            json!("2023-11-14 22:13:20"),
+            json!("2023-11-14 23:13:20+01"),
+            json!("2023-11-14T23:13:20.000+01:00"),
+        ] {
+            assert_eq!(
+                change_time(Some(value)),
+                Ok(Some(Timestamp(1_700_000_000_000_000)))
+            );
+        }
+        for value in [json!(null), json!(0), json!(""), json!("-infinity")] {
+            assert_eq!(change_time(Some(value)), Ok(None));
+        }
+        assert!(change_time(Some(json!("yesterday"))).is_err());
     }
 }

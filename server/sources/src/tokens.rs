@@ -6,7 +6,7 @@ pub(crate) mod keys;
 
 use eider_xmpp::jid::BareJid;
 use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{Header, Validation};
+use jsonwebtoken::{Header, Validation, get_current_timestamp};
 use serde_json::Value;
 
 use self::keys::Key;
@@ -81,6 +81,10 @@ impl Token<'_> {
                 Ok(data) if !data.claims["cnf"].is_null() => {
                     return Err(Rejected::invalid("the token is bound to a key"));
                 }
+                // The library reads every `exp` as seconds.
+                Ok(data) if has_expired(&data.claims) => {
+                    return Err(Rejected::Invalid(explain(&ErrorKind::ExpiredSignature)));
+                }
                 Ok(data) => return Ok(data.claims),
                 Err(error) if matches!(error.kind(), ErrorKind::InvalidSignature) => {
                     reason = "the token's signature is wrong"
@@ -90,6 +94,13 @@ impl Token<'_> {
         }
         Err(Rejected::invalid(reason))
     }
+}
+
+fn has_expired(claims: &Value) -> bool {
+    let earliest = get_current_timestamp().saturating_sub(LEEWAY_SECONDS) as f64;
+    claims["exp"]
+        .as_f64()
+        .is_some_and(|end| crate::unix_seconds(end) < earliest)
 }
 
 fn explain(error: &ErrorKind) -> String {

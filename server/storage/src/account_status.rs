@@ -114,6 +114,16 @@ impl ContactPolicy {
     }
 }
 
+/// The state of the password whose keys this server has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum OwnPassword {
+    #[default]
+    Missing,
+    Current,
+    /// An account source has taken the account over since it was set.
+    Retired,
+}
+
 /// The part of an account that administrators and its source decide.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AccountStatus {
@@ -130,7 +140,22 @@ pub struct AccountStatus {
     pub last_login: Option<Timestamp>,
     /// When a stanza of the account was last refused for exceeding its limit for non-contacts.
     pub limited_at: Option<Timestamp>,
+    pub own_password: OwnPassword,
+    /// The latest change of its password that its source has shown.
+    pub source_password_at: Option<Timestamp>,
+    /// The latest such change that has ended its logins.
+    pub logins_ended_at: Option<Timestamp>,
+    /// Since when its source has not known its name. It is recorded only for an account without a permanent id.
+    pub absent_since: Option<Timestamp>,
 }
+
+/// The index of an account's [`OwnPassword`]. Credentials without keys have four bytes.
+macro_rules! own_password {
+    () => {
+        "CAST(CASE WHEN length(credentials) <= 4 THEN 0 WHEN credentials = retired_credentials THEN 2 ELSE 1 END AS smallint)"
+    };
+}
+pub(crate) use own_password;
 
 /// The strictest contact policy of the groups of the account `a`.
 macro_rules! group_policy {
@@ -154,7 +179,9 @@ macro_rules! status_columns {
             "a.source, a.subject, a.disabled, a.new_since,
              coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, '*' || coalesce(",
             $crate::account_status::group_policy!(),
-            ", (SELECT hp.contact_policy FROM host_policy hp WHERE hp.host = a.host))), a.last_login, a.limited_at"
+            ", (SELECT hp.contact_policy FROM host_policy hp WHERE hp.host = a.host))), a.last_login, a.limited_at, ",
+            $crate::account_status::own_password!(),
+            ", a.source_password_at, a.logins_ended_at, a.absent_since"
         )
     };
 }
@@ -169,6 +196,10 @@ pub(crate) struct StatusRow {
     pub contact_policy: Option<String>,
     pub last_login: Option<i64>,
     pub limited_at: Option<i64>,
+    pub own_password: i16,
+    pub source_password_at: Option<i64>,
+    pub logins_ended_at: Option<i64>,
+    pub absent_since: Option<i64>,
 }
 
 impl StatusRow {
@@ -191,6 +222,14 @@ impl StatusRow {
             inherits_policy: inherited.is_some(),
             last_login: self.last_login.map(Timestamp),
             limited_at: self.limited_at.map(Timestamp),
+            own_password: match self.own_password {
+                0 => OwnPassword::Missing,
+                1 => OwnPassword::Current,
+                _ => OwnPassword::Retired,
+            },
+            source_password_at: self.source_password_at.map(Timestamp),
+            logins_ended_at: self.logins_ended_at.map(Timestamp),
+            absent_since: self.absent_since.map(Timestamp),
         })
     }
 }
@@ -298,6 +337,7 @@ pub struct AccountFilter {
     /// Only accounts that their source has made administrators.
     pub source_admin: bool,
     pub disabled_by: Option<DisabledBy>,
+    pub own_password: Option<OwnPassword>,
 }
 
 impl AccountFilter {
@@ -319,6 +359,10 @@ impl AccountFilter {
             ("source = #", self.source.map(|source| source as i64)),
             ("source_admin = #", self.source_admin.then_some(1)),
             ("disabled = #", self.disabled_by.map(|by| by as i64)),
+            (
+                concat!(own_password!(), " = #"),
+                self.own_password.map(|state| state as i64),
+            ),
         ];
         let mut sql = String::new();
         for (condition, value) in all {

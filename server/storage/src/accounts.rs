@@ -130,7 +130,8 @@ pub trait Accounts: Sync {
     /// Reads only the id, for delivery to an offline account.
     async fn account_id(&self, host: &str, localpart: &str) -> Result<Option<AccountId>, Error>;
 
-    /// Replaces all keys for a password change, and deletes the device passwords. Returns false if there is no such account.
+    /// Replaces all keys for a password change, deletes the device passwords, and records the account as a local one. Returns
+    /// false if there is no such account.
     async fn account_set_keys(
         &self,
         id: AccountId,

@@ -29,6 +29,21 @@ pub struct ClientRecord {
     pub previous_expiry: Option<Timestamp>,
 }
 
+/// How long a logout is remembered, and how many are for one account.
+const LOGOUT_SECONDS: u64 = 365 * 24 * 3_600;
+const LOGOUTS_MAX: u32 = 100;
+
+/// A client that was logged out on purpose, or whose account was erased.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClientLogout {
+    pub account: AccountId,
+    /// Its last record. Only the fields from which its tokens are derived are stored.
+    pub client: ClientRecord,
+    pub at: Timestamp,
+    /// Whether the password with which it had logged in is refused for it.
+    pub refuses_password: bool,
+}
+
 #[async_trait]
 pub trait Clients: Sql {
     async fn client_get(
@@ -124,6 +139,54 @@ pub trait Clients: Sql {
         let sql = "DELETE FROM client WHERE account = $1 AND id = $2 RETURNING resource";
         let rows = self.execute_returning(statement!(sql, account, id)).await?;
         rows.first(|row| row.get(0))
+    }
+
+    /// Remembers a logout instead of an earlier one of that client, and forgets those that are too old or too many.
+    async fn client_logout_add(&self, logout: &ClientLogout) -> Result<(), Error> {
+        let (account, client) = (logout.account, &logout.client);
+        let sql = "INSERT INTO client_logout
+                   (id, account, first_seen, keys_fingerprint, token_expiry, previous_expiry, logged_out_at, refuses_password)
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
+                   ON CONFLICT (id) DO UPDATE SET account = $2, first_seen = $3, keys_fingerprint = $4, token_expiry = $5,
+                   previous_expiry = $6, logged_out_at = $7, refuses_password = $8";
+        let insert = statement!(
+            sql,
+            client.id,
+            account,
+            client.first_seen,
+            client.keys_fingerprint,
+            client.token_expiry,
+            client.previous_expiry,
+            logout.at,
+            i16::from(logout.refuses_password)
+        );
+        let offset = self.dialect().offset();
+        let sql = format!(
+            "DELETE FROM client_logout WHERE id IN
+             (SELECT id FROM client_logout WHERE account = $1 ORDER BY logged_out_at DESC {offset} $2)"
+        );
+        let trim = statement!(sql, account, LOGOUTS_MAX);
+        let sql = "DELETE FROM client_logout WHERE id IN (SELECT id FROM client_logout WHERE logged_out_at < $1 LIMIT $2)";
+        let expire = statement!(sql, logout.at.minus_seconds(LOGOUT_SECONDS), LOGOUTS_MAX);
+        self.transact(Transaction::of([insert, trim, expire]))
+            .await
+            .map(drop)
+    }
+
+    /// The last logout of the client with this id. Its account may no longer exist.
+    async fn client_logout_get(&self, id: &str) -> Result<Option<ClientLogout>, Error> {
+        // The first columns are those of `SELECT`.
+        let sql = "SELECT id, '', '', '', first_seen, logged_out_at, keys_fingerprint, token_expiry, previous_expiry, account,
+                   refuses_password FROM client_logout WHERE id = $1";
+        let rows = self.select(statement!(sql, id)).await?;
+        rows.first(|row| {
+            Ok(ClientLogout {
+                account: row.get(9)?,
+                client: read_client(row)?,
+                at: row.get(5)?,
+                refuses_password: row.get(10)?,
+            })
+        })
     }
 
     /// Deletes at most `limit` clients that were last seen before this time. Returns their number.

@@ -51,9 +51,9 @@ async fn answer(clients: Clients, request: Request) -> Answer {
             .await
             .map_err(|error| storage_error(&error))?
         {
-            // Its credential is revoked: a FAST token (XEP-0484), or a device password (`is_password`), generated for one app.
-            Some(client) if client.has_token || client.is_password => Ok(None),
-            // XEP-0494 §3.2: the client was disconnected, but it still knows the account's password and can log in again.
+            // Its credential is revoked: a FAST token (XEP-0484), or a device password, generated for one app.
+            Some(client) if client.has_token || !client.may_have_password() => Ok(None),
+            // XEP-0494 §3.2: the client was disconnected, but it still knows the account's password.
             Some(_) => Err(StanzaError {
                 application: Some(Box::new(element("password-reset-required"))),
                 ..StanzaError::new(StanzaCondition::ServiceUnavailable)

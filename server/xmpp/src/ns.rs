@@ -366,6 +366,8 @@ namespaces! {
     EIDER_EXPORT = "urn:eider:export:0";
     /// Eider's own: the copy of an event that a hook sends to a JID
     EIDER_HOOK = "urn:eider:hook:0";
+    /// Tells a device that it was logged out on purpose.
+    EIDER_LOGIN = "urn:eider:login:0";
     /// Eider's own: the sender's choice of whether a message notifies
     EIDER_NOTIFY = "urn:eider:notify:0";
     /// Eider's own: a client announces that it sends messages again
@@ -374,6 +376,8 @@ namespaces! {
     EIDER_CARBONS = "urn:eider:carbons:0";
     /// Eider's own: the names of several people in one request
     EIDER_NAMES = "urn:eider:names:0";
+    /// Restricts the photo in a vCard to the people who know its owner.
+    EIDER_PHOTO = "urn:eider:photo:0";
     /// Eider's own: a user deletes the file of a retracted message
     EIDER_UPLOAD = "urn:eider:upload:0";
     /// Eider's own: the text of an encrypted message in an abuse report

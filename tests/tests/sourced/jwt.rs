@@ -182,13 +182,46 @@ async fn a_revocation_or_an_erasure_ends_only_the_older_tokens_of_that_user() ->
 }
 
 #[tokio::test]
-async fn an_expiry_in_milliseconds_is_accepted_with_a_warning() -> Result<()> {
+async fn a_revocation_outlasts_a_restore() -> Result<()> {
     let server = Server::start(Kind::Eider, &config(&format!("secret = '{SECRET}'")))?;
     let hmac = format!("-sha256 -hmac {SECRET}");
-    let claims = json!({ "sub": "anna", "exp": 1_800_000_000_000_u64 });
-    log_in(&server, "anna", &sign(&server, "HS256", &hmac, &claims)?).await?;
-    let is_logged = async || Ok(server.log_of_run().contains("in milliseconds"));
-    crate::waiting::until("the warning is logged", is_logged).await
+    let token = sign(
+        &server,
+        "HS256",
+        &hmac,
+        &json!({ "sub": "anna", "exp": FUTURE }),
+    )?;
+    log_in(&server, "anna", &token).await?;
+    let backup = server.directory.join("backup").display().to_string();
+    run(&server, &format!("backup {backup}"), "").await?;
+    run(&server, "user revoke-tokens anna@localhost", "").await?;
+    server.terminate()?;
+    run(&server, &format!("restore --replace {backup}"), "").await?;
+    server.run()?;
+    refused(&server, "anna", &token, "credentials-expired", "revoked").await
+}
+
+#[tokio::test]
+async fn an_expiry_in_milliseconds_applies() -> Result<()> {
+    let server = Server::start(Kind::Eider, &config(&format!("secret = '{SECRET}'")))?;
+    let hmac = format!("-sha256 -hmac {SECRET}");
+    let token = |seconds: u64| {
+        sign(
+            &server,
+            "HS256",
+            &hmac,
+            &json!({ "sub": "anna", "exp": seconds * 1_000 }),
+        )
+    };
+    log_in(&server, "anna", &token(FUTURE)?).await?;
+    refused(
+        &server,
+        "anna",
+        &token(1_700_000_000)?,
+        "credentials-expired",
+        "expired",
+    )
+    .await
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ use super::{
 use crate::commands::{refused, run};
 
 const GROUP: &str = "dn: cn=Class,ou=groups,dc=example,dc=org";
-const BCRYPT_OF_PENCIL: &str = "$2b$04$70yVJrxF1crWWica7iWWQeiG5OEwCpBk/h1tso.XWiuBKJyb6zs2W";
+pub const BCRYPT_OF_PENCIL: &str = "$2b$04$70yVJrxF1crWWica7iWWQeiG5OEwCpBk/h1tso.XWiuBKJyb6zs2W";
 
 fn recreate(slapd: &Slapd, user: &str) -> Result<()> {
     slapd.change(&format!("dn: {}\nchangetype: delete\n", Slapd::dn(user)))?;
@@ -163,6 +163,42 @@ async fn accounts_bind_at_their_next_lookup_and_a_mismatch_deletes_nothing() -> 
     let refusal = failure(&server, "anna", PASSWORD).await?;
     ensure!(refusal.contains("internal-server-error"), "{refusal}");
     Ok(())
+}
+
+#[tokio::test]
+async fn without_ids_a_name_needs_a_command_after_seven_days_of_absence() -> Result<()> {
+    const DAY_MICROS: i64 = 86_400_000_000;
+    let server = Server::plan(Kind::Eider, "")?;
+    let table = use_table(&[&server])?;
+    server.run()?;
+    online(&server, "anna").await?;
+    let leavers = [
+        online(&server, "bert").await?,
+        online(&server, "zoe").await?,
+    ];
+    table.execute_batch("DELETE FROM people WHERE name <> 'anna'")?;
+    for mut client in leavers {
+        ended(&mut client).await?;
+    }
+
+    server.terminate()?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    for (name, days) in [("bert", 8), ("zoe", 6)] {
+        let sql = "UPDATE account SET absent_since = absent_since - ?2 WHERE localpart = ?1";
+        database.execute(sql, (name, days * DAY_MICROS))?;
+    }
+    drop(database);
+    table.execute_batch("INSERT INTO people (name) VALUES ('bert'), ('zoe')")?;
+    server.run()?;
+    until("zoe is back", async || {
+        Ok(!is_disabled(&server, "zoe").await?)
+    })
+    .await?;
+    is_shut_out(&server, "bert").await?;
+    run(&server, "user rebind localhost", "").await?;
+    is_shut_out(&server, "bert").await?;
+    run(&server, "user rebind bert@localhost", "").await?;
+    online(&server, "bert").await.map(drop)
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Kind, Server};
+use eider_tests::load::scram::Hash;
 use eider_tests::scripts::client::{Client, SASL, Transport};
 use eider_tests::scripts::run::PASSWORD;
 
@@ -13,6 +14,7 @@ use super::{
     with_token,
 };
 use crate::commands::{refused, run};
+use crate::device_passwords::scram;
 
 const IN_DIRECTORY: &str = "directory-password";
 
@@ -136,10 +138,91 @@ async fn the_operator_sees_a_binding_and_the_removal_of_a_source() -> Result<()>
     })
     .await?;
     ensure!(is_reported()?);
-    online(&server, "anna").await?;
+    ensure!(
+        failure(&server, "anna", PASSWORD)
+            .await?
+            .contains("not-authorized")
+    );
 
     let confirmed = "[[hosts]]\nname = 'localhost'\n[hosts.source]\nlocal_accounts = ['anna']";
     reload(&server, confirmed).await?;
     ensure!(!is_reported()?);
+    online(&server, "anna").await.map(drop)
+}
+
+fn has_finding(server: &Server, id: &str) -> Result<bool> {
+    let findings = server.json_rows(&["check", "--no-dns"])?;
+    Ok(findings.iter().any(|one| one["id"] == id))
+}
+
+/// The number of accounts whose password keys an export has.
+async fn exported_passwords(server: &Server, name: &str) -> Result<usize> {
+    let directory = server.directory.join(name);
+    run(server, &format!("export {}", directory.display()), "").await?;
+    let (mut pending, mut count) = (vec![directory], 0);
+    while let Some(path) = pending.pop() {
+        if path.is_dir() {
+            pending.extend(std::fs::read_dir(path)?.flatten().map(|entry| entry.path()));
+        } else {
+            count += std::fs::read_to_string(path)?
+                .matches("SCRAM-SHA-256")
+                .count();
+        }
+    }
+    Ok(count)
+}
+
+#[tokio::test]
+async fn removing_a_source_revives_no_password_but_the_upgrade_locks_nobody_out() -> Result<()> {
+    let slapd = directory(&[])?;
+    slapd.add_user("anna", IN_DIRECTORY)?;
+    let server = Server::start(Kind::Eider, "[federation]")?;
+    server
+        .add_accounts(&["anna", "bert", "bot"].map(str::to_owned), PASSWORD)
+        .await?;
+    let (without, with) = (
+        "[[hosts]]\nname = 'localhost'",
+        config(&slapd, "recheck_seconds = 0"),
+    );
+
+    // A source that has recognised nobody changes nothing.
+    reload(&server, &with).await?;
+    reload(&server, without).await?;
+    online(&server, "anna").await?;
+
+    // The source is never asked about bert.
+    reload(&server, &with).await?;
+    Client::log_in(Transport::Direct, &server, ("anna", IN_DIRECTORY), "desk").await?;
+    assert_eq!(exported_passwords(&server, "with").await?, 1);
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    let retired = "SELECT count(retired_credentials) = 2 FROM account";
+    until("both passwords are retired", async || {
+        Ok(database.query_row(retired, [], |row| row.get(0))?)
+    })
+    .await?;
+    reload(&server, without).await?;
+    for user in ["anna", "bert"] {
+        ensure!(
+            failure(&server, user, PASSWORD)
+                .await?
+                .contains("not-authorized")
+        );
+    }
+    assert_eq!(
+        scram(&server, Hash::Sha256, PASSWORD).await?,
+        "not-authorized"
+    );
+    online(&server, "bot").await?;
+    assert_eq!(exported_passwords(&server, "without").await?, 1);
+    ensure!(!has_finding(&server, "source-old-passwords")?);
+
+    // This is the state in which version 0.6 leaves such a host.
+    server.terminate()?;
+    database.execute_batch("UPDATE account SET retired_credentials = NULL")?;
+    server.run()?;
+    online(&server, "anna").await?;
+    ensure!(has_finding(&server, "source-old-passwords")?);
+    run(&server, "user passwd anna@localhost", "a-new-password").await?;
+    ensure!(!has_finding(&server, "source-removed")?);
     Ok(())
 }

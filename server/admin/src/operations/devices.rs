@@ -73,7 +73,8 @@ impl Operation for ClientRevoke {
         .tagged_with("client", "revoke")
         .title("Log out device")
         .success("The device was logged out.")
-        .warning("The device is disconnected, and needs the password to log in again.");
+        .warning("The device is disconnected, and a browser deletes its messages and encryption keys. If the device is lost, also \
+             change the password.");
     concerns!(account);
     audit!(account, revoke);
 

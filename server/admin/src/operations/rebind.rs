@@ -3,7 +3,7 @@
 
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
-use eider_core::account::sourced::binding::subject;
+use eider_core::account::sourced::binding::{has_lapsed, subject};
 use eider_sources::{Found, HostSource, Steps};
 use eider_storage::{AccountSummary, DisabledBy, StatusUpdate};
 use eider_xmpp::jid::prepare_domain;
@@ -78,7 +78,7 @@ impl Rebinding<'_> {
                 return Ok(());
             }
         };
-        if new == stored.status.subject {
+        if new == stored.status.subject && !has_lapsed(&stored.status) {
             self.counts.unchanged += 1;
             return Ok(());
         }
@@ -90,6 +90,10 @@ impl Rebinding<'_> {
         context
             .storage()
             .account_update(stored.id, &update, &[])
+            .await?;
+        context
+            .storage()
+            .account_set_absent(stored.id, None)
             .await?;
         tracing::info!(account = jid, "account rebound by command");
         self.counts.rebound += 1;

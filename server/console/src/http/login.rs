@@ -346,7 +346,7 @@ async fn account_basis(
             "this account does not administer a host that has console_login = true, or not from your address",
         ));
     }
-    let fingerprint = password_fingerprint(&record.credentials);
+    let fingerprint = password_fingerprint(&record);
     Ok(Basis::Account {
         account: account.clone(),
         fingerprint,

@@ -21,6 +21,7 @@ use eider_config::Config;
 use eider_core::account::changes::{Account, Mark};
 use eider_core::account::sourced::admins;
 use eider_net::access::Subject;
+use eider_net::access::grants::token_problem;
 use eider_net::stream::{StreamParts, WebLogin, WebRefusal, is_same_password};
 use eider_storage::Timestamp;
 use eider_tls::Seal;
@@ -284,10 +285,12 @@ async fn has_ended(parts: &StreamParts, ticket: &Ticket, peer: Peer) -> Option<b
             let Some(token) = parts.storage.token_get(id).await.ok()? else {
                 return Some(true);
             };
-            Some(
-                token.expires_at <= clock::timestamp()
-                    || parts.storage.token_is_paused(&token).await.ok()?,
-            )
+            if token.expires_at <= clock::timestamp() {
+                return Some(true);
+            }
+            let config = parts.config.borrow().clone();
+            let problem = token_problem(&*parts.storage, &config, &token).await.ok()?;
+            Some(problem.is_some())
         }
         Basis::Account {
             account,
@@ -306,7 +309,7 @@ async fn has_ended(parts: &StreamParts, ticket: &Ticket, peer: Peer) -> Option<b
             };
             match login.recheck().await {
                 Ok(record) if id.is_some_and(|id| id != record.id.0) => Some(true),
-                Ok(record) => Some(!is_same_password(&record.credentials, *fingerprint)),
+                Ok(record) => Some(!is_same_password(&record, *fingerprint)),
                 Err(WebRefusal::Unavailable(_)) => None,
                 Err(_) => Some(true),
             }

@@ -10,7 +10,9 @@ use std::sync::atomic::Ordering;
 
 use eider_base::tasks::run_to_completion;
 use eider_net::stream::{Kick, has_token};
-use eider_storage::{Cause, ClientRecord, Error, LoginRecord, Timestamp};
+use eider_storage::{
+    AccountId, Cause, ClientLogout, ClientRecord, Error, LoginRecord, Storage, Timestamp,
+};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
@@ -31,6 +33,69 @@ pub fn is_same_client(one: &str, other: &str) -> bool {
 pub fn is_session_of(session: &SessionHandle, resource: &str) -> bool {
     let own = session.full.resource();
     own.is_some_and(|own| is_same_client(own, resource))
+}
+
+/// The name that `/chat` reports as its software.
+const WEB_CHAT: &str = "Web chat";
+/// The start of each resource that the client library binds.
+const LIBRARY_RESOURCE: &str = "eider-";
+
+impl Client {
+    /// Whether it may have saved the account's own password. `/chat` keeps only a token.
+    pub fn may_have_password(&self) -> bool {
+        self.password_id.is_none()
+            && !self.is_password
+            && self.software.as_deref() != Some(WEB_CHAT)
+    }
+
+    /// Whether the account's password is refused for it after a logout. The client library is exempt, because it saves no password,
+    /// so one that it sends was typed again.
+    pub fn is_kept_out(&self) -> bool {
+        let resource = self.resource.as_deref().unwrap_or_default();
+        self.has_record && self.may_have_password() && !resource.starts_with(LIBRARY_RESOURCE)
+    }
+}
+
+/// Deletes a client's record, and remembers the logout for its next login. Returns the resource that it bound last.
+async fn log_out(
+    storage: &dyn Storage,
+    account: AccountId,
+    client: ClientRecord,
+    refuses_password: bool,
+) -> Result<Option<String>, Error> {
+    // The deletion comes first, so that a device that is still logged in is never told to delete its data.
+    let resource = storage
+        .client_remove(account, &client.id, Cause::Request)
+        .await?;
+    let logout = ClientLogout {
+        account,
+        client,
+        at: eider_base::clock::timestamp(),
+        refuses_password,
+    };
+    if let Err(error) = storage.client_logout_add(&logout).await {
+        tracing::warn!(%error, "cannot remember a logout; the device keeps its data, and can use a saved password");
+    }
+    Ok(resource)
+}
+
+/// Logs out the stored clients of an account that is about to be erased, so that they delete their data.
+///
+/// # Errors
+/// If the database fails.
+pub async fn log_out_for_erasure(
+    storage: &dyn Storage,
+    account: &changes::Account,
+) -> Result<(), Error> {
+    if let Some(id) = storage
+        .account_id(&account.host, &account.localpart)
+        .await?
+    {
+        for client in storage.client_list(id).await? {
+            log_out(storage, id, client, false).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Lists and revokes clients. On any cluster member, it forwards the request to the account's home.
@@ -116,24 +181,29 @@ impl Clients {
             let session = sessions
                 .extract_if(.., |session| is_session_of(session, &record.resource))
                 .max_by_key(|session| last_used(session, now));
-            clients.push(client_from_record(
-                accepts_tokens && has_token(&record, login, now),
-                record,
-                session,
-                now,
-            ));
+            // The fingerprint of a client that has used a device password is that password's id.
+            let mut passwords = login.device_passwords.iter().map(|password| password.id);
+            let password_id = passwords.find(|id| *id == record.keys_fingerprint);
+            let has_token = accepts_tokens && has_token(&record, login, now);
+            clients.push(Client {
+                password_id,
+                ..client_from_record(has_token, record, session, now)
+            });
         }
         clients.extend(
             sessions
                 .iter()
                 .map(|session| client_from_session(session, now)),
         );
-        for (resource, enabled_at) in self.0.push().resources(account).await? {
+        for (resource, enabled_at, password_id) in self.0.push().resources(account).await? {
             let mut listed = clients
                 .iter()
                 .filter_map(|client| client.resource.as_deref());
             if !listed.any(|own| is_same_client(own, &resource)) {
-                clients.push(client_from_push_registration(account, resource, enabled_at));
+                clients.push(Client {
+                    password_id,
+                    ..client_from_push_registration(account, resource, enabled_at)
+                });
             }
         }
         clients.extend(self.passwords(account, login));
@@ -141,26 +211,29 @@ impl Clients {
         Ok(clients)
     }
 
-    /// Revokes a client: deletes its record or device password, closes its session, and removes its keys and push registrations.
+    /// Revokes a client: deletes its record and device password, closes its session, and removes its keys and push registrations.
     async fn end(
         &self,
         account: &BareJid,
         login: &LoginRecord,
         client: Client,
     ) -> Result<(), Error> {
-        if client.is_password {
-            return self.end_password(account, login, &client.id).await;
+        if let Some(id) = client.password_id.filter(|_| client.is_password) {
+            return self.end_password(account, login, id).await;
         }
-        let sessions = &self.0.sessions;
-        let removed = self
-            .0
-            .storage
-            .client_remove(login.id, &client.id, Cause::Request)
-            .await;
+        let (sessions, storage) = (&self.0.sessions, &*self.0.storage);
+        let removed = match storage.client_get(login.id, &client.id).await? {
+            Some(record) => log_out(storage, login.id, record, client.is_kept_out()).await,
+            None => Ok(None),
+        };
         // Logins in progress have no session to close yet. This makes them check the account again when they bind.
         sessions.revocations.note();
         // The client may have bound another resource since it was listed.
         let resources = [removed?, client.resource];
+        // Its device password goes before its session, or it would log in again with that.
+        if let Some(id) = client.password_id {
+            self.end_password(account, login, id).await?;
+        }
         let mut handles = sessions.of(account.as_str());
         handles.retain(|handle| {
             resources
@@ -171,7 +244,7 @@ impl Clients {
         changes::end(&handles, Kick::ClientRevoked).await;
         self.0.presence.client_revoked(account, &client.id).await;
         // This comes last, so that the session cannot register again. After a failure the device is still listed.
-        for (registered, _) in self.0.push().resources(account).await? {
+        for (registered, ..) in self.0.push().resources(account).await? {
             if resources
                 .iter()
                 .flatten()
@@ -205,6 +278,8 @@ fn client_from_record(
         connected: session.is_some(),
         has_token,
         is_password: false,
+        password_id: None,
+        has_record: true,
     }
 }
 
@@ -220,6 +295,8 @@ fn client_from_session(session: &SessionHandle, now: Timestamp) -> Client {
         connected: true,
         has_token: false,
         is_password: false,
+        password_id: session.device_password(),
+        has_record: false,
     }
 }
 
@@ -239,6 +316,8 @@ fn client_from_push_registration(
         connected: false,
         has_token: false,
         is_password: false,
+        password_id: None,
+        has_record: false,
     }
 }
 

@@ -12,6 +12,7 @@ mod active;
 pub mod admins;
 pub mod binding;
 mod details;
+mod passwords;
 mod provider;
 mod recheck;
 pub mod revocation;
@@ -288,7 +289,11 @@ impl SourcedAccounts {
         // Copy the person's changed details from the source. A failure is only logged, and does not prevent the login.
         self.copy_details(&source, account, login.id, &person).await;
         let updates = activation_updates(&login.status, stored_kind(source.kind));
-        if updates.is_empty() {
+        // A login with a new password ends the earlier ones at once, and must not be ended with them at the next check.
+        let has_ended = self
+            .follow_password(account, login.id, &login.status, &person)
+            .await?;
+        if updates.is_empty() && !has_ended {
             return Ok(login);
         }
         for update in updates {

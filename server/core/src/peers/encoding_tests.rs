@@ -333,6 +333,17 @@ fn room_orders(lines: &mut Lines) {
             data: "{}".into(),
         },
     });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Invite {
+            fields: Vec::new(),
+            affiliations: Vec::new(),
+            subscriptions: Vec::new(),
+            mutes: Vec::new(),
+            data: None,
+            invited: BTreeSet::from(["a@h".into()]),
+        },
+    });
     lines.acked(messages::EntryChanged {
         account: bare("a@h"),
         room: bare("r@m"),
@@ -402,6 +413,8 @@ fn clients(lines: &mut Lines) {
         connected: true,
         has_token: false,
         is_password: false,
+        password_id: None,
+        has_record: false,
     };
     lines.add(message, [vec![client]]);
     lines.acked(messages::Wake {
@@ -545,6 +558,8 @@ fn refusals(lines: &mut Lines) {
     lines.add(messages::RecentRefusals { address, id }, [reply]);
     let account = bare("a@h");
     lines.acked(messages::ForgetRefusals { account });
+    let account = bare("a@h");
+    lines.add(messages::SourcePasswordChanged { account, at: 1 }, [Ok(())]);
 }
 
 /// Printable ASCII as it is, and every other byte as `\xNN`.

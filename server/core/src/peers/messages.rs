@@ -464,6 +464,9 @@ protocol::messages! {
 
     /// An account has been removed, so no record of a refusal may name it. It needs `FeatureLevel::V0_7`.
     85 => ForgetRefusals { account: BareJid } -> ();
+
+    /// An account's source shows a new password, set at this time in Unix microseconds. It needs `FeatureLevel::V0_7`.
+    86 => SourcePasswordChanged { account: BareJid, at: i64 } -> Json<Result<(), payload::ChangeError>>;
 }
 
 /// Encodes a message or a reply with postcard.

@@ -3,6 +3,8 @@
 //! The names of their fields and variants are part of the protocol. They are defined here because the declarations of the
 //! messages name them; the modules that work with them re-export them.
 
+use std::collections::BTreeSet;
+
 use eider_storage::{AccountOrigin, StatusUpdate};
 use serde::{Deserialize, Serialize};
 
@@ -63,6 +65,15 @@ pub enum Order {
         subscriptions: Vec<(String, Option<String>)>,
         mutes: Vec<(String, bool)>,
         data: String,
+    },
+    /// Like `Data`, and records the new members in `invited` as added by a user. It needs `FeatureLevel::V0_7`.
+    Invite {
+        fields: Vec<(String, String)>,
+        affiliations: Vec<(String, String)>,
+        subscriptions: Vec<(String, Option<String>)>,
+        mutes: Vec<(String, bool)>,
+        data: Option<String>,
+        invited: BTreeSet<String>,
     },
 }
 
@@ -243,6 +254,12 @@ pub struct Client {
     /// Whether the entry is a device password, whose name is in `device`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_password: bool,
+    /// The id of the device password that it uses, or that the entry is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_id: Option<i64>,
+    /// Whether it has a stored record, so that its next login can be recognised.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_record: bool,
 }
 
 /// A transfer through the SOCKS5 proxy that is allowed to start.

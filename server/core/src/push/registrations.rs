@@ -29,13 +29,17 @@ impl Push {
     }
 
     /// The resource and the time of each of an account's registrations.
+    /// The third value is the id of the device password that it used.
     ///
     /// # Errors
     /// Fails if a query fails.
-    pub async fn resources(&self, account: &BareJid) -> Result<Vec<(String, Timestamp)>, Error> {
+    pub async fn resources(
+        &self,
+        account: &BareJid,
+    ) -> Result<Vec<(String, Timestamp, Option<i64>)>, Error> {
         let devices = self.devices(account).await?.into_iter();
         Ok(devices
-            .map(|device| (device.resource.clone(), device.enabled_at))
+            .map(|device| (device.resource.clone(), device.enabled_at, device.password))
             .collect())
     }
 

@@ -81,10 +81,9 @@ impl LoginCheck<'_> {
                 .into());
         }
         let mut login = self.look_up().await?;
-        // If an external account source checks the host's passwords, keys stored before that was set up are not used.
         let account_keys = login
             .as_ref()
-            .filter(|_| source.is_none())
+            .filter(|login| self.accepts_own_password(login))
             .and_then(|login| {
                 PLAIN_HASHES
                     .into_iter()

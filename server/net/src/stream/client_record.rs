@@ -7,10 +7,11 @@
 //! identifies the password under which both were issued; for a device password, it is that password's id.
 
 use aws_lc_rs::digest::{SHA256, digest};
+use eider_base::metrics::LoginOutcome;
 use eider_storage::{ClientRecord, LoginRecord, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::sasl::Mechanism;
+use eider_xmpp::sasl::{Failure, Mechanism};
 use eider_xmpp::{datetime, ns};
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +20,7 @@ use super::check::unavailable;
 use super::fast::{TokenOptions, UsedToken, expired, is_current};
 use super::fingerprint::{is_same_password, password_fingerprint};
 use super::negotiation::Negotiation;
-use super::sasl::Failed;
+use super::sasl::{Failed, Refusal};
 
 /// The maximum number of client records per account. A new one replaces the least recently seen.
 const CLIENTS_MAX: u32 = 50;
@@ -136,10 +137,8 @@ impl Negotiation<'_> {
         let (account, Some(login)) = (&verified.identity.account, &verified.login) else {
             return Ok(None);
         };
-        if matches!(
-            verified.identity.mechanism,
-            Mechanism::External | Mechanism::OAuthBearer
-        ) {
+        let mechanism = verified.identity.mechanism;
+        if matches!(mechanism, Mechanism::External | Mechanism::OAuthBearer) {
             // A token must not outlive the certificate or access token that it was obtained with.
             options.request = None;
         }
@@ -149,17 +148,17 @@ impl Negotiation<'_> {
             None => self.parts.storage.client_get(login.id, &id).await,
         };
         let stored = stored.map_err(|error| unavailable(&error, account))?;
+        if stored.is_none() {
+            self.refuse_if_logged_out(verified, login, &id).await?;
+        }
         let previous = stored.as_ref().map(|client| client.keys_fingerprint);
-        let still_valid = previous.filter(|own| is_same_password(&login.credentials, *own));
+        let still_valid = previous.filter(|own| is_same_password(login, *own));
         let fingerprint = verified.device_password.or(still_valid);
         let event = LoginEvent {
             now: eider_base::clock::timestamp(),
             lifetime_micros: i64::from(self.config.login.client_days) * DAY_MICROS,
-            keys_fingerprint: fingerprint
-                .unwrap_or_else(|| password_fingerprint(&login.credentials)),
-            used: used
-                .as_ref()
-                .map(|used| (verified.identity.mechanism, used.expiry)),
+            keys_fingerprint: fingerprint.unwrap_or_else(|| password_fingerprint(login)),
+            used: used.as_ref().map(|used| (mechanism, used.expiry)),
             options,
         };
         let mut client = stored.clone().unwrap_or_else(|| new_record(id, event.now));
@@ -187,7 +186,7 @@ impl Negotiation<'_> {
             let tokens = &self.parts.keys.tokens;
             Element::new("token", ns::FAST)
                 .with_attr("expiry", datetime::format_seconds(expiry.0))
-                .with_attr("token", tokens.token(login, &client, mechanism, expiry))
+                .with_attr("token", tokens.token(login.id, &client, mechanism, expiry))
         });
         verified.client = Some(KnownClient {
             id: client.id,
@@ -195,6 +194,42 @@ impl Negotiation<'_> {
             resource: client.resource,
         });
         Ok(token)
+    }
+
+    /// Refuses the saved password of a client that was logged out, because a lost phone would otherwise return by itself.
+    async fn refuse_if_logged_out(
+        &self,
+        verified: &VerifiedLogin,
+        login: &LoginRecord,
+        id: &str,
+    ) -> Result<(), Refusal> {
+        let account = &verified.identity.account;
+        let host = self.config.host(account.domain());
+        let has_jwt =
+            host.is_some_and(|host| host.needs_jwt(account.localpart().unwrap_or_default()));
+        let has_password = matches!(
+            verified.identity.mechanism,
+            Mechanism::Plain | Mechanism::Scram { .. }
+        );
+        if !has_password || has_jwt || verified.device_password.is_some() {
+            return Ok(());
+        }
+
+        let logout = self.parts.storage.client_logout_get(id).await;
+        let logout = logout.map_err(|error| unavailable(&error, account))?;
+        // The first time that a source shows changes no fingerprint, so it is compared too.
+        let is_refused = logout.is_some_and(|logout| {
+            logout.refuses_password
+                && logout.account == login.id
+                && is_same_password(login, logout.client.keys_fingerprint)
+                && login.status.source_password_at < Some(logout.at)
+        });
+        if is_refused {
+            let refusal = Refusal::new(Failure::NotAuthorized, LoginOutcome::Forbidden);
+            let text = "this device was logged out; it needs a new password or a device password";
+            return Err(refusal.text(text).account(account));
+        }
+        Ok(())
     }
 
     /// Writes the record. Returns false if the client used a token and was revoked meanwhile.

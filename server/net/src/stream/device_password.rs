@@ -81,11 +81,7 @@ pub(super) async fn record_use(parts: &StreamParts, login: &LoginRecord, id: i64
 impl LoginCheck<'_> {
     /// The keys of the account's own password and of its device passwords, concatenated. Decoy keys if there are none.
     pub(super) fn all_keys(&self, login: Option<&LoginRecord>, hash: ScramHash) -> ScramKeys {
-        let name = self.account.localpart().unwrap_or_default();
-        let host = self.config.host(self.account.domain());
-        // If an external account source checks this account's password, its stored keys are not used. Device passwords still are.
-        let is_local = host.is_none_or(|host| !host.is_from_source(name));
-        let own = login.filter(|_| is_local);
+        let own = login.filter(|login| self.accepts_own_password(login));
         let devices = login.into_iter().flat_map(|login| &login.device_passwords);
         let mut devices = devices.filter_map(|device| keys_of(&device.credentials, hash));
         let first = own.and_then(|login| stored_keys(login, hash));

@@ -39,14 +39,14 @@ impl TokenKey {
     /// The token of a client for one mechanism.
     pub(super) fn token(
         &self,
-        login: &LoginRecord,
+        account: AccountId,
         client: &ClientRecord,
         mechanism: Mechanism,
         expiry: Timestamp,
     ) -> String {
         let mut mac = hmac::Context::with_key(&self.0);
         for number in [
-            login.id.0,
+            account.0,
             client.first_seen.0,
             client.keys_fingerprint,
             expiry.0,
@@ -63,7 +63,7 @@ impl TokenKey {
 /// Whether a client's tokens were issued under the account's current password, or under one of its device passwords, whose id
 /// then serves as the fingerprint.
 pub(super) fn is_current(client: &ClientRecord, login: &LoginRecord) -> bool {
-    is_same_password(&login.credentials, client.keys_fingerprint)
+    is_same_password(login, client.keys_fingerprint)
         || has_device_password(login, client.keys_fingerprint)
 }
 
@@ -126,12 +126,21 @@ impl Negotiation<'_> {
         let login = self.check(&account).look_up().await?;
         // Query the client for an unknown account too, so that timing does not reveal which accounts exist.
         let owner = login.as_ref().map_or(AccountId(0), |login| login.id);
-        let client = self
-            .parts
-            .storage
-            .client_get(owner, &agent.client_id(&account))
-            .await;
+        let (storage, id) = (&self.parts.storage, agent.client_id(&account));
+        let client = storage.client_get(owner, &id).await;
         let client = client.map_err(|error| unavailable(&error, &account))?;
+        if client.is_none() {
+            let logout = storage.client_logout_get(&id).await;
+            let logout = logout.map_err(|error| unavailable(&error, &account))?;
+            // Only a token that was current at the logout counts, because the device may have logged in again since.
+            let mut refusal = expired(&account);
+            refusal.is_logged_out = logout.is_some_and(|logout| {
+                let mut proved =
+                    self.proved_tokens(logout.account, &logout.client, binding, &proof);
+                proved.next().is_some()
+            });
+            return Err(refusal.into());
+        }
         let found = login.zip(client);
         let found = found.filter(|(login, client)| is_current(client, login));
         let (mut login, client) = found.ok_or_else(|| expired(&account))?;
@@ -143,25 +152,10 @@ impl Negotiation<'_> {
         {
             return Err(expired(&account).into());
         }
-        // The channel binding data that the proof covers. `None` if this connection lacks that type, so that no token matches.
-        let channel = match binding {
-            Some(kind) => self.bindings.of(kind),
-            None => Some(&[][..]),
-        };
         let (mechanism, now) = (Mechanism::Token(binding), eider_base::clock::timestamp());
-        // A client has at most two valid tokens, the newest and the one before it. Each is derived again from its expiry.
-        let mut candidates = [client.token_expiry, client.previous_expiry]
-            .into_iter()
-            .flatten();
-        let matching = candidates.find_map(|expiry| {
-            let token = self
-                .parts
-                .keys
-                .tokens
-                .token(&login, &client, mechanism, expiry);
-            let answer = proof.verify(&token, channel?).filter(|_| now < expiry)?;
-            Some((expiry, answer))
-        });
+        let matching = self
+            .proved_tokens(login.id, &client, binding, &proof)
+            .find(|(expiry, _)| now < *expiry);
         let (expiry, answer) = matching.ok_or_else(|| expired(&account))?;
         // The limit on logins per minute applies to tokens too. `confirm` checks that the account source, if there is one, still
         // accepts the account.
@@ -170,5 +164,27 @@ impl Negotiation<'_> {
         let mut verified = self.admit(account, mechanism, Some(login))?;
         verified.device_password = device;
         Ok((verified, UsedToken { client, expiry }, answer))
+    }
+
+    /// The expiry of each of a client's tokens that the proof matches, with the server's own proof. A client has at most two
+    /// tokens, the newest and the one before it. Each is derived again from its expiry.
+    fn proved_tokens(
+        &self,
+        account: AccountId,
+        client: &ClientRecord,
+        binding: Option<BindingKind>,
+        proof: &TokenProof<'_>,
+    ) -> impl Iterator<Item = (Timestamp, Vec<u8>)> {
+        // The channel binding data that the proof covers. `None` if this connection lacks that type, so that no token matches.
+        let channel = match binding {
+            Some(kind) => self.bindings.of(kind),
+            None => Some(&[][..]),
+        };
+        let (tokens, mechanism) = (&self.parts.keys.tokens, Mechanism::Token(binding));
+        let expiries = [client.token_expiry, client.previous_expiry];
+        expiries.into_iter().flatten().filter_map(move |expiry| {
+            let token = tokens.token(account, client, mechanism, expiry);
+            Some((expiry, proof.verify(&token, channel?)?))
+        })
     }
 }

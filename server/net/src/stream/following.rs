@@ -23,10 +23,7 @@ impl LoginProof {
     /// Whether the same login would still succeed. False if the database fails.
     pub async fn is_valid(&self, account: &LoginRecord, storage: &dyn Storage) -> bool {
         let has_device = (self.device_password).is_none_or(|id| has_device_password(account, id));
-        if account.disabled
-            || !has_device
-            || !is_same_password(&account.credentials, self.fingerprint)
-        {
+        if account.disabled || !has_device || !is_same_password(account, self.fingerprint) {
             return false;
         }
         let Some(client) = &self.client else {

@@ -181,12 +181,11 @@ impl Authenticated {
     pub fn into_handover(self) -> (Bytes, Transport) {
         let left = self.deadline.saturating_duration_since(Instant::now());
         let prefixes = self.context.prefixes.iter();
-        let keys = self.login.as_ref().map(|login| &login.credentials);
         let state = ForwardedStream {
             account: self.identity.account.as_str().to_owned(),
             mechanism: self.identity.mechanism.as_str().to_owned(),
             anonymous: self.identity.anonymous,
-            fingerprint: keys.map(password_fingerprint),
+            fingerprint: self.login.as_ref().map(password_fingerprint),
             peer: self.peer,
             left_ms: left.as_millis() as u64,
             stream_id: self.stream_id,
@@ -282,7 +281,7 @@ impl ForwardedStream {
                 return None;
             }
         };
-        let is_same = is_same_password(&login.credentials, self.fingerprint?);
+        let is_same = is_same_password(&login, self.fingerprint?);
         let is_device_valid = self
             .device_password
             .is_none_or(|id| has_device_password(&login, id));

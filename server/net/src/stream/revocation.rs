@@ -71,7 +71,7 @@ impl LoginBasis {
     /// Adds the account and the client record that were read.
     pub fn on(mut self, login: Option<&LoginRecord>, client: Option<KnownClient>) -> LoginBasis {
         self.client = client;
-        self.account = login.map(|login| (login.id, password_fingerprint(&login.credentials)));
+        self.account = login.map(|login| (login.id, password_fingerprint(login)));
         self
     }
 
@@ -106,7 +106,7 @@ impl LoginBasis {
                 {
                     return Some(Kick::ClientRevoked);
                 }
-                if is_same_password(&current.credentials, *fingerprint) {
+                if is_same_password(&current, *fingerprint) {
                     self.client_revoked(storage).await
                 } else {
                     Some(Kick::CredentialsChanged)

@@ -49,6 +49,8 @@ pub struct Refusal {
     pub counts_as_attempt: bool,
     /// The time until the next attempt is allowed, if a limit on attempts was reached.
     pub wait_seconds: u64,
+    /// Whether the client has proved that it is a device which was logged out. It is then told so, and may delete its data.
+    pub is_logged_out: bool,
 }
 
 impl Refusal {
@@ -70,6 +72,7 @@ impl Refusal {
             account: None,
             counts_as_attempt: true,
             wait_seconds: 0,
+            is_logged_out: false,
         }
     }
 
@@ -91,15 +94,15 @@ impl Refusal {
     fn to_element(&self, profile: Profile) -> Element {
         let condition = Element::new(self.failure.as_str(), ns::SASL);
         let failure = Element::new("failure", profile.ns()).with_child(condition);
-        match &self.text {
-            Some(text) => {
-                let text = Element::new("text", profile.ns())
-                    .with_attr_opt("xml:lang", (profile == Profile::Classic).then_some("en"))
-                    .with_text(text);
-                failure.with_child(text)
-            }
-            None => failure,
-        }
+        let text = self.text.as_ref().map(|text| {
+            Element::new("text", profile.ns())
+                .with_attr_opt("xml:lang", (profile == Profile::Classic).then_some("en"))
+                .with_text(text)
+        });
+        let logged_out = self
+            .is_logged_out
+            .then(|| Element::new("logged-out", ns::EIDER_LOGIN));
+        failure.with_children(text).with_children(logged_out)
     }
 }
 

@@ -8,7 +8,7 @@ use eider_base::waiting::Overloaded;
 use eider_config::Host;
 use eider_config::sources::{OfferScram, SourceKind};
 use eider_sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps, Unchecked};
-use eider_storage::LoginRecord;
+use eider_storage::{AccountStatus, LoginRecord, OwnPassword};
 use eider_xmpp::error::StreamCondition;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, ScramHash, ScramKeys};
@@ -188,9 +188,24 @@ impl LoginCheck<'_> {
             .account(self.account)
     }
 
+    /// [`accepts_own_password`] for this account.
+    pub fn accepts_own_password(&self, login: &LoginRecord) -> bool {
+        let host = self.config.host(self.account.domain());
+        accepts_own_password(host, self.name(), &login.status)
+    }
+
     fn name(&self) -> &str {
         self.account.localpart().unwrap_or_default()
     }
+}
+
+/// Whether the keys in an account's row are those of its password. They are not while its host has a source, nor after that, until
+/// the account gets a new password or is listed in `local_accounts`.
+pub fn accepts_own_password(host: Option<&Host>, name: &str, status: &AccountStatus) -> bool {
+    let is_listed =
+        host.is_some_and(|host| host.source.local_accounts.iter().any(|one| one == name));
+    let has_source = host.is_some_and(|host| host.source.kind.is_some());
+    is_listed || !(has_source || status.own_password == OwnPassword::Retired)
 }
 
 /// Whether an account from a source can use SCRAM with keys that this server has.

@@ -25,7 +25,7 @@ pub(super) const ATTRIBUTES: [&str; 8] = [
 /// The control of draft-behera-ldap-password-policy, with which OpenLDAP says why it refuses a bind.
 const PASSWORD_POLICY: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
 /// Active Directory counts time in units of 100 ns since 1601.
-const SECONDS_FROM_1601_TO_1970: u64 = 11_644_473_600;
+pub(super) const SECONDS_FROM_1601_TO_1970: u64 = 11_644_473_600;
 
 /// The attribute that disables the entry, if one does. A lockout after wrong passwords does not count, because anybody can
 /// cause one.

@@ -231,6 +231,16 @@ impl Handle<Dispatcher> for messages::Change {
     }
 }
 
+impl Handle<Dispatcher> for messages::SourcePasswordChanged {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let changes = dispatcher.changes.clone();
+        spawn_handler(receipt, async move {
+            let ended = changes.end_logins_locally(self.account, eider_storage::Timestamp(self.at));
+            Some(ended.await.map_err(Into::into))
+        });
+    }
+}
+
 impl Handle<Dispatcher> for messages::Kick {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let changes = dispatcher.changes.clone();

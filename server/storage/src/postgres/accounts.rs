@@ -36,8 +36,8 @@ const REMOVE_STEP_ROWS: i64 = 1000;
 const COUNT: &str = "SELECT accounts FROM host_size WHERE host = $1";
 
 // The query for everything that a session needs to start. The function `login` reads its columns by number: 9 and 10 are the
-// watermark, 11 counts the pending subscription requests, 12 is whether a device has push notifications, and 13 to 19 are the
-// seven `status_columns`. 22 is whether the private XML has settings for single conversations, such as muted rooms, and 23 the
+// watermark, 11 counts the pending subscription requests, 12 is whether a device has push notifications, and 13 to 23 are the
+// `status_columns`. 26 is whether the private XML has settings for single conversations, such as muted rooms, and 27 the
 // assigned name.
 macro_rules! login {
     ($condition:literal) => {
@@ -67,7 +67,7 @@ fn last_activity(row: &PgRow, index: usize) -> Result<Option<LastActivity>, Erro
     }))
 }
 
-/// Reads the seven `status_columns`, which start at column `index`.
+/// Reads the `status_columns`, which start at column `index`.
 fn status(row: &PgRow, index: usize) -> Result<AccountStatus, Error> {
     let columns = StatusRow {
         source: get(row, index)?,
@@ -77,6 +77,10 @@ fn status(row: &PgRow, index: usize) -> Result<AccountStatus, Error> {
         contact_policy: get(row, index + 4)?,
         last_login: get(row, index + 5)?,
         limited_at: get(row, index + 6)?,
+        own_password: get(row, index + 7)?,
+        source_password_at: get(row, index + 8)?,
+        logins_ended_at: get(row, index + 9)?,
+        absent_since: get(row, index + 10)?,
     };
     columns.decode()
 }
@@ -88,8 +92,8 @@ fn login(row: &PgRow) -> Result<LoginRecord, Error> {
         id: AccountId(get(row, 0)?),
         disabled: flag(row, 1)?,
         credentials: decode_credentials(get(row, 2)?)?,
-        device_passwords: crate::device_passwords::decode(get(row, 20)?)?,
-        privacy_lists: get(row, 21)?,
+        device_passwords: crate::device_passwords::decode(get(row, 24)?)?,
+        privacy_lists: get(row, 25)?,
         roster_version: get(row, 3)?,
         archive_preferences: decode_archive_preferences(get(row, 4)?)?,
         block_list: BlockList {
@@ -102,8 +106,8 @@ fn login(row: &PgRow) -> Result<LoginRecord, Error> {
         )?,
         pending_requests: pending as u32,
         has_push: get(row, 12)?,
-        has_conversation_states: get(row, 22)?,
-        assigned_name: get(row, 23)?,
+        has_conversation_states: get(row, 26)?,
+        assigned_name: get(row, 27)?,
         last_activity: last_activity(row, 7)?,
         status: status(row, 13)?,
     })
@@ -400,7 +404,7 @@ fn created(row: Option<PgRow>) -> Result<AccountId, Error> {
 /// account exists. `missing_keys` records for which SCRAM hashes the account has no keys.
 pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'static> {
     sqlx::query(
-        "UPDATE account SET credentials = $2, missing_keys = $3, device_passwords = '' WHERE id = $1 RETURNING id",
+        "UPDATE account SET credentials = $2, missing_keys = $3, device_passwords = '', source = 0 WHERE id = $1 RETURNING id",
     )
     .bind(id.0)
     .bind(encode_credentials(credentials)).bind(MissingKeys::of(credentials).bits())

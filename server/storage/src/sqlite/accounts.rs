@@ -22,7 +22,7 @@ const REMOVE_STEP_ROWS: u32 = 1000;
 /// Pages of the search index rewritten after a removal, about 4 MB. SQLite merges the rest of a larger index as it grows.
 const MERGE_PAGES: i64 = 1000;
 
-/// Everything that a session needs at login; `login` appends the condition. Column 22 says whether the private XML has
+/// Everything that a session needs at login; `login` appends the condition. Column 26 says whether the private XML has
 /// states of conversations, such as muted or archived ones.
 const LOGIN: &str = concat!(
     "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
@@ -56,6 +56,10 @@ fn status(row: &Row<'_>, index: usize) -> rusqlite::Result<Result<AccountStatus,
         contact_policy: row.get(index + 4)?,
         last_login: row.get(index + 5)?,
         limited_at: row.get(index + 6)?,
+        own_password: row.get(index + 7)?,
+        source_password_at: row.get(index + 8)?,
+        logins_ended_at: row.get(index + 9)?,
+        absent_since: row.get(index + 10)?,
     };
     Ok(columns.decode())
 }
@@ -68,10 +72,10 @@ fn login(
     let read = optional(connection, &format!("{LOGIN} {condition}"), params, |row| {
         let record = || -> rusqlite::Result<Result<LoginRecord, Error>> {
             let credentials = decode_credentials(&blob(row, 2)?);
-            let device_passwords = crate::device_passwords::decode(&blob(row, 20)?);
-            let privacy_lists = row.get(21)?;
-            let has_conversation_states = row.get(22)?;
-            let assigned_name = row.get(23)?;
+            let device_passwords = crate::device_passwords::decode(&blob(row, 24)?);
+            let privacy_lists = row.get(25)?;
+            let has_conversation_states = row.get(26)?;
+            let assigned_name = row.get(27)?;
             let preferences =
                 decode_archive_preferences(row.get::<_, Option<String>>(4)?.as_deref());
             let blocked = decode_strings(&row.get::<_, String>(6)?);
@@ -353,7 +357,7 @@ pub(super) fn create(
 
 pub(super) fn set_keys(connection: &Connection, id: AccountId, keys: &[u8]) -> Result<bool, Error> {
     let missing = MissingKeys::of(&decode_credentials(keys)?).bits();
-    let sql = "UPDATE account SET credentials = ?2, missing_keys = ?3, device_passwords = x'' WHERE id = ?1";
+    let sql = "UPDATE account SET credentials = ?2, missing_keys = ?3, device_passwords = x'', source = 0 WHERE id = ?1";
     Ok(execute(connection, sql, params![id.0, keys, missing])? > 0)
 }
 

@@ -19,8 +19,8 @@ pub const DEVICE_PASSWORDS_MAX: usize = 20;
 const ATTEMPTS: usize = 8;
 
 /// The id under which a device password appears in the list of clients.
-fn client_id(password: &DevicePassword) -> String {
-    format!("password-{:016x}", password.id)
+fn client_id(password: i64) -> String {
+    format!("password-{password:016x}")
 }
 
 fn uses(session: &SessionHandle, id: i64) -> bool {
@@ -51,7 +51,7 @@ impl Clients {
             let session = sessions.iter().find(|one| uses(one, password.id));
             let now = eider_base::clock::timestamp();
             Client {
-                id: client_id(password),
+                id: client_id(password.id),
                 software: None,
                 device: Some(password.name.clone()),
                 resource: None,
@@ -60,6 +60,8 @@ impl Clients {
                 connected: session.is_some(),
                 has_token: false,
                 is_password: true,
+                password_id: Some(password.id),
+                has_record: false,
             }
         };
         login.device_passwords.iter().map(entry).collect()
@@ -70,15 +72,8 @@ impl Clients {
         &self,
         account: &BareJid,
         login: &LoginRecord,
-        client: &str,
+        id: i64,
     ) -> Result<(), Error> {
-        let mut passwords = login.device_passwords.iter();
-        let Some(id) = passwords
-            .find(|one| client_id(one) == client)
-            .map(|one| one.id)
-        else {
-            return Ok(());
-        };
         let (sessions, storage) = (&self.0.sessions, &self.0.storage);
         let without = |all: &mut Vec<DevicePassword>| all.retain(|one| one.id != id);
         let removed = change_passwords(&*self.0.storage, login.id, without).await;
@@ -109,7 +104,7 @@ impl Clients {
         for resource in resources {
             self.0.push().remove_resource(account, &resource).await?;
         }
-        tracing::info!(%account, client, "device password revoked");
+        tracing::info!(%account, client = client_id(id), "device password revoked");
         Ok(())
     }
 }

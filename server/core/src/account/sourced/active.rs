@@ -9,7 +9,7 @@ use eider_storage::{AccountId, DisabledBy, LoginRecord, StatusUpdate};
 use eider_xmpp::jid::BareJid;
 
 use super::recheck::Answer;
-use super::{SourcedAccounts, activation_updates};
+use super::{SourcedAccounts, activation_updates, binding};
 use crate::account::changes::Change;
 use crate::peers::messages::SessionPage;
 
@@ -94,6 +94,10 @@ impl SourcedAccounts {
         let answer = self
             .look_up(&source, account, login.id, &login.status)
             .await?;
+        if answer == Answer::Absent && binding::is_new_absence(&login.status, source.kind) {
+            // A failure must not prevent the refusal below. The next lookup tries again.
+            let _ = self.begin_absence(account, login.id, &login.status).await;
+        }
         let updates = match answer {
             // The updates record the account's source if that has changed, and enable the account if a source had disabled it.
             Answer::Allowed => activation_updates(&login.status, super::stored_kind(source.kind)),

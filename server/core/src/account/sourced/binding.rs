@@ -4,8 +4,12 @@
 //! An account is *unbound* if it has no subject, or only one from another kind of source that its host used earlier. It is
 //! normally bound to the first person whom the source reports under its name.
 //!
+//! If the source has no permanent ids, only time tells two holders of a name apart. After seven days of absence, the account has
+//! *lapsed*, and an administrator must decide whose it is.
+//!
 //! An entry in an LDAP directory can have several user names. Only one of them has the account, and the others are *aliases*.
 
+use eider_base::clock;
 use eider_config::sources::SourceKind;
 use eider_sources::{Fault, Found, HostSource, Person, Steps};
 use eider_storage::{AccountId, AccountStatus, DisabledBy, StatusUpdate};
@@ -14,11 +18,26 @@ use futures_util::future::BoxFuture;
 use serde_json::json;
 
 use super::SourcedAccounts;
-use crate::automatic;
+use crate::account::changes::{Account, Mark};
+use crate::automatic::{self, DAY_SECONDS};
 
 /// The prefix of all subjects except those of OpenID Connect. The kind of source follows it, because a host can change its
 /// source.
 const PREFIX: &str = "eider-source:";
+
+const LAPSE_SECONDS: u64 = 7 * DAY_SECONDS;
+
+/// Whether an unbound account has been absent from its source for so long that its name may have gone to somebody else.
+pub fn has_lapsed(status: &AccountStatus) -> bool {
+    let limit = clock::timestamp().minus_seconds(LAPSE_SECONDS);
+    status.disabled_by == Some(DisabledBy::Source)
+        && status.absent_since.is_some_and(|since| since <= limit)
+}
+
+/// Whether the absence of this account has yet to be recorded.
+pub(super) fn is_new_absence(status: &AccountStatus, kind: SourceKind) -> bool {
+    status.absent_since.is_none() && own_subject(status, kind).is_none()
+}
 
 /// The stored form of a person's id. `None` if the source reports no id.
 pub fn subject(kind: SourceKind, person: &Person) -> Option<String> {
@@ -75,6 +94,7 @@ impl Binding {
             )),
             (None, Some(reported)) if may_bind => Ok(Binding::New(reported)),
             (None, Some(_)) if is_owner_gone => Ok(Binding::Mismatch),
+            (None, None) if has_lapsed(status) => Ok(Binding::Mismatch),
             (None, _) => Ok(Binding::Unchanged),
         }
     }
@@ -91,7 +111,11 @@ impl SourcedAccounts {
         kind: SourceKind,
         person: &Person,
     ) -> Result<bool, Fault> {
-        let update = match Binding::of(status, kind, person)? {
+        let binding = Binding::of(status, kind, person)?;
+        if binding != Binding::Mismatch {
+            self.end_absence(id, status).await?;
+        }
+        let update = match binding {
             Binding::Unchanged => return Ok(true),
             Binding::Mismatch => return Ok(false),
             // `Subject` fails if another person was bound meanwhile. `Rebind` replaces the id from another kind of source.
@@ -106,6 +130,40 @@ impl SourcedAccounts {
             automatic::record(&*self.changes.storage, host, "account-bound", details).await;
         }
         Ok(is_bound)
+    }
+
+    /// Records that the source does not know an account's name. If the account is disabled already, the absence counts from then.
+    pub(super) async fn begin_absence(
+        &self,
+        account: &BareJid,
+        id: AccountId,
+        status: &AccountStatus,
+    ) -> Result<(), Fault> {
+        let (storage, mut since) = (&*self.changes.storage, None);
+        if status.disabled_by.is_some() {
+            let account = Account::of(account);
+            since = Mark::Disabled(&account)
+                .get(storage)
+                .await
+                .map_err(Fault::new)?;
+        }
+        let since = since.unwrap_or_else(clock::timestamp);
+        storage
+            .account_set_absent(id, Some(since))
+            .await
+            .map_err(Fault::new)
+    }
+
+    pub(super) async fn end_absence(
+        &self,
+        id: AccountId,
+        status: &AccountStatus,
+    ) -> Result<(), Fault> {
+        if status.absent_since.is_none() {
+            return Ok(());
+        }
+        let cleared = self.changes.storage.account_set_absent(id, None).await;
+        cleared.map_err(Fault::new)
     }
 
     /// The name of a directory user's account. If the person has several names, it is the one whose account is already bound to

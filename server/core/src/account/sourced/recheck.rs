@@ -29,7 +29,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::suspension::{Shares, Suspension};
-use super::{MISMATCH, SourcedAccounts, activation_updates, suspension};
+use super::{MISMATCH, SourcedAccounts, activation_updates, binding, suspension};
 use crate::account::changes::Change;
 use crate::automatic;
 use crate::automatic::PaceWatch;
@@ -74,7 +74,7 @@ struct Pass {
     source_works: bool,
     /// The number of accounts that stayed enabled only because the source was not yet known to work.
     deferred_disables: u32,
-    /// The number of suspended accounts that kept their devices for the same reason.
+    /// The number of suspended accounts that kept their devices, or were not recorded as absent, for the same reason.
     deferred_revocations: u32,
     /// The time of the pace, by which suspensions end.
     now: Option<Timestamp>,
@@ -95,7 +95,8 @@ impl SourcedAccounts {
     /// Checks every host that has a source, until it is dropped. Only the keeper runs this.
     pub fn recheck(self: Arc<Self>, pace: PaceWatch, metrics: &Metrics) -> BoxFuture<'static, ()> {
         let shares = suspension::measure(metrics);
-        Box::pin(async move {
+        let retiring = self.clone().retire_passwords();
+        let checking = async move {
             let mut config = self.config.clone();
             loop {
                 let hosts = checked_hosts(&config.borrow_and_update());
@@ -120,6 +121,9 @@ impl SourcedAccounts {
                     self.report_if_removed(host).await;
                 }
             }
+        };
+        Box::pin(async move {
+            tokio::join!(retiring, checking);
         })
     }
 
@@ -133,7 +137,7 @@ impl SourcedAccounts {
         if is_removed {
             tracing::warn!(
                 host,
-                "the host no longer has an account source, so its accounts' old passwords work again"
+                "the host no longer has an account source, so the accounts of that source need new passwords"
             );
             let details = json!({ "cause": "the configuration" });
             automatic::record(
@@ -325,6 +329,7 @@ impl SourcedAccounts {
                     Some(Ok(answer)) => {
                         has_answer = true;
                         faults.clear();
+                        self.note_absence(source, account, answer, pass).await?;
                         let mut updates =
                             pass.updates(super::stored_kind(source.kind), account, answer);
                         updates.extend(self.end_suspension(account, answer, pass).await);
@@ -356,6 +361,9 @@ impl SourcedAccounts {
         };
         // A source need not show the id of a disabled user.
         if answer != Answer::Allowed && person.id.is_none() {
+            if !binding::has_lapsed(status) {
+                self.end_absence(id, status).await?;
+            }
             return Ok(answer);
         }
         // An account is bound to the id of its person in the source, because a name can be given to somebody else. `claim`
@@ -365,8 +373,30 @@ impl SourcedAccounts {
             .await?;
         if is_own && answer == Answer::Allowed {
             self.copy_details(source, account, id, &person).await;
+            let followed = self.follow_password(account, id, status, &person).await;
+            followed.map_err(Fault::new)?;
         }
         Ok(if is_own { answer } else { Answer::Mismatch })
+    }
+
+    /// Records that an account is absent, once the source is known to work.
+    async fn note_absence(
+        &self,
+        source: &HostSource,
+        summary: &AccountSummary,
+        answer: Answer,
+        pass: &mut Pass,
+    ) -> Result<(), Fault> {
+        if answer != Answer::Absent || !binding::is_new_absence(&summary.status, source.kind) {
+            return Ok(());
+        }
+        if !pass.source_works {
+            pass.deferred_revocations += u32::from(summary.disabled);
+            return Ok(());
+        }
+        let account = BareJid::new(Some(&summary.localpart), &summary.host).map_err(Fault::new)?;
+        self.begin_absence(&account, summary.id, &summary.status)
+            .await
     }
 
     /// The update that revokes the devices of an account which has been suspended for long enough.

@@ -3,7 +3,7 @@
 //! `account_upgrade_keys` and the `_swap` methods take the expected old value and then the new one. They change nothing and
 //! return false if the stored value is not the expected one.
 
-use eider_storage::{Cause, ClientRecord};
+use eider_storage::{Cause, ClientLogout, ClientRecord, OwnPassword};
 
 use super::*;
 
@@ -119,4 +119,105 @@ pub async fn device_passwords_and_grants_are_replaced_only_if_unchanged(bench: &
     assert!(s.oidc_grant_swap(alice, b"", b"one").await.unwrap());
     assert!(!s.oidc_grant_swap(alice, b"", b"two").await.unwrap());
     assert_eq!(s.oidc_grant_get(alice).await.unwrap(), b"one");
+}
+
+pub async fn a_source_ends_logins_only_with_a_later_time(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let login = async || s.account_by_id(alice).await.unwrap().unwrap();
+    let ends = async |second| {
+        s.account_end_logins(alice, at_second(second), &[])
+            .await
+            .unwrap()
+    };
+    s.device_passwords_swap(alice, &[], &[device_password(1)])
+        .await
+        .unwrap();
+    assert!(!ends(5).await);
+    for second in [5, 9] {
+        s.account_first_password_time(alice, at_second(second))
+            .await
+            .unwrap();
+    }
+    assert!(!ends(4).await && !ends(5).await);
+    assert_eq!(login().await.device_passwords.len(), 1);
+    assert!(ends(6).await);
+    assert!(login().await.device_passwords.is_empty());
+    assert_eq!(login().await.status.logins_ended_at, Some(at_second(6)));
+
+    // A retired password keeps its keys, and a new one is current.
+    s.account_set_keys(alice, &keys(3), &[]).await.unwrap();
+    s.account_retire_password(alice, true).await.unwrap();
+    assert_eq!(login().await.status.own_password, OwnPassword::Retired);
+    assert_eq!(login().await.credentials, keys(3));
+    s.account_set_keys(alice, &keys(4), &[]).await.unwrap();
+    assert_eq!(login().await.status.own_password, OwnPassword::Current);
+    s.account_set_keys(alice, &Default::default(), &[])
+        .await
+        .unwrap();
+    assert_eq!(login().await.status.own_password, OwnPassword::Missing);
+}
+
+fn logout(account: AccountId, id: &str, second: i64) -> ClientLogout {
+    ClientLogout {
+        account,
+        client: ClientRecord {
+            software: String::new(),
+            resource: String::new(),
+            ..client(id, second)
+        },
+        at: at_second(second),
+        refuses_password: true,
+    }
+}
+
+pub async fn logouts_outlast_their_account_within_limits(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    for second in 0..=100 {
+        s.client_logout_add(&logout(alice, &second.to_string(), second))
+            .await
+            .unwrap();
+    }
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
+    assert_eq!(s.client_logout_get("0").await.unwrap(), None);
+    assert_eq!(
+        s.client_logout_get("1").await.unwrap(),
+        Some(logout(alice, "1", 1))
+    );
+
+    let bob = account(s, "bob").await;
+    s.client_logout_add(&logout(bob, "b", 366 * 86_400))
+        .await
+        .unwrap();
+    assert_eq!(s.client_logout_get("100").await.unwrap(), None);
+}
+
+/// Makes each call for one account, and returns its name and whether another account's status is unchanged.
+pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 4] {
+    let other = account(s, "sourced").await;
+    let status = async || s.account_by_id(other).await.unwrap().unwrap().status;
+    s.account_set_keys(other, &keys(3), &[]).await.unwrap();
+    let before = status().await;
+    s.account_first_password_time(eve, at_second(1))
+        .await
+        .unwrap();
+    let is_unchanged = status().await == before;
+    s.account_first_password_time(other, at_second(1))
+        .await
+        .unwrap();
+    let before = status().await;
+    s.account_end_logins(eve, at_second(2), &[]).await.unwrap();
+    s.account_retire_password(eve, true).await.unwrap();
+    s.account_set_absent(eve, Some(at_second(3))).await.unwrap();
+    let after = status().await;
+    [
+        ("account_first_password_time", is_unchanged),
+        ("account_end_logins", after.logins_ended_at.is_none()),
+        (
+            "account_retire_password",
+            after.own_password == before.own_password,
+        ),
+        ("account_set_absent", after.absent_since.is_none()),
+    ]
 }

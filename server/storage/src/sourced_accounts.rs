@@ -1,0 +1,62 @@
+//! What an account source has shown of an account over time: changes of its password, and its absence.
+
+use async_trait::async_trait;
+
+use crate::sql::{Sql, Transaction, statement};
+use crate::{AccountId, Error, HookEvent, Timestamp};
+
+#[async_trait]
+pub trait SourceHistory: Sql {
+    /// Stores the time of the last password change in the account's source, unless one is stored.
+    async fn account_first_password_time(
+        &self,
+        account: AccountId,
+        at: Timestamp,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE account SET source_password_at = $2 WHERE id = $1 AND source_password_at IS NULL";
+        self.execute(statement!(sql, account, at)).await.map(drop)
+    }
+
+    /// Stores a password change in the account's source, which ends its logins, and deletes its device passwords. Returns false,
+    /// and changes nothing, unless `at` is later than a stored time.
+    async fn account_end_logins(
+        &self,
+        account: AccountId,
+        at: Timestamp,
+        events: &[HookEvent],
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET source_password_at = $2, logins_ended_at = $2, device_passwords = $3
+                   WHERE id = $1 AND source_password_at < $2";
+        let update = statement!(sql, account, at, crate::device_passwords::encode(&[]));
+        Ok(self
+            .transact(Transaction::of([update]).with_events(events))
+            .await?
+            > 0)
+    }
+
+    /// Makes the account's own password [`crate::OwnPassword::Retired`], or current again. Its keys stay.
+    async fn account_retire_password(
+        &self,
+        account: AccountId,
+        is_retired: bool,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE account SET retired_credentials = CASE WHEN $2 THEN credentials END WHERE id = $1";
+        self.execute(statement!(sql, account, is_retired))
+            .await
+            .map(drop)
+    }
+
+    /// Sets or clears [`crate::AccountStatus::absent_since`].
+    async fn account_set_absent(
+        &self,
+        account: AccountId,
+        since: Option<Timestamp>,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE account SET absent_since = $2 WHERE id = $1";
+        self.execute(statement!(sql, account, since))
+            .await
+            .map(drop)
+    }
+}
+
+impl<S: Sql> SourceHistory for S {}
