@@ -12,7 +12,7 @@ import { forgetEmoji } from '../ui/emoji.js';
 import { attempt } from '../ui/toast.js';
 import { classicLogin, forgetClassicLogin, logOutOfClassic } from './classic.js';
 import { DEVICE } from './device.js';
-import { DATABASE, forgetLogins } from './stored.js';
+import { DATABASE, forgetAccount, forgetLogins } from './stored.js';
 
 /** @import { Chat, Options, Status } from '../../client/api.js' */
 
@@ -60,9 +60,19 @@ function enter(chat, isTrusted) {
         if (!hasEnded || isLoggingOut || session.get()?.chat !== chat) return;
         // Without an error, the user has logged out in another tab.
         if (!error) return location.replace(location.pathname);
+        if (error.code === 'revoked' && isTrusted) forgetRevoked(chat.address).catch(console.warn);
         endedLogin.set(chat.address);
         session.set(undefined);
     });
+}
+
+/** The library has cleared its store. This removes what the page has kept of a device that was logged out. @param {string} address */
+async function forgetRevoked(address) {
+    localStorage.removeItem(ACCOUNT);
+    closeChat();
+    forgetEmoji();
+    if (!(await forgetAccount(address))) forgetEncryption();
+    await Promise.allSettled([unsubscribeFromPush(), navigator.clearAppBadge?.()]);
 }
 
 /** The browser must stop showing the previous user's notifications and chat. @param {string} address */

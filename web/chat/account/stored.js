@@ -45,6 +45,22 @@ export async function forgetLogins(owner) {
     return kept.length > 0;
 }
 
+/**
+ * Removes one account with its keys, also if they were not open. Returns whether other keys remain.
+ * @param {string} account
+ */
+export async function forgetAccount(account) {
+    const database = await openExisting(DATABASE);
+    if (!database) return false;
+    const transaction = database.transaction(TABLE, 'readwrite');
+    const table = transaction.objectStore(TABLE);
+    // `0` follows `/`.
+    table.delete(IDBKeyRange.bound(`${account}/`, `${account}0`, false, true));
+    const remaining = table.getAllKeys();
+    await completed(transaction).finally(() => database.close());
+    return remaining.result.some((key) => String(key).endsWith('/omemo/keys'));
+}
+
 /** @param {string} name @returns {Promise<IDBDatabase | undefined>} */
 export function openExisting(name) {
     return new Promise((resolve) => {

@@ -173,8 +173,7 @@ async function logOut(session, push) {
     // An app may leave the page as soon as the state changes, so that comes last.
     await session.disconnect();
     const isRevoked = await succeeds(session.revokeTokens());
-    await session.cipher?.clear();
-    await session.storage.clear();
+    await session.clear();
     await session.stop({ state: 'logged-out' });
     return isSilenced && isRevoked && isWithdrawn;
 }

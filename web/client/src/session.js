@@ -179,6 +179,12 @@ export class Session {
         if (!['logged-out', 'closed'].includes(this.status.get().state)) this.status.set(status);
     }
 
+    /** Deletes what the device has stored for the account, including its keys. It must be disconnected. */
+    async clear() {
+        await this.cipher?.clear();
+        await this.storage.clear();
+    }
+
     /** Ends all connections for good. */
     async disconnect() {
         this.isStopped = true;
@@ -222,6 +228,10 @@ export class Session {
             if (this.isStopped) return;
 
             connection.drop();
+            if (error.code === 'revoked' && isPermanent(error)) {
+                await this.disconnect();
+                await this.clear();
+            }
             if (isPermanent(error) && !connection.fullAddress)
                 return this.stop({ state: 'logged-out', error: reasonOf(error) });
             await new Promise((resolve) => {

@@ -25,6 +25,12 @@ export class Login {
     #device;
     /** A password login that got no answer can still reach the server, and would end the token of a later one. */
     #unanswered = 0;
+    /**
+     * Tokens that no longer work. They stay in the store until a login succeeds, because only with them can the device learn later
+     * that it was logged out.
+     * @type {Set<string>}
+     */
+    #ended = new Set();
 
     /**
      * @param {import('../../api.js').Options} options
@@ -69,12 +75,15 @@ export class Login {
         success ??= await this.#withPassword(connection, bind, offersTokens);
 
         const token = success.getChild('token', ns.FAST)?.attrs.token;
-        if (token) {
-            await this.#changeTokens((tokens) => [token, ...tokens].slice(0, TOKENS_KEPT));
-            // With the password, a revoked device would log in again.
-            if (typeof this.#password === 'string' && this.#unanswered === 0)
-                this.#password = undefined;
-        }
+        /** @param {string} other */
+        const isKept = (other) => !this.#ended.has(other);
+        if (token || !this.#device.get()?.tokens.every(isKept))
+            await this.#changeTokens((tokens) =>
+                [...(token ? [token] : []), ...tokens.filter(isKept)].slice(0, TOKENS_KEPT),
+            );
+        // With the password, a revoked device would log in again.
+        if (token && typeof this.#password === 'string' && this.#unanswered === 0)
+            this.#password = undefined;
 
         const bound = success.getChild('bound', ns.BIND);
         if (!bound)
@@ -104,7 +113,7 @@ export class Login {
      */
     async #withTokens(connection, bind, invalidate = false) {
         for (;;) {
-            const token = (await this.#device.load())?.tokens[0];
+            const token = (await this.#device.load())?.tokens.find((one) => !this.#ended.has(one));
             if (!token) return undefined;
 
             /** @param {string} side */
@@ -122,8 +131,13 @@ export class Login {
             }
 
             const error = errorOf(answer);
+            if (answer.getChild('logged-out', ns.EIDER_LOGIN) && !invalidate)
+                throw new ChatError(
+                    'revoked',
+                    'This device was logged out, or its account was erased.',
+                );
             if (!REFUSED_TOKEN.includes(error.code)) throw error;
-            await this.#changeTokens((tokens) => tokens.filter((other) => other !== token));
+            this.#ended.add(token);
         }
     }
 
@@ -145,6 +159,7 @@ export class Login {
         const request =
             wantsToken && xml('request-token', { xmlns: ns.FAST, mechanism: TOKEN_MECHANISM });
 
+        const earlier = (await this.#device.load())?.tokens ?? [];
         this.#unanswered++;
         const answer = await this.#authenticate(connection, 'PLAIN', response, [
             bind,
@@ -155,7 +170,12 @@ export class Login {
             throw error;
         });
         this.#unanswered--;
-        if (answer.is('success')) return answer;
+        if (answer.is('success')) {
+            // A new token replaces them. One from before a logout would otherwise make this login delete its data.
+            if (answer.getChild('token', ns.FAST))
+                earlier.forEach((token) => this.#ended.add(token));
+            return answer;
+        }
 
         const error = errorOf(answer);
         // The callback's next JWT can be valid.
