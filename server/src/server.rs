@@ -31,7 +31,7 @@ use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::metrics::host_limits;
 use eider_admin::operations::components;
 use eider_admin::runtime::reload::Reloader;
-use eider_admin::{erasure, socket};
+use eider_admin::{erasure, revocations, socket};
 use eider_base::lifecycle::{DataDirectory, Lifecycle, Readiness};
 use eider_base::metrics::Metrics;
 use eider_base::trace::Tracer;
@@ -269,13 +269,13 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let stopped = until_stopped(&*storage, lifecycle).await;
     // Drop the command handler, so that only commands in progress keep the core alive.
     setup.commands.send_replace(Answers::Nothing);
-    drain(reloader.current().grace_time(), lifecycle, core, &*storage).await;
+    drain(reloader.current().grace_time(), &setup, core, &*storage).await;
     stopped
 }
 
 /// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them. Does the
-/// same for the SASL mechanisms that each host does not offer, and for the list of erased accounts. That list has a copy in the
-/// data directory, so that accounts which a restored backup brings back are disabled before anybody can log in.
+/// same for the SASL mechanisms that each host does not offer, the list of erased accounts and the revocations. The last
+/// two have copies in the data directory, so that the access which a restored backup brings back ends before anybody can log in.
 pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> Result<(), Error> {
     eider_admin::hosts::load(&**storage, &setup.reloader).await?;
     let polling = eider_admin::hosts::poll(storage.clone(), setup.reloader.clone());
@@ -285,6 +285,10 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
     lifecycle::with_extended_timeout(erasure::disable_restored_accounts(&**storage, &config))
         .await?;
     let copying = erasure::sync_list(storage.clone(), config.data_directory.clone());
+    tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
+    let directory = &config.data_directory;
+    lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, directory)).await?;
+    let copying = revocations::follow(storage.clone(), directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = setup.withheld.clone();
     let polling = withheld.follow(storage.clone(), setup.reloader.watch());
@@ -313,6 +317,15 @@ pub(crate) async fn build(
     peers: Peers,
 ) -> Result<Core, Error> {
     components::load_added(&**storage, &setup.reloader).await?;
+    let polling = components::poll(storage.clone(), setup.reloader.clone());
+    tasks::spawn(
+        setup
+            .lifecycle
+            .soft_stop()
+            .clone()
+            .run_until_cancelled_owned(polling),
+    );
+
     let deps = CoreParts {
         config: setup.reloader.watch(),
         reloader: Some(setup.reloader.clone()),
@@ -530,21 +543,18 @@ const STREAM_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Shuts down gracefully: ends the sessions, and then waits for their pending writes.
-pub(crate) async fn drain(
-    grace: Duration,
-    lifecycle: &Lifecycle,
-    core: Core,
-    storage: &dyn Storage,
-) {
+pub(crate) async fn drain(grace: Duration, setup: &Setup, core: Core, storage: &dyn Storage) {
     let began = Instant::now();
     core.drain(grace).await;
     let remaining = grace
         .saturating_sub(began.elapsed())
         .max(STREAM_CLOSE_TIMEOUT);
-    if !lifecycle.drained(remaining).await {
+    if !setup.lifecycle.drained(remaining).await {
         tracing::warn!("some connections were still open when the shutdown timeout expired");
     }
     core.stop().await;
+    let config = setup.reloader.current();
+    revocations::copy_before_closing(storage, &config.data_directory, None).await;
     storage.close().await;
     tracing::info!("stopped");
 }

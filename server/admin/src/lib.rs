@@ -26,6 +26,7 @@ mod namespace;
 pub mod operations;
 mod paging;
 pub mod protocol;
+pub mod revocations;
 pub mod runtime;
 mod server_admins;
 pub mod socket;

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use eider_admin::protocol::{Failure, FailureKind};
+use eider_admin::revocations;
 use eider_base::clock;
 use eider_config::Config;
 
@@ -11,6 +12,23 @@ use crate::output;
 
 /// The database itself comes last: SQLite would delete a write-ahead log that is left without it.
 const SUFFIXES: [&str; 4] = ["-wal", "-shm", "-damage", ""];
+
+/// Copies the database's revocations to the data directory. Returns whether it knew all since `backup`. A damaged database must
+/// still be replaceable, so a failure is only reported.
+pub async fn keep_revocations(config: &Config, backup: &Path) -> bool {
+    let database = config.sqlite_file();
+    if !database.exists() {
+        return false;
+    }
+
+    let adopted = revocations::adopt_replaced(&database, backup, &config.data_directory).await;
+    adopted.unwrap_or_else(|error| {
+        output::warn(format_args!(
+            "cannot read from the previous database what was revoked since the backup: {error}"
+        ));
+        false
+    })
+}
 
 /// Moves the database's files into a new directory beside them, if there are any.
 pub fn set_aside(config: &Config) -> Result<(), Failure> {

@@ -6,9 +6,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use eider_admin::cluster_recovery;
 use eider_admin::commands::{Commands, ConfigSource, not_running};
 use eider_admin::operations::integrity::{BackupPrepare, BackupReport};
 use eider_admin::operations::server::BackupWrite;
@@ -17,6 +16,7 @@ use eider_admin::operations::sessions::listing::SILENT_MEMBERS;
 use eider_admin::operations::{Caller, Needs, Operation, Request};
 use eider_admin::protocol::{Failure, FailureKind, Reply, parse_reply};
 use eider_admin::socket::ControlClient;
+use eider_admin::{cluster_recovery, revocations};
 use eider_base::lifecycle::DataDirectory;
 use eider_config::control_socket;
 use eider_maintenance::ownership;
@@ -147,6 +147,9 @@ pub(crate) fn served_directory(global: &Global) -> Option<PathBuf> {
 /// The database of a stopped server, which handles requests in this process.
 pub(crate) struct Offline {
     commands: Arc<Commands>,
+    data_directory: PathBuf,
+    /// When it was opened, if that was for changes.
+    changing_since: Option<Instant>,
     _directory: DataDirectory,
 }
 
@@ -181,6 +184,7 @@ impl Offline {
             ownership::record(&*storage, &config).await?;
         }
         let config = eider_admin::hosts::offline_config(&*storage, config).await?;
+        let data_directory = config.data_directory.clone();
         let config = ConfigSource::Fixed(Arc::new(config));
         let commands = Arc::new(Commands {
             storage,
@@ -190,6 +194,8 @@ impl Offline {
         });
         Ok(Self {
             commands,
+            data_directory,
+            changing_since: changes.then(Instant::now),
             _directory: directory,
         })
     }
@@ -224,7 +230,13 @@ impl Offline {
 
     /// Closes the database, and unlocks the data directory.
     pub(crate) async fn close(self) {
-        self.commands.storage.close().await;
+        let storage = &*self.commands.storage;
+        if let Some(since) = self.changing_since {
+            // The database's clock may count in whole milliseconds.
+            let age = since.elapsed() + Duration::from_millis(10);
+            revocations::copy_before_closing(storage, &self.data_directory, Some(age)).await;
+        }
+        storage.close().await;
     }
 }
 

@@ -6,15 +6,16 @@ use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest;
 use clap::Args;
-use eider_admin::erasure;
 use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::backups::BackupState;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
+use eider_admin::{erasure, revocations};
 use eider_base::lifecycle::with_extended_timeout;
 use eider_config::{Config, Engine, UploadPlace};
 use eider_maintenance::ownership;
 use eider_storage::Storage;
 use eider_uploads::store::{Files, Folder};
+use eider_xmpp::datetime;
 use eider_xmpp::payload::vcard::hex;
 
 use crate::backup::{
@@ -35,6 +36,10 @@ pub struct Restore {
     /// The file erased-accounts from the previous data directory, so that accounts erased since the backup do not come back
     #[arg(long, value_name = "FILE")]
     erased_accounts: Option<PathBuf>,
+    /// The file revocations from the previous data directory, so that tokens, passwords and accounts that were revoked since the
+    /// backup do not work again
+    #[arg(long, value_name = "FILE")]
+    revocations: Option<PathBuf>,
     /// The restored database takes the original's place, and may delete uploaded files; leave this out for a test
     #[arg(long)]
     adopt: bool,
@@ -61,10 +66,16 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
         erasure::list::adopt(file, &config.data_directory)
             .map_err(|e| Failure::usage(format!("--erased-accounts {}: {e}", file.display())))?;
     }
+    if let Some(file) = &restore.revocations {
+        revocations::adopt(file, &config.data_directory)
+            .map_err(|e| Failure::usage(format!("--revocations {}: {e}", file.display())))?;
+    }
     let parent = restore.temp_dir.as_ref().unwrap_or(&config.data_directory);
     let scratch = ScratchDirectory::new(parent, &config);
     let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
+    let mut has_revocations = config.data_directory.join(revocations::FILE).exists();
     if replaces {
+        has_revocations |= crate::replace::keep_revocations(&config, &file).await;
         crate::replace::set_aside(&config)?;
     }
     announce_if_new(&config).await?;
@@ -79,9 +90,11 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     summary.print(global, "restored and verified against the backup");
 
     let storage = eider_storage::open(&database).await?;
+    // This comes first, because `finish` gives a new id to a database that has none, and the revocations name the old one.
+    let revoked = keep_revocations(&*storage, &config, has_revocations).await;
     let finished = finish(global, &*storage, &config, restore.adopt).await;
     storage.close().await;
-    finished
+    finished.and(revoked)
 }
 
 /// Brings the restored database up to date with what has happened since its backup.
@@ -153,6 +166,49 @@ async fn keep_erasures(
             "erasures since this backup: {newer}; the server erases these accounts again when it starts"
         ));
     }
+    Ok(())
+}
+
+/// Takes away again what was revoked since the backup, and says what may be missing. `is_known` is false if neither the data
+/// directory nor the replaced database has a record of that time.
+async fn keep_revocations(
+    storage: &dyn Storage,
+    config: &Config,
+    is_known: bool,
+) -> Result<(), Failure> {
+    let file = config.data_directory.join(revocations::FILE);
+    let applied = revocations::apply(storage, &config.data_directory).await;
+    let applied = applied.map_err(|error| {
+        let what = format!("cannot repeat the revocations since the backup: {error}");
+        Failure::new(FailureKind::Failed, what)
+            .hint("correct that; the server's start repeats them")
+    })?;
+    applied.changes.iter().for_each(output::warn);
+    if applied.damaged_lines > 0 {
+        output::warn(format_args!(
+            "{} has damaged lines, whose revocations are not known: {}",
+            file.display(),
+            applied.damaged_lines
+        ));
+    }
+
+    let unknown = match applied.newest {
+        _ if !is_known => format!(
+            "it is not known what was revoked since this backup, so revoked tokens, replaced passwords, and disabled or \
+             removed accounts work again; to prevent that, copy the previous data directory's file to {} before the start",
+            file.display()
+        ),
+        Some(at) => format!(
+            "the last known revocation is from {}; if a token, a password or an account was revoked later, revoke it again",
+            datetime::format(at.0)
+        ),
+        None => "no revocation is known; if a token, a password or an account was revoked since this backup, revoke it again"
+            .to_owned(),
+    };
+    output::warn(unknown);
+    output::warn(
+        "hosts, hooks, links, roles and memberships that were removed since this backup are not known, and are back",
+    );
     Ok(())
 }
 

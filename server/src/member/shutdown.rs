@@ -114,7 +114,7 @@ impl Member {
         let time_left = grace_end.saturating_duration_since(Instant::now());
         let mut drain = pin!(server::drain(
             time_left.max(SAVE_TIME_MIN),
-            &self.setup.lifecycle,
+            &self.setup,
             core,
             &*self.storage
         ));

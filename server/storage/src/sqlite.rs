@@ -30,7 +30,7 @@ mod roster;
 pub(crate) mod salvage;
 mod search_steps;
 mod sessions;
-mod sql;
+pub(crate) mod sql;
 mod stored_hosts;
 mod strangers;
 pub(crate) mod tables;

@@ -42,7 +42,7 @@ async fn lock(pooled: &mut PooledConnection, account: i64) -> Result<bool, Error
 /// The query for the size of a host's unexpired files, including recent upload slots whose files may still arrive.
 fn host_bytes(host: &str, now: Timestamp) -> Statement<'_> {
     let sql = "SELECT coalesce(sum(size), 0)::bigint FROM upload
-               WHERE host = $1 AND expires_at > $2 AND (stored_at IS NOT NULL OR made_at > $3)";
+               WHERE host = $1 COLLATE \"C\" AND expires_at > $2 AND (stored_at IS NOT NULL OR made_at > $3)";
     let cutoff = now.minus_seconds(UPLOAD_SLOT_SECONDS);
     sqlx::query(sql).bind(host).bind(now.0).bind(cutoff.0)
 }

@@ -32,7 +32,7 @@ fn parameters(values: Vec<Value>) -> impl Params {
 }
 
 /// Invalid UTF-8 in a text is replaced, so that one damaged row does not make the others unreadable.
-fn fetch(connection: &Connection, statement: Statement) -> Result<Rows, Error> {
+pub(crate) fn fetch(connection: &Connection, statement: Statement) -> Result<Rows, Error> {
     let sql = numbered(&statement.text);
     let mut prepared = connection.prepare_cached(&sql).map_err(error)?;
     let width = prepared.column_count();

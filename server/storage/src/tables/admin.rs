@@ -38,6 +38,16 @@ pub(super) const API_TOKEN: Table = Table {
     ],
 };
 
+/// When the access of an account or an API token last changed. Subjects are ids and salted hashes.
+pub(super) const REVOCATION: Table = Table {
+    name: "revocation",
+    key: 1,
+    account: &[],
+    host: Stays("a restore would bring the host's accounts back"),
+    export: No(NOT_PERSONAL),
+    columns: &[("subject", Text), ("at", Integer)],
+};
+
 /// Console sessions that were logged out before their expiry.
 pub(super) const CONSOLE_LOGOUT: Table = Table {
     name: "console_logout",

@@ -4,14 +4,14 @@ use aws_lc_rs::hmac;
 use eider_base::{clock, random};
 use eider_config::{Action, Config};
 use eider_net::stream::Kick;
-use eider_storage::{DisabledBy, Error, StatusUpdate, Storage, Timestamp};
+use eider_storage::{
+    DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, StatusUpdate, Storage, Timestamp,
+};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
+use eider_xmpp::sasl;
 
 use super::{Account, AccountChanges, Change};
-
-/// The database entry with the salt of all marks.
-const SALT_KEY: &str = "name_salt";
 
 /// A *mark* is a stored timestamp that records an event in the life of an account or a host, such as its removal. Its
 /// key contains only a salted hash of the name, so it can be kept after personal data is erased.
@@ -23,6 +23,8 @@ pub enum Mark<'a> {
     Disabled(&'a Account),
     /// The account's JWTs were last revoked, or the account was erased. Tokens that were issued until then are refused.
     TokensRevoked(&'a Account),
+    /// The account was removed while the room of a shared group had banned it. The ban itself is deleted with the account.
+    Banned(&'a Account),
     /// The account was created with the link that a new server prints, which lets it invite others.
     FirstLink(&'a Account),
     /// The host was last erased. Earlier console sessions and audit entries are those of a previous owner.
@@ -38,6 +40,7 @@ impl Mark<'_> {
             Mark::TokensRevoked(account) => {
                 (format!("name/{}/tokens", account.host), account.jid())
             }
+            Mark::Banned(account) => (format!("name/{}/banned", account.host), account.jid()),
             Mark::FirstLink(account) => (format!("name/{}/first", account.host), account.jid()),
             Mark::HostErased(host) => ("host_erased".to_owned(), host.to_owned()),
         };
@@ -52,7 +55,12 @@ impl Mark<'_> {
     pub async fn set(self, storage: &dyn Storage) -> Result<(), Error> {
         let salt = storage.meta_init(SALT_KEY, &random::bytes::<16>()).await?;
         let now = clock::timestamp().0.to_be_bytes();
-        storage.meta_set(&self.key(&salt), &now).await
+        let key = self.key(&salt);
+        storage.meta_set(&key, &now).await?;
+        if matches!(self, Mark::TokensRevoked(_)) {
+            storage.revocation_of_jwts(&key).await?;
+        }
+        Ok(())
     }
 
     /// When the event happened, if it did.
@@ -122,8 +130,19 @@ impl Account {
 
 impl AccountChanges {
     /// Revokes the rights that refer to an account by name (console sessions, API tokens, hooks), if `change` disables or removes
-    /// it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner.
+    /// it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner. A new password
+    /// ends the reset links that the account has created, because whoever had the old one could log in through them.
     pub(super) async fn end_grants(&self, account: &Account, change: &Change) -> Result<(), Error> {
+        // An unusable password is going to be refused.
+        if let Change::Password(password) = change
+            && sasl::prepare_password(password).is_ok()
+            && let Some(id) = self
+                .storage
+                .account_id(&account.host, &account.localpart)
+                .await?
+        {
+            return self.storage.invitation_revoke_created_resets(id).await;
+        }
         if change.kick_reason() != Some(Kick::AccountGone) {
             return Ok(());
         }
@@ -144,10 +163,15 @@ impl AccountChanges {
             Mark::Held(account).set(storage).await?;
         }
         let jid = account.jid();
+        if storage.group_bans(host, &jid).await?.is_empty() {
+            Mark::Banned(account).clear(storage).await?;
+        } else {
+            Mark::Banned(account).set(storage).await?;
+        }
         let tokens = storage.access_revoke(host, name).await?;
         if !tokens.is_empty() {
             // Pause the hooks that were added with the revoked API tokens.
-            self.sessions.hooks.recheck(|by| by.token.is_some()).await;
+            self.sessions.hooks.recheck_tokens().await;
         }
         for token in tokens {
             tracing::warn!(
@@ -162,10 +186,9 @@ impl AccountChanges {
         Mark::Disabled(account).clear(storage).await.map(drop)
     }
 
-    /// Pauses or resumes the hooks that an account has added, after a change of the account.
+    /// Pauses or resumes the hooks that an account or its API tokens have added, after a change of the account.
     pub(super) async fn recheck_hooks(&self, account: &Account) {
-        let jid = account.jid();
-        self.sessions.hooks.recheck(|by| by.name == jid).await;
+        self.sessions.hooks.recheck_account(&account.jid()).await;
     }
 
     /// Ends the rights that other hosts' rooms and nodes give to an erased host's domain, or to its addresses without an account.

@@ -1,0 +1,362 @@
+//! Keeps a restore from giving back the access that was taken away after its backup.
+//!
+//! Every server copies the database's [revocations](eider_storage::Revocations) to a file in its data directory. A revocation
+//! that is newer in the file than in the database was lost by a restore. `eider restore` and every start apply those again.
+//!
+//! The file has a line of JSON for each revocation. Lines are appended, and [`follow`] regularly drops the outdated ones. It is
+//! separate from the list of erased accounts, because version 0.6.0 erases whatever that list names.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fs::File;
+use std::io::{self, BufRead as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_storage::{Access, Cause, Revocation, Revoked, Storage, Timestamp, identity};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep, timeout};
+
+/// The file in the data directory.
+pub const FILE: &str = "revocations";
+/// The most revocations that are kept, because they are read into memory together. The oldest are forgotten.
+const ENTRIES_MAX: usize = 500_000;
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// How far each poll looks back beyond the previous one, because a change is dated before its commit.
+const OVERLAP: Duration = Duration::from_secs(60);
+const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
+/// How long a stopping server or a command waits for its last copy.
+const LAST_COPY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Held while the file is written.
+static WRITING: Mutex<()> = Mutex::new(());
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Storage(#[from] eider_storage::Error),
+    #[error("{}: {error}", path.display())]
+    File { path: PathBuf, error: io::Error },
+}
+
+/// A line of the file.
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    /// The id of the database, because a data directory can be given to another one.
+    database: String,
+    #[serde(flatten)]
+    revocation: Revocation,
+}
+
+/// The newest entry for each database and subject.
+#[derive(Default)]
+struct Entries {
+    all: BTreeMap<(String, String), Entry>,
+    damaged_lines: usize,
+}
+
+impl Entries {
+    /// The first of two entries with one time stays, because the second may have been read from a restored database.
+    fn add(&mut self, mut new: Entry) {
+        let key = (new.database.clone(), new.revocation.subject.clone());
+        if let Some(old) = self.all.get(&key) {
+            if old.revocation.at >= new.revocation.at {
+                return;
+            }
+            // A removed account must not get a replaced password back when it is enabled.
+            if let (Access::Account(old), Access::Account(new)) =
+                (&old.revocation.access, &mut new.revocation.access)
+                && new.password.is_none()
+            {
+                new.password.clone_from(&old.password);
+            }
+        }
+        self.all.insert(key, new);
+    }
+
+    fn read(path: &Path) -> io::Result<Entries> {
+        let mut entries = Entries::default();
+        let file = match File::open(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(entries),
+            other => other?,
+        };
+        for line in io::BufReader::new(file).split(b'\n') {
+            let line = line?;
+            match serde_json::from_slice(&line) {
+                Ok(entry) => entries.add(entry),
+                Err(_) => entries.damaged_lines += usize::from(!line.is_empty()),
+            }
+        }
+        Ok(entries)
+    }
+}
+
+/// The result of [`apply`].
+pub struct Applied {
+    /// A sentence for everything that was taken away.
+    pub changes: Vec<String>,
+    /// The time of the newest revocation that the file has for this database.
+    pub newest: Option<Timestamp>,
+    pub damaged_lines: usize,
+}
+
+/// Applies the revocations in `directory` that the database has lost. It closes no session, so it belongs before a start.
+///
+/// # Errors
+/// If the file cannot be read, or a query fails.
+pub async fn apply(storage: &dyn Storage, directory: &Path) -> Result<Applied, Error> {
+    let entries = with_file(directory, Entries::read).await?;
+    let mut applied = Applied {
+        changes: Vec::new(),
+        newest: None,
+        damaged_lines: entries.damaged_lines,
+    };
+    if entries.all.is_empty() {
+        return Ok(applied);
+    }
+
+    let ids = identity::ids(storage).await?;
+    let times = storage.revocation_times(None).await?;
+    let forgotten_before = oldest_to_keep(&times);
+    let times: HashMap<String, Timestamp> = times.into_iter().collect();
+    for entry in entries.all.into_values() {
+        // A backup from before version 0.6 may have no id.
+        if !ids.is_empty() && !entry.database.is_empty() && !ids.contains(&entry.database) {
+            continue;
+        }
+        let new = entry.revocation;
+        applied.newest = applied.newest.max(Some(new.at));
+        if Some(new.at) >= forgotten_before && Some(&new.at) > times.get(&new.subject) {
+            let revoked = storage.revocation_apply(&new, Cause::Consequence).await?;
+            applied.changes.extend(revoked.into_iter().map(describe));
+        }
+    }
+    Ok(applied)
+}
+
+fn describe(revoked: Revoked) -> String {
+    match revoked {
+        Revoked::ApiToken(name) => {
+            format!("the API token {name} was revoked after the backup, and stays revoked")
+        }
+        Revoked::Account(account) => format!(
+            "{account} was disabled or removed after the backup, so it is disabled; unless it was erased, \
+             `eider user enable` lets it in again"
+        ),
+        Revoked::Password(account) => format!(
+            "the password of {account} was replaced after the backup, so it needs a new one or a reset link"
+        ),
+        Revoked::Devices(account) => {
+            format!("devices of {account} were logged out after the backup, and stay logged out")
+        }
+    }
+}
+
+/// The time before which revocations are forgotten, if there are too many. `times` is sorted by time.
+fn oldest_to_keep(times: &[(String, Timestamp)]) -> Option<Timestamp> {
+    let first = times.len().checked_sub(ENTRIES_MAX)?;
+    Some(times[first].1)
+}
+
+/// Does [`apply`] for a starting server, whose database may have been restored with other tools.
+///
+/// # Errors
+/// If the database fails temporarily. Other failures are only logged, because they would stop every start.
+pub async fn apply_at_start(
+    storage: &dyn Storage,
+    directory: &Path,
+) -> Result<(), eider_storage::Error> {
+    match apply(storage, directory).await {
+        Ok(applied) => {
+            for change in applied.changes {
+                tracing::warn!("the database was restored: {change}");
+            }
+        }
+        Err(Error::Storage(error)) if error.is_transient() => return Err(error),
+        Err(error) => {
+            tracing::warn!(%error, "cannot check whether a restore has undone revocations")
+        }
+    }
+    Ok(())
+}
+
+/// Adds the entries of another data directory's file, which must exist.
+///
+/// # Errors
+/// If a file cannot be read or written, or the other one has no entry but other content.
+pub fn adopt(other: &Path, directory: &Path) -> io::Result<()> {
+    File::open(other)?;
+    let entries = Entries::read(other)?;
+    if entries.all.is_empty() && entries.damaged_lines > 0 {
+        return Err(io::Error::other("it is not a list of revocations"));
+    }
+    append(&directory.join(FILE), entries.all.into_values())
+}
+
+/// Adds the revocations of the SQLite database that `backup` is about to replace. Returns whether it knew all since the backup.
+///
+/// # Errors
+/// If a file cannot be read or written.
+pub async fn adopt_replaced(
+    database: &Path,
+    backup: &Path,
+    directory: &Path,
+) -> Result<bool, Error> {
+    let replaced = eider_storage::read_replaced(database, backup, clock::timestamp()).await?;
+    let (id, is_complete) = (replaced.id, replaced.is_complete);
+    let entries = replaced
+        .revocations
+        .into_iter()
+        .map(move |revocation| Entry {
+            database: id.clone(),
+            revocation,
+        });
+    with_file(directory, move |path| append(path, entries)).await?;
+    Ok(is_complete)
+}
+
+/// Keeps the file up to date, until this future is dropped.
+pub async fn follow(storage: Arc<dyn Storage>, directory: PathBuf) {
+    let mut rewritten_at: Option<Instant> = None;
+    let (mut copied, mut copied_at) = (HashSet::new(), Instant::now());
+    let mut has_failed = false;
+    loop {
+        let began = Instant::now();
+        let result = if rewritten_at.is_none_or(|at| at.elapsed() >= REWRITE_INTERVAL) {
+            let rewritten = rewrite(&*storage, &directory).await;
+            rewritten_at = rewritten.is_ok().then_some(began);
+            rewritten
+        } else {
+            let age = copied_at.elapsed() + OVERLAP;
+            copy(&*storage, &directory, age, &mut copied).await
+        };
+        match &result {
+            Ok(()) => copied_at = began,
+            // The health check reports a database that is away.
+            Err(Error::Storage(error)) if error.is_transient() => {}
+            Err(_) if has_failed => {}
+            Err(error) => {
+                tracing::warn!(%error, "cannot copy the revocations to the data directory")
+            }
+        }
+        has_failed = result.is_err();
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Copies the latest revocations before a server or a command closes the database.
+pub async fn copy_before_closing(storage: &dyn Storage, directory: &Path, age: Option<Duration>) {
+    let (age, mut copied) = (age.unwrap_or(OVERLAP), HashSet::new());
+    let copying = timeout(
+        LAST_COPY_TIMEOUT,
+        copy(storage, directory, age, &mut copied),
+    );
+    if let Ok(Err(error @ Error::File { .. })) = copying.await {
+        tracing::warn!(%error, "cannot copy the revocations to the data directory");
+    }
+}
+
+/// Appends the revocations within `age`, except those in `copied`, which then has them all.
+async fn copy(
+    storage: &dyn Storage,
+    directory: &Path,
+    age: Duration,
+    copied: &mut HashSet<(String, Timestamp)>,
+) -> Result<(), Error> {
+    let times = storage.revocation_times(Some(age)).await?;
+    let new = Vec::from_iter(times.iter().filter(|one| !copied.contains(*one)).cloned());
+    if !new.is_empty() {
+        let entries = read_entries(storage, database_id(storage).await?, new).await?;
+        with_file(directory, move |path| append(path, entries)).await?;
+    }
+    *copied = times.into_iter().collect();
+    Ok(())
+}
+
+/// Writes the file again, with all revocations that it lacks and without the outdated lines. It is created even if it is empty,
+/// so that a restore can tell that nothing was revoked.
+async fn rewrite(storage: &dyn Storage, directory: &Path) -> Result<(), Error> {
+    let mut entries = with_file(directory, Entries::read).await?;
+    let mut times = storage.revocation_times(None).await?;
+    if let Some(oldest) = oldest_to_keep(&times) {
+        storage.revocations_forget(oldest).await?;
+        times.retain(|(_, at)| *at >= oldest);
+        entries.all.retain(|_, entry| entry.revocation.at >= oldest);
+    }
+    let database = database_id(storage).await?;
+    times.retain(|(subject, at)| {
+        let known = entries.all.get(&(database.clone(), subject.clone()));
+        known.is_none_or(|known| known.revocation.at < *at)
+    });
+    for entry in read_entries(storage, database, times).await? {
+        entries.add(entry);
+    }
+
+    with_file(directory, move |path| {
+        let draft = path.with_extension("new");
+        write(File::create(&draft)?, entries.all.into_values())?;
+        std::fs::rename(draft, path)
+    })
+    .await
+}
+
+async fn database_id(storage: &dyn Storage) -> Result<String, Error> {
+    let ids = identity::ids(storage).await?;
+    Ok(ids.into_iter().next().unwrap_or_default())
+}
+
+async fn read_entries(
+    storage: &dyn Storage,
+    database: String,
+    times: Vec<(String, Timestamp)>,
+) -> Result<Vec<Entry>, Error> {
+    let mut entries = Vec::new();
+    for (subject, at) in times {
+        let access = match storage.revocation_access(&subject).await {
+            // One damaged account must not hold up the others.
+            Err(eider_storage::Error::Corrupt(_)) => None,
+            other => other?,
+        };
+        entries.extend(access.map(|access| Entry {
+            database: database.clone(),
+            revocation: Revocation {
+                subject,
+                at,
+                access,
+            },
+        }));
+    }
+    Ok(entries)
+}
+
+async fn with_file<T: Send + 'static>(
+    directory: &Path,
+    work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+) -> Result<T, Error> {
+    let path = directory.join(FILE);
+    let own = path.clone();
+    let done = tokio::task::spawn_blocking(move || {
+        let _writing = WRITING.lock();
+        work(&own)
+    });
+    let done = done.await.map_err(io::Error::from).and_then(|done| done);
+    done.map_err(|error| Error::File { path, error })
+}
+
+fn append(path: &Path, entries: impl IntoIterator<Item = Entry>) -> io::Result<()> {
+    let file = File::options().create(true).append(true).open(path)?;
+    write(file, entries)
+}
+
+/// The line break comes first, so that a line which a crash has cut short does not spoil the next.
+fn write(file: File, entries: impl IntoIterator<Item = Entry>) -> io::Result<()> {
+    let mut file = io::BufWriter::new(file);
+    for entry in entries {
+        file.write_all(b"\n")?;
+        serde_json::to_writer(&mut file, &entry)?;
+    }
+    file.flush()?;
+    file.get_ref().sync_all()
+}

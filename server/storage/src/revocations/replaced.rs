@@ -1,0 +1,141 @@
+//! Reads the revocations of an SQLite database that a restore is about to replace. It is neither migrated nor written to.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use async_trait::async_trait;
+use rusqlite::Connection;
+use tokio::sync::Mutex;
+
+use super::{Revocation, Revocations as _, meta};
+use crate::sql::{Dialect, Rows, Sql, Statement, Transaction, Workload, statement};
+use crate::sqlite::maintenance::open_to_read;
+use crate::sqlite::sql::fetch;
+use crate::{Error, Timestamp, identity};
+
+/// The subjects of a database, in the form of the triggers.
+const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM account
+                        UNION ALL SELECT 'token ' || id FROM api_token";
+const JWT_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'";
+const READ_ONLY: Error = Error::Impossible("the database is open only for reading");
+
+/// What a replaced database knows.
+#[derive(Debug, Default)]
+pub struct Replaced {
+    /// Its [id](identity), or an empty text.
+    pub id: String,
+    pub revocations: Vec<Revocation>,
+    /// Whether these are all that it has seen since the backup.
+    pub is_complete: bool,
+}
+
+/// Reads the revocations of `database`. Version 0.6.0 recorded none, so for a backup that is as old, they also include all
+/// differences between the two, with the time `now`. This blocks the thread.
+///
+/// # Errors
+/// If one of the files cannot be read.
+pub async fn read_replaced(
+    database: &Path,
+    backup: &Path,
+    now: Timestamp,
+) -> Result<Replaced, Error> {
+    let (database, backup) = (File::open(database)?, File::open(backup)?);
+    let mut replaced = Replaced::default();
+    for key in identity::KEYS.into_iter().rev() {
+        if let Some(value) = meta(&database, key).await? {
+            replaced.id = identity::id_in(&value);
+        }
+    }
+
+    let mut times = BTreeMap::new();
+    if database.has_revocations().await? {
+        times.extend(database.revocation_times(None).await?);
+    }
+    replaced.is_complete = backup.has_revocations().await?;
+    if !replaced.is_complete && database.continues(&backup).await? {
+        let mut subjects = backup.texts(SUBJECTS).await?;
+        subjects.extend(database.texts(JWT_SUBJECTS).await?);
+        for subject in subjects {
+            let before = backup.revocation_access(&subject).await?;
+            if before != database.revocation_access(&subject).await? {
+                times.entry(subject).or_insert(now);
+            }
+        }
+        replaced.is_complete = true;
+    }
+
+    for (subject, at) in times {
+        if let Some(access) = database.revocation_access(&subject).await? {
+            replaced.revocations.push(Revocation {
+                subject,
+                at,
+                access,
+            });
+        }
+    }
+    Ok(replaced)
+}
+
+/// An SQLite file of any schema that is open for reading.
+struct File(Mutex<Connection>);
+
+impl File {
+    fn open(path: &Path) -> Result<File, Error> {
+        Ok(File(Mutex::new(open_to_read(path)?)))
+    }
+
+    async fn texts(&self, sql: &'static str) -> Result<Vec<String>, Error> {
+        self.select(statement!(sql)).await?.all(|row| row.get(0))
+    }
+
+    async fn has_revocations(&self) -> Result<bool, Error> {
+        let sql = "SELECT name FROM sqlite_schema WHERE name = 'revocation'";
+        Ok(!self.texts(sql).await?.is_empty())
+    }
+
+    /// Whether this is a later state of the backup's database. Otherwise, for example after the restore of an older backup, the
+    /// accounts that it lacks were never removed. Administrators' changes are audited, and those of users follow a login.
+    async fn continues(&self, backup: &File) -> Result<bool, Error> {
+        let newest = "SELECT id FROM audit_entry ORDER BY id DESC LIMIT 1";
+        let Some(entry) = backup.texts(newest).await?.pop() else {
+            return Ok(false);
+        };
+        let query = statement!("SELECT 1 FROM audit_entry WHERE id = $1", entry);
+        let has_entry = !self.select(query).await?.is_empty();
+
+        // If the account that logged in last has been removed since, the audit log has grown instead.
+        let has_grown = self.texts(newest).await?.pop() > Some(entry);
+        let is_later = has_grown || self.last_login().await? >= backup.last_login().await?;
+        let is_unfinished = meta(self, crate::copy::UNFINISHED_KEY).await?.is_some();
+        Ok(has_entry && is_later && !is_unfinished)
+    }
+
+    async fn last_login(&self) -> Result<Option<i64>, Error> {
+        let query = statement!("SELECT coalesce(max(last_login), 0) FROM account");
+        self.select(query).await?.first(|row| row.get(0))
+    }
+}
+
+#[async_trait]
+impl Sql for File {
+    fn dialect(&self) -> Dialect {
+        Dialect::Sqlite
+    }
+
+    async fn select_as(&self, _: Workload, statement: Statement) -> Result<Rows, Error> {
+        let connection = self.0.lock().await;
+        fetch(&connection, statement)
+    }
+
+    async fn execute(&self, _: Statement) -> Result<u64, Error> {
+        Err(READ_ONLY)
+    }
+
+    async fn execute_returning(&self, _: Statement) -> Result<Rows, Error> {
+        Err(READ_ONLY)
+    }
+
+    async fn transact(&self, _: Transaction) -> Result<u64, Error> {
+        Err(READ_ONLY)
+    }
+}

@@ -1,0 +1,204 @@
+//! A restore gives back no access that was taken away after its backup.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Cluster, Kind, Server};
+use eider_tests::load::scram::Hash;
+use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
+use tokio::task::block_in_place;
+
+use crate::commands::{refused, run};
+use crate::device_passwords::{by_token, create, outcome, revoke, scram, with_token};
+
+const PASSWORD: &str = "first-password";
+const CONFIG: &str = "login = { attempts_per_account = 0, attempts_per_address = 0 }";
+const USERS: [&str; 5] = ["anna", "disabled", "removed", "phished", "pardoned"];
+/// The warning of a restore that knows nothing.
+const NOT_KNOWN: &str = "it is not known what was revoked";
+
+fn file(server: &Server) -> PathBuf {
+    server.directory.join("data/revocations")
+}
+
+async fn back_up(server: &Server, name: &str) -> Result<PathBuf> {
+    let backup = server.directory.join(name);
+    run(server, &format!("backup {}", backup.display()), "").await?;
+    Ok(backup)
+}
+
+/// Creates the accounts and two API tokens.
+async fn fill(server: &Server) -> Result<()> {
+    let users = USERS.map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    run(server, "token add kept --scope accounts:read", "").await?;
+    run(server, "token add leaked --scope accounts:read", "").await?;
+    Ok(())
+}
+
+async fn take_away(server: &Server) -> Result<()> {
+    for command in [
+        "user disable pardoned@localhost",
+        "user enable pardoned@localhost",
+        "user disable disabled@localhost",
+        "user remove removed@localhost",
+        "user passwd phished@localhost",
+        "token remove leaked",
+    ] {
+        run(server, command, "second-password\n").await?;
+    }
+    Ok(())
+}
+
+/// Restores a backup, and returns the command's warnings.
+fn restore(server: &Server, backup: &Path, flags: &[&str]) -> Result<String> {
+    let mut command = server.command_line()?;
+    let output = command.arg("restore").arg(backup).args(flags).output()?;
+    let warnings = String::from_utf8(output.stderr)?;
+    ensure!(output.status.success(), "{warnings}");
+    Ok(warnings)
+}
+
+async fn admitted(server: &Server) -> Vec<&'static str> {
+    let mut all = Vec::new();
+    for user in USERS {
+        let login = Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk");
+        all.extend(login.await.is_ok().then_some(user));
+    }
+    all
+}
+
+async fn check_taken_away(server: &Server) -> Result<()> {
+    assert_eq!(admitted(server).await, ["anna", "pardoned"]);
+    let tokens = server.json_rows(&["token", "list"])?;
+    ensure!(
+        tokens.len() == 1 && tokens[0]["name"] == "kept",
+        "{tokens:?}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
+    let server = Server::start(Kind::Eider, CONFIG)?;
+    fill(&server).await?;
+    let page = crate::pages::log_in(&server, "anna", PASSWORD).await?;
+    let phone = create(&server, page.ticket()?, "Phone").await?;
+    let laptop = create(&server, page.ticket()?, "Laptop").await?;
+    let (_, token) = with_token(&server, &phone).await?;
+    let backup = back_up(&server, "backup").await?;
+    revoke(&server, "Phone")?;
+    server.terminate()?;
+    // These commands run without a server.
+    take_away(&server).await?;
+
+    // As on a new machine, only the file is left.
+    let kept = server.directory.join("kept");
+    std::fs::rename(file(&server), &kept)?;
+    ensure!(!std::fs::read_to_string(&kept)?.contains("phished"));
+    std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
+    let wrong = format!("restore {0} --revocations {0}", backup.display());
+    refused(&server, &wrong, "not a list of revocations").await?;
+    let said = restore(
+        &server,
+        &backup,
+        &["--revocations", &kept.to_string_lossy()],
+    )?;
+    for text in ["leaked", "removed@localhost", "phished@localhost"] {
+        ensure!(said.contains(text), "{said}");
+    }
+    ensure!(!said.contains(NOT_KNOWN), "{said}");
+
+    server.run()?;
+    check_taken_away(&server).await?;
+    assert_eq!(scram(&server, Hash::Sha1, &phone).await?, "not-authorized");
+    assert_eq!(scram(&server, Hash::Sha1, &laptop).await?, "success");
+    assert_ne!(outcome(&by_token(&server, &token, "").await?.1), "success");
+
+    // A later start does not undo what an administrator has decided since.
+    run(&server, "user enable removed@localhost", "").await?;
+    run(&server, "user passwd phished@localhost", PASSWORD).await?;
+    server.kill();
+    server.run()?;
+    let expected = ["anna", "removed", "phished", "pardoned"];
+    assert_eq!(admitted(&server).await, expected);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_replaced_database_knows_and_without_it_the_command_warns() -> Result<()> {
+    let server = Server::start(Kind::Eider, CONFIG)?;
+    fill(&server).await?;
+    let backup = back_up(&server, "backup").await?;
+    take_away(&server).await?;
+    server.terminate()?;
+    std::fs::remove_file(file(&server))?;
+    restore(&server, &backup, &["--replace"])?;
+    server.run()?;
+    check_taken_away(&server).await?;
+
+    server.terminate()?;
+    std::fs::remove_file(file(&server))?;
+    std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
+    let said = restore(&server, &backup, &[])?;
+    ensure!(said.contains(NOT_KNOWN), "{said}");
+    Ok(())
+}
+
+/// Version 0.6.0 records no revocations, so its database is compared with the backup.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_database_without_records_counts_only_if_it_is_newer_than_the_backup() -> Result<()> {
+    let server = Server::plan(Kind::Eider, CONFIG)?;
+    let database = server.directory.join("data/eider.sqlite");
+    let older = server.directory.join("older");
+    run(&server, "user add first@localhost", PASSWORD).await?;
+    std::fs::copy(&database, &older)?;
+    fill(&server).await?;
+    let backup = back_up(&server, "backup").await?;
+    take_away(&server).await?;
+    for path in [&database, &older, &backup] {
+        rusqlite::Connection::open(path)?.execute_batch("DROP TABLE revocation")?;
+    }
+    std::fs::remove_file(file(&server))?;
+    restore(&server, &backup, &["--replace"])?;
+    server.run()?;
+    check_taken_away(&server).await?;
+
+    // The accounts that an older database lacks were not removed.
+    server.terminate()?;
+    std::fs::remove_file(file(&server))?;
+    std::fs::rename(older, database)?;
+    let said = restore(&server, &backup, &["--replace"])?;
+    ensure!(said.contains(NOT_KNOWN), "{said}");
+    ensure!(!said.contains("@localhost"), "{said}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_member_keeps_people_out_after_a_restore_with_other_tools() -> Result<()> {
+    let cluster = Cluster::start(2, CONFIG)?;
+    let (one, other) = (&*cluster.members[0], &*cluster.members[1]);
+    fill(one).await?;
+    let dump = one.directory.join("dump");
+    let name = cluster.dsn.rsplit('/').next().unwrap_or_default();
+    cluster.database.dump(name, &dump)?;
+    take_away(one).await?;
+    // The token is revoked last.
+    let began = Instant::now();
+    while !std::fs::read_to_string(file(other))?.contains("\"token ") {
+        ensure!(began.elapsed() < 4 * TIMEOUT, "{}", other.log_of_run());
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+
+    let dsn = cluster.database.database("restored")?;
+    let database = &cluster.database;
+    database.load("restored", std::fs::File::open(dump)?)?;
+    for member in &cluster.members {
+        member.kill();
+        member.change_config(&format!("storage.dsn = '{dsn}'"))?;
+    }
+    std::fs::remove_file(file(one))?;
+    block_in_place(|| cluster.run(&[0, 1]))?;
+    check_taken_away(one).await
+}
