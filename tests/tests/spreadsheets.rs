@@ -240,3 +240,55 @@ async fn an_import_does_not_guess_on_three_members() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     doubts_are_left_to_the_administrator([0, 1, 2].map(|n: usize| &*cluster.members[n])).await
 }
+
+fn skipped_lines(report: &str) -> Result<Vec<u64>> {
+    let report: serde_json::Value = serde_json::from_str(report)?;
+    let rows = report["skipped"].as_array().context("no rows")?;
+    Ok(rows.iter().filter_map(|row| row["line"].as_u64()).collect())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_next_import_undoes_no_erasure_and_no_ban() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let list = b"User name,Class\nanna,5a\nerased,5a\nbanned,5a\nexpelled,5a\nremoved,5a\n";
+    import(&server, list).await?;
+    let group = || {
+        anyhow::Ok(
+            server
+                .json_rows(&["group", "show", "5a@localhost"])?
+                .remove(0),
+        )
+    };
+    let room = group()?["room"].as_str().context("no room")?.to_owned();
+    let ban = format!("room set {room} --outcast banned@localhost --outcast expelled@localhost");
+    for command in [
+        ban.as_str(),
+        "group set 5a@localhost --remove banned@localhost",
+        "user erase erased@localhost",
+        "user remove expelled@localhost",
+        "user remove removed@localhost",
+    ] {
+        run(&server, command).await?;
+    }
+
+    let report = import_with(&server, list, "--json").await?;
+    assert_eq!(skipped_lines(&report)?, [3, 4, 5]);
+    let members = json!(["anna@localhost", "removed@localhost"]);
+    assert_eq!(group()?["members"], members);
+
+    crate::commands::run(&server, "user add erased@localhost", "long-password\n").await?;
+    let report = import_with(&server, list, "--json").await?;
+    assert_eq!(skipped_lines(&report)?, [4, 5]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_exported_list_does_not_enable_a_disabled_account() -> Result<()> {
+    let old = Server::plan(Kind::Eider, "")?;
+    import(&old, b"User name\nanna\nbert\n").await?;
+    run(&old, "user disable bert@localhost").await?;
+    let new = Server::plan(Kind::Eider, "")?;
+    import(&new, export(&old).await?.as_bytes()).await?;
+    assert_eq!(run(&new, "user list --names").await?, "anna@localhost\n");
+    Ok(())
+}

@@ -347,6 +347,8 @@ pub fn write(people: &[Person]) -> String {
         .fold(1, usize::max);
     let mut header = vec!["User name", "Name"];
     header.resize(width, "Group");
+    let has_disabled = people.iter().any(|one| one.is_disabled);
+    header.extend(has_disabled.then_some("Disabled"));
     let mut writer = csv::Writer::from_writer(Vec::new());
     let in_memory = "rows of one width can be written to memory";
     writer.write_record(header).expect(in_memory);
@@ -355,6 +357,9 @@ pub fn write(people: &[Person]) -> String {
         let mut cells = vec![escape(user), escape(&person.name)];
         cells.extend(person.groups.iter().map(|group| escape(group)));
         cells.resize(width, String::new());
+        if has_disabled {
+            cells.push(if person.is_disabled { "yes" } else { "no" }.to_owned());
+        }
         writer.write_record(cells).expect(in_memory);
     }
     let bytes = writer.into_inner().expect(in_memory);

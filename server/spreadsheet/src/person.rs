@@ -24,6 +24,8 @@ pub struct Person {
     pub name: String,
     pub groups: Vec<String>,
     pub password: String,
+    /// Only for writing a list. Reading puts such people into `Sheet::disabled`.
+    pub is_disabled: bool,
 }
 
 impl Person {

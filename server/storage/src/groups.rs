@@ -6,7 +6,7 @@ mod writes;
 use async_trait::async_trait;
 
 use crate::codec::decode_strings;
-use crate::sql::{Row, Sql, statement};
+use crate::sql::{Row, Sql, Transaction, statement};
 use crate::{AccountId, ContactPolicy, Error};
 
 /// A group of accounts of one host.
@@ -210,6 +210,24 @@ pub trait Groups: Sql {
         let sql = "UPDATE group_account SET applied = $2, rooms = $3 WHERE account = $1";
         let update = statement!(sql, account, applied, rooms);
         self.execute(update).await.map(drop)
+    }
+
+    /// Stores an account's `rooms`, even if it has never been in a group, and makes it due.
+    async fn group_progress_set_rooms(&self, account: AccountId, rooms: &str) -> Result<(), Error> {
+        let sql = "UPDATE group_account SET rooms = $2 WHERE account = $1";
+        let statements = [
+            statement!(MARK_ACCOUNT, account),
+            statement!(sql, account, rooms),
+        ];
+        self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
+    /// The names of a host's groups whose rooms have banned this bare JID.
+    async fn group_bans(&self, host: &str, jid: &str) -> Result<Vec<String>, Error> {
+        let sql = "SELECT g.name FROM room_affiliation a JOIN shared_group g ON g.room_id = a.room
+                   WHERE g.host = $1 AND a.jid = $2 AND a.affiliation = 'outcast'";
+        let rows = self.select(statement!(sql, host, jid)).await?;
+        rows.all(|row| row.get(0))
     }
 }
 

@@ -333,6 +333,7 @@ impl Operation for UserExport {
             groups: memberships.remove(&info.account).unwrap_or_default(),
             account: info.account,
             name: info.name.unwrap_or_default(),
+            is_disabled: !info.enabled,
             ..Person::default()
         });
         let people = Vec::from_iter(people);

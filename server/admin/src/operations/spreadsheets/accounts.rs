@@ -4,12 +4,14 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use eider_core::account::changes::Mark;
 use eider_net::access::Rules;
-use eider_spreadsheet::Sheet;
+use eider_spreadsheet::{Person, Sheet};
 use eider_storage::AccountFilter;
 use eider_xmpp::jid::BareJid;
 
-use super::call;
+use super::{Group, call};
+use crate::erasure::lookup::ErasedAccounts;
 use crate::operations::Context;
 use crate::operations::users::UserList;
 use crate::protocol::{AccountInfo, Failure};
@@ -44,15 +46,20 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
     }))
 }
 
-/// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account.
+/// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account,
+/// and one that would bring back an erased or banned person.
 pub(super) async fn identify(
     context: &Context,
     sheet: &mut Sheet,
 ) -> Result<HashMap<String, ExistingAccount>, Failure> {
     let mut all = HashMap::new();
+    let erased = ErasedAccounts::load(context.storage()).await?;
     for person in std::mem::take(&mut sheet.people) {
         let Some(existing) = find(context, &person.account).await? else {
-            sheet.people.push(person);
+            match why_gone(context, &erased, &person.account).await? {
+                Some(reason) => sheet.skip(person.line, reason),
+                None => sheet.people.push(person),
+            }
             continue;
         };
         let (account, is_disabled) = (&person.account, existing.is_disabled);
@@ -73,6 +80,51 @@ pub(super) async fn identify(
         sheet.people.push(person);
     }
     Ok(all)
+}
+
+/// Why an import must not create this account again, if it has existed.
+async fn why_gone(
+    context: &Context,
+    erased: &ErasedAccounts,
+    address: &str,
+) -> Result<Option<String>, Failure> {
+    let account = context.account(address)?;
+    let past = if erased.has(address) {
+        "erased"
+    } else if Mark::Banned(&account)
+        .get(context.storage())
+        .await?
+        .is_some()
+    {
+        "banned from a group's room, and removed"
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(format!(
+        "{address} was {past}; to import this row, first add the account by hand, or give a newcomer another \"User name\""
+    )))
+}
+
+/// Why a row is skipped, if it names a group whose room has banned its person. `groups` has the names after the import.
+pub(super) async fn why_banned(
+    context: &Context,
+    host: &str,
+    person: &Person,
+    groups: &BTreeMap<String, Group>,
+) -> Result<Option<String>, Failure> {
+    let listed = person.groups.iter().filter_map(|name| groups.get(name));
+    let with_room = listed.filter(|group| group.has_room);
+    let names = Vec::from_iter(with_room.filter_map(|group| group.stored_name.as_ref()));
+    if names.is_empty() {
+        return Ok(None);
+    }
+
+    let account = &person.account;
+    let bans = context.storage().group_bans(host, account).await?;
+    let group = bans.iter().find(|name| names.contains(name));
+    Ok(group.map(|group| {
+        format!("{account} is banned from the room of {group}; to import this row, lift the ban")
+    }))
 }
 
 /// All accounts of a host, by their addresses.

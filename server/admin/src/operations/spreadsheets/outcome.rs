@@ -14,7 +14,7 @@ pub struct ImportedUsers {
     pub new_groups: Vec<String>,
     /// The headings of the columns that are not used.
     pub ignored_columns: Vec<String>,
-    /// The rows that are not imported, such as footers and disabled people.
+    /// The rows that are not imported, such as footers, and disabled, erased and banned people.
     #[serde(default)]
     pub skipped: Vec<SkippedRow>,
     /// Warnings that the administrator should check.

@@ -16,7 +16,7 @@ use eider_base::{clock, random, tasks};
 use eider_config::Host;
 use eider_config::sources::SourceKind;
 use eider_core::account::profile;
-use eider_spreadsheet::{Person, Problems, Sheet, looks_like_date};
+use eider_spreadsheet::{Person, Problems, Sheet, SkippedRow, looks_like_date};
 use eider_xmpp::sasl::prepare_password;
 use time::OffsetDateTime;
 use unicode_normalization::UnicodeNormalization as _;
@@ -86,6 +86,13 @@ impl Plan {
         let mut problems = Problems::default();
         let mut accounts = context.storage().account_count(&host.name).await?;
         for person in &people {
+            // This follows the comparison, which would take a person without a row for a leaver.
+            let banned = accounts::why_banned(context, &host.name, person, &plan.groups);
+            if let Some(reason) = banned.await? {
+                let line = person.line as u64;
+                plan.result.skipped.push(SkippedRow { line, reason });
+                continue;
+            }
             let current_name = existing.remove(&person.account).map(|one| one.name);
             if current_name.is_none() {
                 accounts += 1;
@@ -105,6 +112,7 @@ impl Plan {
             tokio::task::yield_now().await;
         }
         problems.into_result()?;
+        plan.result.skipped.sort_by_key(|row| row.line);
         check_group_count(plan.groups.len())?;
         plan.rename_groups(context, &host)?;
         plan.add_groups(context, &host, !input.no_rooms)?;
@@ -162,7 +170,6 @@ impl Plan {
                 }
                 plan.groups.insert(group.name.clone(), group);
             }
-            sheet.skipped.sort_by_key(|row| row.line);
             plan.result.skipped = sheet.skipped;
             plan.result.warnings = sheet.warnings;
             plan.result.ignored_columns = sheet.ignored_columns;
