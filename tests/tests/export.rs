@@ -165,3 +165,28 @@ async fn users_download_their_own_data_without_keys() -> Result<()> {
     again.expect(429, &["Too many downloads"]);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_imported_group_keeps_its_room_and_still_decides_who_is_in_it() -> Result<()> {
+    let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
+    let (room, group) = ("team@conference.localhost", "Team@localhost");
+    let old = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo", "dora"].map(str::to_owned);
+    old.add_accounts(&users, PASSWORD).await?;
+    let members = "anna@localhost bert@localhost cleo@localhost";
+    eider(&old, &format!("group add {group} {members} --room {room}")).await?;
+    eider(&old, &format!("room set {room} --none cleo@localhost")).await?;
+    let export = old.directory.join("export").display().to_string();
+    eider(&old, &format!("export {export}")).await?;
+
+    let new = Server::start(Kind::Eider, "")?;
+    for _ in 0..2 {
+        eider(&new, &format!("import {export}")).await?;
+    }
+    let change = "--add dora@localhost --remove bert@localhost";
+    eider(&new, &format!("group set {group} {change}")).await?;
+    let shown = new.json_rows(&["room", "show", room])?.remove(0);
+    let expected = serde_json::json!(["anna@localhost", "dora@localhost"]);
+    assert_eq!(shown["members"], expected);
+    Ok(())
+}

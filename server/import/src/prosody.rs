@@ -81,6 +81,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         reported: HashSet::new(),
         has_block_list: HashSet::new(),
         has_vcard: HashSet::new(),
+        has_account_roles: HashSet::new(),
         open_profile_nodes: HashSet::new(),
         senders: HashMap::new(),
         circles: HashMap::new(),
@@ -184,6 +185,8 @@ struct Reader<'a> {
     has_block_list: HashSet<Owner>,
     /// The owners with a stored vCard. No vCard is made from their PEP items.
     has_vcard: HashSet<Owner>,
+    /// The hosts with the store `account_roles`, whose older store `roles` is therefore ignored.
+    has_account_roles: HashSet<String>,
     /// The PEP nodes that anybody may read, of those that a vCard is made from.
     open_profile_nodes: HashSet<(Owner, String)>,
     /// An entry for each room that has been read, to identify the senders in its archive.

@@ -261,6 +261,7 @@ impl<'a> Reader<'a> {
             Ok(Record::Group {
                 name: required(&group, "name")?,
                 members: members.map(str::to_owned).collect(),
+                room: group.attr("room").map(str::to_owned),
                 viewers: crate::record::Viewers {
                     id: required(&group, "name")?,
                     groups: group

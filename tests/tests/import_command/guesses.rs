@@ -324,3 +324,28 @@ async fn a_list_of_accounts_may_have_a_byte_order_mark() -> Result<()> {
     run(&server, "user disable -", "\u{feff}anna@localhost\r\n").await?;
     Ok(())
 }
+
+#[test]
+fn snikkets_limited_users_stay_limited() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let root = server.directory.join("prosody");
+    for (store, user, entry) in [
+        ("accounts", "child", "password = 'pencil'"),
+        ("accounts", "parent", "password = 'pencil'"),
+        ("account_roles", "child", "_default = 'prosody:restricted'"),
+        // This is left over from before `account_roles`.
+        ("roles", "parent", "['prosody:restricted'] = true"),
+    ] {
+        let directory = root.join("localhost").join(store);
+        std::fs::create_dir_all(&directory)?;
+        let table = format!("return {{ {entry}; }};");
+        std::fs::write(directory.join(format!("{user}.dat")), table)?;
+    }
+    let report = import(&server, &document(&[]), &[&root.display().to_string()])?;
+    assert_eq!(report.code, Some(0), "{report:?}");
+    let users = server.json_rows(&["user", "list"])?;
+    let limited = users.iter().filter(|user| user["talks_to"] == "host");
+    let limited = Vec::from_iter(limited.map(|user| &user["account"]));
+    assert_eq!(limited, ["child@localhost"]);
+    Ok(())
+}

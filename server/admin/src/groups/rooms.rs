@@ -17,7 +17,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use eider_base::clock;
 use eider_config::Config;
 use eider_core::presence::RoomChange;
-use eider_storage::{AccountId, GroupProgress, RoomAffiliation, RoomFound, SharedGroup, Storage};
+use eider_storage::{
+    AccountId, Error, GroupProgress, RoomAffiliation, RoomFound, SharedGroup, Storage,
+};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::bookmarks::{Bookmark, List};
 use serde::{Deserialize, Serialize};
@@ -26,11 +28,15 @@ use super::SharedGroups;
 use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
+/// Stands for the room's id in an export. An import stores the accounts before the rooms and the groups.
+const IMPORTED: i64 = 0;
+
 /// Records what a group gave an account in one room. The record is stored before the room is changed, so that the change can be
 /// undone even after a crash.
 #[derive(Default, Serialize, Deserialize)]
 struct Grant {
     room: String,
+    /// [`IMPORTED`] until the account is in a group with that room.
     room_id: i64,
     /// Whether the group gave the affiliation, because the account had none.
     affiliation: bool,
@@ -54,6 +60,50 @@ struct RoomUpdate {
 
 fn decode(progress: &GroupProgress) -> Vec<Grant> {
     serde_json::from_str(&progress.rooms).unwrap_or_default()
+}
+
+/// An account's grants. The imported ones get the ids of its groups' rooms.
+fn grants_of(progress: &GroupProgress, groups: &[SharedGroup]) -> Vec<Grant> {
+    let mut grants = decode(progress);
+    for grant in grants.iter_mut().filter(|one| one.room_id == IMPORTED) {
+        let mut rooms = groups.iter().filter_map(|group| group.room.as_ref());
+        if let Some((_, id)) = rooms.find(|(room, _)| *room == grant.room) {
+            grant.room_id = id.0;
+        }
+    }
+    grants
+}
+
+/// An account's grants for an export, if it has any. Without them, an imported member would stay in the room after leaving the
+/// group, and one whom the room has removed would be admitted again.
+pub async fn export_grants(storage: &dyn Storage, id: AccountId) -> Result<Option<String>, Error> {
+    let progress = storage.group_progress(id).await?;
+    let mut grants = progress.as_ref().map(decode).unwrap_or_default();
+    grants.iter_mut().for_each(|one| one.room_id = IMPORTED);
+    Ok((!grants.is_empty()).then(|| encode(&grants)))
+}
+
+/// Stores a result of [`export_grants`]. The grants that a group has on Eider stay as they are.
+pub async fn import_grants(
+    storage: &dyn Storage,
+    id: AccountId,
+    text: Option<&str>,
+) -> Result<(), Error> {
+    let imported = serde_json::from_str::<Vec<Grant>>(text.unwrap_or("[]")).ok();
+    let imported = imported.filter(|all| all.len() <= super::GROUPS_MAX);
+    let imported = imported.ok_or(Error::Impossible("the list of group rooms is invalid"))?;
+    let progress = storage.group_progress(id).await?;
+    let mut grants = progress.as_ref().map(decode).unwrap_or_default();
+    grants.retain(|one| one.room_id != IMPORTED);
+    for grant in imported {
+        if grants.iter().all(|one| one.room != grant.room) {
+            grants.push(Grant {
+                room_id: IMPORTED,
+                ..grant
+            });
+        }
+    }
+    storage.group_progress_set_rooms(id, &encode(&grants)).await
 }
 
 /// Finds the first of the account's groups that uses the grant's room. `None` means that the grant must be revoked.
@@ -160,7 +210,8 @@ impl SharedGroups {
         let Some(progress) = self.storage.group_progress(id).await? else {
             return Ok(());
         };
-        let (groups, mut grants) = (self.storage.group_memberships(id).await?, decode(&progress));
+        let groups = self.storage.group_memberships(id).await?;
+        let mut grants = grants_of(&progress, &groups);
         let change = |affiliation: &str| (account.as_str().to_owned(), affiliation.to_owned());
         for grant in &grants {
             let Some(affiliation) = self.affiliation(account, grant.room_id).await? else {
@@ -219,8 +270,8 @@ impl SharedGroups {
         nick: Option<String>,
     ) -> Result<String, Failure> {
         let (mut grants, mut seen) = (Vec::<Grant>::new(), BTreeSet::new());
-        for grant in decode(progress) {
-            if group_of(&grant, groups).is_some() {
+        for grant in grants_of(progress, groups) {
+            if grant.room_id == IMPORTED || group_of(&grant, groups).is_some() {
                 grants.push(grant);
             } else {
                 self.revoke(account, id, &grant).await?;

@@ -5,7 +5,7 @@
 //! counts a record's outcome, and `remark` adds a warning. An `Origin` is the file and line that a record came from.
 
 use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::io;
 use std::num::NonZeroU32;
@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use eider_admin::commands::not_running;
-use eider_admin::operations::groups::{GroupAdd, GroupSet, GroupShow};
+use eider_admin::operations::groups::{GroupAdd, GroupInfo, GroupSet, GroupShow};
 use eider_admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
 use eider_admin::operations::{Operation, Placement};
 use eider_admin::protocol::{Failure, FailureKind};
@@ -53,6 +53,7 @@ pub async fn all(job: Job<'_>, staging: &mut Staging) -> Result<Removals, Failur
         pass: clock::timestamp().0,
         bar: RefCell::new(ProgressBar::new(job.global, "Importing", total)),
         done: Cell::new(0),
+        rooms: RefCell::default(),
         removals: RefCell::default(),
     };
     let at_once = match job.target {
@@ -111,6 +112,8 @@ struct Sender<'a> {
     bar: RefCell<ProgressBar>,
     done: Cell<u64>,
     removals: RefCell<Removals>,
+    /// The addresses of the rooms that the server has accepted.
+    rooms: RefCell<HashSet<String>>,
 }
 
 impl Sender<'_> {
@@ -123,6 +126,9 @@ impl Sender<'_> {
         let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
         // An owner without a name stands for the host, which has only shared groups.
         if staged.owner.name.is_empty() || self.send_batches(staged, &keep).await? {
+            if staged.owner.is_room {
+                self.rooms.borrow_mut().insert(address(&staged.owner));
+            }
             self.files_and_groups(staged).await?;
         }
         self.advance(OWNER_WEIGHT);
@@ -255,8 +261,9 @@ impl Sender<'_> {
                         name,
                         members,
                         viewers,
+                        room,
                     } => {
-                        let outcome = self.send_group(&owner.host, &name, &members).await?;
+                        let outcome = self.send_group(&owner.host, &name, &members, room).await?;
                         if outcome.refused.is_none() {
                             names.insert(viewers.id.clone(), name.clone());
                             groups.push((format!("{name}@{}", owner.host), viewers));
@@ -355,6 +362,7 @@ impl Sender<'_> {
         host: &str,
         name: &str,
         members: &[String],
+        room: Option<String>,
     ) -> Result<ImportOutcome, Failure> {
         let group = format!("{name}@{host}");
         let mut members: Vec<_> = members
@@ -368,6 +376,10 @@ impl Sender<'_> {
             .await
         {
             Ok(present) => {
+                // It may have other members on Eider, or have given up the room on purpose.
+                if let Some(room) = room.filter(|room| present.room.as_ref() != Some(room)) {
+                    warn_of_room(&group, &room, "the group exists already");
+                }
                 members.retain(|member| !present.members.contains(member));
                 if members.is_empty() {
                     return Ok(ImportOutcome::default());
@@ -379,11 +391,7 @@ impl Sender<'_> {
                 self.ask(&change).await
             }
             Err(failure) if failure.kind == FailureKind::NotFound => {
-                self.ask(&GroupAdd {
-                    members,
-                    ..GroupAdd::of(group)
-                })
-                .await
+                self.add_group(group, members, room).await
             }
             Err(failure) => Err(failure),
         };
@@ -392,14 +400,51 @@ impl Sender<'_> {
                 stored: vec![0],
                 ..ImportOutcome::default()
             }),
-            Err(failure) => match failure.kind {
-                FailureKind::Database | FailureKind::OutcomeUnknown | FailureKind::NotRunning => {
-                    Err(failure)
-                }
-                _ => Ok(refused(format!("{name}: {}", failure.what))),
-            },
+            Err(failure) if is_refusal(&failure) => {
+                Ok(refused(format!("{name}: {}", failure.what)))
+            }
+            Err(failure) => Err(failure),
         }
     }
+
+    /// Creates a group. It gets its room only if that was imported too, because another room may have the same address.
+    async fn add_group(
+        &self,
+        group: String,
+        members: Vec<String>,
+        room: Option<String>,
+    ) -> Result<GroupInfo, Failure> {
+        let mut add = GroupAdd {
+            members,
+            ..GroupAdd::of(group)
+        };
+        let Some(room) = room else {
+            return self.ask(&add).await;
+        };
+        let mut reason = "the room was not imported".to_owned();
+        if self.rooms.borrow().contains(&room) {
+            add.room = Some(room.clone());
+            match self.ask(&add).await {
+                Err(failure) if is_refusal(&failure) => reason = failure.what,
+                result => return result,
+            }
+        }
+        warn_of_room(&add.group, &room, &reason);
+        add.room = None;
+        self.ask(&add).await
+    }
+}
+
+fn warn_of_room(group: &str, room: &str, reason: &str) {
+    crate::output::warn(format_args!(
+        "{group} does not get its room {room}: {reason}; see `eider group set --room`"
+    ));
+}
+
+/// Whether only this record has failed, so that the import goes on.
+fn is_refusal(failure: &Failure) -> bool {
+    use FailureKind::{Database, NotRunning, OutcomeUnknown};
+    !matches!(failure.kind, Database | OutcomeUnknown | NotRunning)
 }
 
 fn refused(reason: String) -> ImportOutcome {

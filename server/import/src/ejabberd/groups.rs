@@ -98,6 +98,7 @@ impl Reader<'_> {
                 name,
                 members,
                 viewers,
+                room: None,
             },
         )
     }

@@ -110,6 +110,7 @@ impl Reader<'_> {
                 name,
                 members,
                 viewers,
+                room: None,
             },
         )
     }

@@ -1,4 +1,4 @@
-//! Reads credentials, rosters, vCards, private XML, block lists and last activity.
+//! Reads credentials, rosters, vCards, private XML, block lists, roles and last activity.
 //!
 //! Prosody keeps each kind of data in a *store*, with one Lua table per user. Each method of `Reader` here converts one such
 //! table, and `at` names its host, store and user. The records go to the `sink`. `emit` passes on a record, or reports why there
@@ -9,6 +9,9 @@ use super::{ReadLocation, Reader, stanzas, string, time};
 use crate::lua::Value;
 use crate::record::{Account, Contact, Keys};
 use crate::{Error, Kind, Record, values};
+
+/// The roles of users with neither limits nor an administrator's rights.
+const ORDINARY_ROLES: &str = "prosody:member prosody:normal prosody:registered prosody:user";
 
 impl Reader<'_> {
     pub(super) fn account(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
@@ -114,6 +117,32 @@ impl Reader<'_> {
             if has_other_rules {
                 let reason = "only the addresses that the default privacy list blocks are imported";
                 self.skip(at, Kind::PrivacyList, reason)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Turns the role of Snikket's limited users into the contact policy `host`. `account_roles` has a user's role under the key
+    /// `_default`, and the older `roles` has a key for each role.
+    pub(super) fn roles(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
+        let mut roles = Vec::new();
+        if at.store == "account_roles" {
+            self.has_account_roles.insert(at.host.to_owned());
+            roles.extend(string(table.get("_default")));
+        } else if !self.has_account_roles.contains(at.host) {
+            let granted = table.named().filter(|(_, value)| value.is_true());
+            roles.extend(granted.map(|(role, _)| role.into_owned()));
+        }
+        for role in roles {
+            if role == "prosody:restricted" {
+                let record = Record::Setting {
+                    name: "contact-policy".to_owned(),
+                    value: r#""Host""#.to_owned(),
+                };
+                self.sink.record(at.place, &at.account(), record)?;
+            } else if !super::is_among(&role, ORDINARY_ROLES) {
+                let text = format!("the role {role:?} is not imported");
+                self.sink.warn(at.place, &text)?;
             }
         }
         Ok(())

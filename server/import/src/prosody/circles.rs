@@ -36,6 +36,7 @@ impl Reader<'_> {
                 name,
                 members,
                 viewers: Viewers::default(),
+                room: None,
             },
         )
     }

@@ -18,9 +18,9 @@ const INTERNAL: &str = "archive_cleanup accounts_cleanup audit_status bob_cache 
     update_notifications upload_stats vcard_hash";
 
 /// Stores that administrators can set again, or that clients renew. Omitting them causes only a warning, not a reported skip.
-const REPLACEABLE: &str = "account_details account_flags account_roles audit auth_tokens clients cloud_notify fast_tokens
+const REPLACEABLE: &str = "account_details account_flags audit auth_tokens clients cloud_notify fast_tokens
     firewall_marks gdpr hashes invite_api_keys invite_token invites_bootstrap invites_tracking lastlog lastlog2 push
-    push2_registrations redirects roles tombstones whitelisted_md";
+    push2_registrations redirects tombstones whitelisted_md";
 
 /// What a store holds. [`Kind::Other`] if it is not imported.
 pub(super) fn kind(store: &str) -> Kind {
@@ -33,6 +33,7 @@ pub(super) fn kind(store: &str) -> Kind {
         "privacy" => Kind::PrivacyList,
         "archive_prefs" | "archive2_prefs" => Kind::ArchivePreferences,
         "account_activity" | "last_activity" => Kind::LastActivity,
+        "account_roles" | "roles" => Kind::Setting,
         "config" => Kind::Room,
         "archive" | "archive2" | "archiving" | "muc_log" => Kind::Archived,
         "offline" => Kind::Offline,
@@ -84,6 +85,7 @@ impl Reader<'_> {
             // The table maps addresses to exceptions. Its `metadata`, the value under the key `false`, has the default.
             (Kind::ArchivePreferences, _) => self.preferences(at, table.metadata(), table),
             (Kind::LastActivity, _) => self.last_activity(at, table),
+            (Kind::Setting, _) => self.roles(at, table),
             (Kind::Group, _) if at.store == "groups" => self.circle_members(at, table),
             (Kind::Group, _) => {
                 self.circle(at, table);

@@ -162,6 +162,7 @@ fn a_group_is_taken_only_if_its_members_saw_each_other() {
         },
         name: name.into(),
         members: vec![member.into()],
+        room: None,
     };
     let expected = [
         &group(
@@ -190,6 +191,7 @@ fn a_group_of_all_users_gets_every_account_and_sees_other_groups() {
         },
         name: name.into(),
         members: members.iter().map(|name| (*name).into()).collect(),
+        room: None,
     };
     let (sales, all) = (group("sales", &["anna"]), group("all", &["anna", "ben"]));
     let found = collect(&source("all", &format!("{groups};")));

@@ -106,6 +106,7 @@ fn contacts_groups_and_pep_are_read() {
         },
         name: "Capulets".into(),
         members: vec!["juliet".into(), "tybalt".into()],
+        room: None,
     };
     assert_eq!(found.of("example.org", Kind::Group), [&group]);
 }

@@ -242,6 +242,7 @@ fn snikkets_circles_become_groups_and_its_state_is_no_skip() {
         viewers: Default::default(),
         name: name.to_owned(),
         members: members.iter().map(|name| (*name).to_owned()).collect(),
+        room: None,
     };
     assert_eq!(
         found.of("example.org", Kind::Group),

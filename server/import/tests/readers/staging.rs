@@ -88,6 +88,7 @@ fn data_without_a_usable_owner_is_reported() {
         viewers: Default::default(),
         name: "Team".to_owned(),
         members: vec![member.to_owned()],
+        room: None,
     };
     let staging = staged(vec![
         ("gone", message("a", 1)),

@@ -18,9 +18,11 @@ use serde::de::DeserializeOwned;
 
 use super::Export;
 use super::output::Output;
+use crate::groups::rooms::{export_grants, import_grants};
 use crate::operations::data;
 use crate::operations::quotas::is_valid_reference;
 
+const GROUP_ROOMS: &str = "group-rooms";
 const TRUST: &str = "trust";
 const CONTACT_POLICY: &str = "contact-policy";
 const SOURCE: &str = "source";
@@ -33,6 +35,8 @@ const HATS: &str = "hats";
 const DATA: &str = "data";
 
 pub const OF_ACCOUNT: &[&str] = &[
+    // It precedes the profile, whose import makes the server apply the account's groups.
+    GROUP_ROOMS,
     TRUST,
     CONTACT_POLICY,
     SOURCE,
@@ -111,6 +115,9 @@ pub async fn get(
     if name == SEARCH_LISTED {
         return Ok(encode(storage.search_is_listed(id).await? == Some(true)));
     }
+    if name == GROUP_ROOMS {
+        return export_grants(storage, id).await;
+    }
     if name == QUOTAS {
         return Ok(encode(storage.quota_get(id).await?));
     }
@@ -158,6 +165,7 @@ pub async fn put(
             let profile = profile::cleaned(decode(text)?);
             return assigned_names::store_profile(storage, id, &profile).await;
         }
+        GROUP_ROOMS => return import_grants(storage, id, text).await,
         QUOTAS => return put_quotas(storage, id, decode(text)?).await,
         CREDIT => return put_credit(storage, id, decode(text)?).await,
         HATS => return put_hats(storage, owner.as_str(), id, text).await,

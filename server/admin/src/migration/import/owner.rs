@@ -16,7 +16,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
 
 use super::account::AccountValues;
-use super::merge::{Key, digest_of};
+use super::merge::{Key, digest_of, encode};
 use super::room::RoomValues;
 use super::{Problem, convert};
 use crate::erasure::lookup::ErasedAccounts;
@@ -273,8 +273,12 @@ impl<'a> Owner<'a> {
         if let Values::Room(room) = &mut self.values
             && room.has_placeholder_owner()
         {
-            self.is_changed = true;
-            room.remove_placeholder_owner(storage).await?;
+            // The room of a shared group is its own owner in the imported data too.
+            let own = encode(&Key::Affiliation(self.jid.as_str().to_owned()));
+            if storage.import_marks(id, &[own]).await?.is_empty() {
+                self.is_changed = true;
+                room.remove_placeholder_owner(storage).await?;
+            }
         }
         Ok(())
     }
