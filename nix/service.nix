@@ -78,7 +78,7 @@ let
   usesDns = given ? "acme.dns" || texts "acme.dns_command" != [ ];
   usesHttpChallenge = usesAcme && given."acme.challenge" or (if usesDns then "dns-01" else "http-01") == "http-01";
   federates = isOn "federation.enabled" true;
-  hasDsn = secrets ? "storage.dsn" || given ? "storage.dsn";
+  hasDsn = secrets ? "storage.dsn" || given ? "storage.dsn" || given ? "storage.dsn_file";
 
   plain = {
     address = given."listeners.plain.address" or (if behindNginx then "127.0.0.1" else "*");
@@ -282,7 +282,7 @@ in
       message = "services.eider.nginx.enable forwards http-01 challenges, but Eider would not get any. It needs security.acme.acceptTerms = true, and neither services.eider.useACMEHost nor another challenge type.";
     }
     {
-      assertion = localDatabase != null -> !hasDsn && !given ? "storage.dsn_file" && complete.storage.engine == "postgres";
+      assertion = localDatabase != null -> !hasDsn && complete.storage.engine == "postgres";
       message = "services.eider.database.createLocally selects the database. Remove it, or remove storage.dsn and storage.engine from services.eider.settings and services.eider.secrets.";
     }
     {

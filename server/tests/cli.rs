@@ -490,7 +490,11 @@ fn a_database_is_never_created_to_be_read_and_never_silently() {
     assert_eq!(std::fs::read_dir(&dir.path).unwrap().count(), 2);
 
     let dsn = "storage.dsn=postgres://db.invalid/eider";
-    let (code, stderr) = dir.failure(&["user", "add", "anna@localhost", "--set", dsn], "pencil\n");
+    let add = ["user", "add", "anna@localhost", "--set", dsn];
+    let (_, stderr) = dir.failure(&add, "pencil\n");
+    assert!(stderr.contains("needs storage.engine"), "{stderr}");
+    let add = [&add[..], &["--set", "storage.engine=sqlite"]].concat();
+    let (code, stderr) = dir.failure(&add, "pencil\n");
     assert_eq!(code, 0);
     assert!(stderr.contains("creating a new database"), "{stderr}");
     assert!(stderr.contains("storage.dsn has no effect"), "{stderr}");

@@ -264,7 +264,10 @@ mod tests {
         let dsn = "storage.dsn = 'postgres://db/eider'";
         let cases: [(&str, &[&str]); 8] = [
             ("", &[]),
-            (dsn, &["storage.dsn"]),
+            (
+                &format!("{dsn}\nstorage.engine = 'sqlite'"),
+                &["storage.dsn"],
+            ),
             (&format!("{dsn}\nstorage.engine = 'postgres'"), &[]),
             ("cluster.dns = 'members.example'", &["cluster.dns"]),
             ("acme.contact = ['mailto:a@b.example']", &["acme.contact"]),

@@ -224,12 +224,26 @@ fn merge(
     if let Some(directory) = credentials {
         config.read_named_credentials(directory, read);
     }
-    let problems = validate::problems(&config, |key| place(&layers, key));
+    let mut problems = validate::problems(&config, |key| place(&layers, key));
+    problems.extend(missing_engine(&config, &layers));
     if problems.is_empty() {
         Ok(config)
     } else {
         Err(Error::Problems(problems))
     }
+}
+
+/// With the default engine, the data would go to SQLite, and be missing from the backups of the database that the DSN names.
+fn missing_engine(config: &Config, layers: &[Layer]) -> Option<Problem> {
+    let has_engine = layers.iter().any(|layer| layer.sets("storage.engine"));
+    let what = "needs storage.engine = \"postgres\". If the server has run without that, its data is in SQLite: set \
+                storage.engine = \"sqlite\", and move the data with `eider storage copy`";
+    (config.storage.dsn.is_some() && !has_engine).then(|| Problem {
+        place: place(layers, "storage.dsn"),
+        key: "storage.dsn".to_owned(),
+        value: String::new(),
+        what: what.to_owned(),
+    })
 }
 
 /// Adapts a checked layer for figment, the library that merges the layers.

@@ -13,7 +13,7 @@ use crate::sources::SourceKind;
 section! {
     /// The database.
     pub struct Storage {
-        /// The database engine. SQLite needs no setup.
+        /// The database engine. SQLite needs no setup. If `dsn` is set, this must be set too.
         #[option(restart)]
         pub engine: Engine = Engine::Sqlite,
         /// The PostgreSQL connection URL: `postgres://user:password@host/database`. Connect directly or through a pooler in

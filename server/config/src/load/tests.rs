@@ -140,10 +140,13 @@ fn secrets_come_from_files_and_credentials_and_are_not_shown() {
     };
     assert_eq!(dsn(&file), "postgres://eider:hunter2@db/eider");
 
-    let credential = Sources {
+    let mut credential = Sources {
         credentials: Some(folder.clone()),
         ..Sources::default()
     };
+    let refusal = credential.load().unwrap_err().to_string();
+    assert!(refusal.contains("needs storage.engine"), "{refusal}");
+    credential.overrides = vec![("storage.engine".to_owned(), "postgres".to_owned())];
     assert_eq!(dsn(&credential), "postgres://from-credential");
 
     let both = problems_of("[storage]\ndsn = \"postgres://a\"\ndsn_file = \"/nowhere/at/all\"\n");
