@@ -37,7 +37,7 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
 const REPORTED_INTERVAL: Duration = Duration::from_secs(45);
 /// The passes within this time share one entry in the audit log, so that they do not push others out.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(3_600);
-/// An arrival without a valid slot is deleted after this time, in which any other server that knows it has finalised it.
+/// An arrival without a valid slot is cleared away after this time, in which any other server that knows it has finalised it.
 const ARRIVAL_WAIT: Duration = Duration::from_secs(25);
 /// Direct uploads that are registered concurrently.
 const ARRIVALS_AT_ONCE: usize = 8;
@@ -166,7 +166,7 @@ impl State {
         let now = if permit.is_some() { now } else { None };
         if let Some(permit) = &permit {
             self.remove_and_record(storage, permit, now).await;
-            let removed = self.remove_invalid_arrivals(permit).await;
+            let removed = self.remove_invalid_arrivals(storage, permit).await;
             self.unrecorded += removed.as_ref().copied().unwrap_or(0);
             log_result("deleting direct uploads without a valid slot", removed);
         }
@@ -270,19 +270,31 @@ impl State {
         result
     }
 
-    /// Deletes what clients have uploaded after their slot had expired or their account was removed.
-    async fn remove_invalid_arrivals(&self, permit: &Permit<'_>) -> Result<usize, Error> {
+    /// Deletes what clients have uploaded after their slot had expired or their account was removed. A file whose slot the
+    /// database never had, as after a restore, moves to its final key, where it counts as unknown and a newer backup finds it.
+    async fn remove_invalid_arrivals(
+        &self,
+        storage: &dyn Storage,
+        permit: &Permit<'_>,
+    ) -> Result<usize, Error> {
         let Backend::Bucket(bucket) = permit.store().backend() else {
             return Ok(0);
         };
         let mut removed = 0;
         for (id, since) in &self.invalid_arrivals {
-            if since.elapsed() >= ARRIVAL_WAIT {
+            if since.elapsed() < ARRIVAL_WAIT {
+                continue;
+            }
+            if storage.upload_get(id).await?.is_some() || storage.upload_is_withdrawn(id).await? {
                 // An interrupted finalisation may have copied the file to its final key.
                 bucket.remove(id).await?;
-                bucket.delete_arrival(id).await?;
                 removed += 1;
+            } else if bucket.finalised(id).await?.is_none()
+                && let Some(arrival) = bucket.arrival(id).await?
+            {
+                bucket.promote(id, arrival.size).await?;
             }
+            bucket.delete_arrival(id).await?;
         }
         Ok(removed)
     }
@@ -351,6 +363,7 @@ async fn settle_old_slots(
     }
     if now.is_some() {
         storage.upload_delete_old(before, &failed).await?;
+        storage.upload_forget_withdrawn(before).await?;
     }
     result
 }

@@ -71,6 +71,40 @@ async fn a_file_outlasts_a_restore_of_its_slot() -> Result<()> {
     Ok(())
 }
 
+/// The restored database has no row for one file, and another is uploaded after its account was erased.
+#[tokio::test]
+async fn a_file_of_an_unknown_slot_is_kept_but_a_late_one_is_not() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(FileLocation::Bucket, "").await?;
+    let unknown = slot(&mut anna, "unknown.txt", 3, "").await?;
+    let database = bench.database()?;
+    database.busy_timeout(TIMEOUT)?;
+    // Without the trigger, the row goes as in a restore, and leaves no trace.
+    database.set_db_config(
+        rusqlite::config::DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER,
+        false,
+    )?;
+    ensure!(database.execute("DELETE FROM upload", [])? == 1);
+    let late = slot(&mut anna, "late.txt", 4, "").await?;
+    crate::commands::run(&bench.server, "user erase anna@localhost", "").await?;
+    ensure!(browser.put(&unknown.put, b"abc").await? == 200);
+    ensure!(browser.put(&late.put, b"late").await? == 200);
+
+    let began = Instant::now();
+    let is_waiting = |path: &std::path::PathBuf| path.to_string_lossy().contains("arrivals");
+    while bench.files().iter().any(is_waiting) {
+        ensure!(began.elapsed() < 2 * TIMEOUT, "{:?}", bench.files());
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    let files = bench.files();
+    ensure!(
+        files.len() == 1 && std::fs::read(&files[0])? == b"abc",
+        "{files:?}"
+    );
+    let prune = ["upload", "prune", "--unknown", "--dry-run"];
+    assert_eq!(bench.server.json_rows(&prune)?[0]["unknown"], 1);
+    Ok(())
+}
+
 /// The restored slot looks unused and is two days old, so its row is due for deletion. Nobody downloads the file, so the server
 /// must find it by itself, and finalise the slot instead of deleting it.
 #[tokio::test]
