@@ -19,10 +19,11 @@ section! {
         /// Days for which entries of the audit log are kept.
         #[option(range(1..=36_500))]
         pub audit_days: u32 = 365,
-        /// Maximum entries in the audit log. Maintenance deletes the oldest beyond this number.
+        /// Maximum entries in the audit log. Maintenance deletes the oldest beyond this number. The entries of
+        /// `message-send` are counted separately, with the same limit.
         #[option(counted_per_cluster, range(1_000..=100_000_000))]
         pub audit_entries: u32 = 1_000_000,
-        /// Whether the audit log records `message-send`. Disable this if a backend's messages would displace the other entries.
+        /// Whether the audit log records `message-send`. Disable this to save a write for each message of a backend.
         pub audit_messages: bool = true,
     }
 }

@@ -117,9 +117,9 @@ pub async fn count(
     if let Some(limit) = to.limit(AUDIT_ENTRIES)
         && from.limit(AUDIT_ENTRIES) != Some(limit)
     {
-        let of_hosts = storage.audit_counts().await?;
-        let total: u64 = of_hosts.iter().map(|(_, count)| count.unsigned_abs()).sum();
-        found.push(("audit entries", total.saturating_sub(u64::from(limit))));
+        let excesses = crate::audit::excesses(storage.audit_counts().await?, limit);
+        let total: u64 = excesses.iter().map(|(_, count)| count.unsigned_abs()).sum();
+        found.push(("audit entries", total));
     }
 
     for (name, count) in found {

@@ -32,6 +32,15 @@ impl AuditEntry {
     }
 }
 
+/// The entries of one host, or of the whole server, that compete for one limit. Those of `message-send` have their own, because a
+/// backend can write any number of them.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AuditShare {
+    pub host: Option<String>,
+    pub is_of_messages: bool,
+    pub entries: i64,
+}
+
 #[async_trait]
 pub trait Audit: Sql {
     /// Stores an entry, or the outcome of a stored entry that has none yet. Writes can be repeated and can arrive in any order.
@@ -73,29 +82,40 @@ pub trait Audit: Sql {
         rows.all(read_entry)
     }
 
-    /// The number of entries of each host, and of the whole server.
-    async fn audit_counts(&self) -> Result<Vec<(Option<String>, i64)>, Error> {
-        let counts = statement!("SELECT host, count(*) FROM audit_entry GROUP BY host");
-        let rows = self.select_as(Workload::Maintenance, counts).await?;
-        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    /// Counts the entries of each share.
+    async fn audit_counts(&self) -> Result<Vec<AuditShare>, Error> {
+        let sql =
+            "SELECT host, operation = 'message-send', count(*) FROM audit_entry GROUP BY 1, 2";
+        let rows = self.select_as(Workload::FullScan, statement!(sql)).await?;
+        rows.all(|row| {
+            Ok(AuditShare {
+                host: row.get(0)?,
+                is_of_messages: row.get(1)?,
+                entries: row.get(2)?,
+            })
+        })
     }
 
-    /// Deletes the `count` oldest entries of a host or of the whole server, and returns their number.
+    /// Deletes the `count` oldest entries of a share, and returns their number.
     async fn audit_drop(
         &self,
-        host: Option<&str>,
+        share: &AuditShare,
         count: u32,
         _cause: Cause,
     ) -> Result<u64, Error> {
         // Two statements, so that each uses the index.
-        let oldest = match host {
+        let oldest = match &share.host {
             Some(host) => statement!(
-                "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE host = $1 ORDER BY id LIMIT $2)",
+                "DELETE FROM audit_entry WHERE id IN
+                 (SELECT id FROM audit_entry WHERE host = $1 AND (operation = 'message-send') = $2 ORDER BY id LIMIT $3)",
                 host,
+                share.is_of_messages,
                 count
             ),
             None => statement!(
-                "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE host IS NULL ORDER BY host, id LIMIT $1)",
+                "DELETE FROM audit_entry WHERE id IN
+                 (SELECT id FROM audit_entry WHERE host IS NULL AND (operation = 'message-send') = $1 ORDER BY host, id LIMIT $2)",
+                share.is_of_messages,
                 count
             ),
         };

@@ -15,37 +15,38 @@ pub fn token(name: &str, hosts: &[&str]) -> ApiToken {
         created_by: "system user".into(),
         created_at: at_second(0),
         expires_at: at_second(9),
-        can_pause: true,
     }
 }
 
-pub async fn tokens_pause_while_their_first_creator_is_disabled(bench: &mut Bench) {
+pub async fn a_tokens_creators_change_when_one_of_them_is_adopted(bench: &mut Bench) {
     let s = &bench.storage;
-    let root = account(s, "root").await;
     let created_by = |name: &str, creator: &str| ApiToken {
         created_by: creator.into(),
         ..token(name, &[])
     };
-    let old = ApiToken {
-        can_pause: false,
-        ..created_by("old", "root@example.org")
-    };
-    let child = created_by("child", "token old");
+    let parent = created_by("parent", "root@example.org");
+    let child = created_by("child", "token parent");
     let grandchild = created_by("grandchild", "token child");
-    let other = token("other", &[]);
-    for token in [&old, &child, &grandchild, &other] {
+    for token in [&parent, &child, &grandchild] {
         s.token_add(token, 9).await.unwrap();
-        assert!(!s.token_is_paused(token).await.unwrap());
     }
-
-    s.account_set_disabled(root, true, &[]).await.unwrap();
-    assert!(s.token_is_paused(&grandchild).await.unwrap());
-    assert!(!s.token_is_paused(&old).await.unwrap());
-    assert!(!s.token_is_paused(&other).await.unwrap());
     assert_eq!(
-        s.token_disabled_creator(&old).await.unwrap().as_deref(),
-        Some("root@example.org")
+        s.token_creators(&parent).await.unwrap(),
+        ["root@example.org"]
     );
+    let mut creators = s.token_creators(&grandchild).await.unwrap();
+    creators.sort();
+    assert_eq!(
+        creators,
+        ["root@example.org", "token child", "token parent"]
+    );
+
+    assert!(!s.token_adopt("unknown", "system user").await.unwrap());
+    assert!(s.token_adopt(&child.id, "system user").await.unwrap());
+    assert!(s.token_remove(None, "parent").await.unwrap());
+    let mut creators = s.token_creators(&grandchild).await.unwrap();
+    creators.sort();
+    assert_eq!(creators, ["system user", "token child"]);
 }
 
 pub fn entry(n: i64, host: Option<&str>) -> AuditEntry {
@@ -139,17 +140,28 @@ pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
     assert_eq!(list(None, "id3", 1).await, [entry(2, None)]);
     let mut counts = s.audit_counts().await.unwrap();
     counts.sort();
-    assert_eq!(counts, [(None, 1), (Some("one".to_owned()), 2)]);
+    let share = |host: Option<&str>, is_of_messages, entries| eider_storage::AuditShare {
+        host: host.map(str::to_owned),
+        is_of_messages,
+        entries,
+    };
+    let shares = [share(None, false, 1), share(Some("one"), false, 2)];
+    assert_eq!(counts, shares);
     assert_eq!(s.audit_sweep("id3", 1, Cause::Request).await.unwrap(), 1);
     assert_eq!(s.audit_sweep("id3", 9, Cause::Request).await.unwrap(), 1);
     assert_eq!(list(None, "z", 9).await, [entry(3, Some("one"))]);
     s.audit_put(&entry(2, None)).await.unwrap();
     s.audit_put(&entry(4, Some("one"))).await.unwrap();
-    assert_eq!(
-        s.audit_drop(Some("one"), 1, Cause::Request).await.unwrap(),
-        1
-    );
-    assert_eq!(s.audit_drop(None, 9, Cause::Request).await.unwrap(), 1);
+    let message = AuditEntry {
+        operation: "message-send".into(),
+        ..entry(5, Some("one"))
+    };
+    s.audit_put(&message).await.unwrap();
+    let messages = share(Some("one"), true, 1);
+    assert!(s.audit_counts().await.unwrap().contains(&messages));
+    for (share, count) in [(&messages, 9), (&shares[1], 1), (&shares[0], 9)] {
+        assert_eq!(s.audit_drop(share, count, Cause::Request).await, Ok(1));
+    }
     assert_eq!(list(None, "z", 9).await, [entry(4, Some("one"))]);
 }
 
