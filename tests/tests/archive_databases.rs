@@ -160,13 +160,54 @@ async fn clients_notice_only_an_outage() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_chat_loses_its_moved_messages() -> Result<()> {
+    let mut service = Service::start(&["fsync=off"], 0, 30).await?;
+    service
+        .server
+        .change_config("archive.admin_access = true")?;
+    let mut anna = service.log_in().await?;
+    send_message(&mut anna).await?;
+    service.add(1).await?;
+    service.until_moved().await?;
+    let delete =
+        "<conversation xmlns='urn:eider:conversations:0' jid='old@localhost' deleted='true'/>";
+    ask(&mut anna, "set", delete).await?;
+    crate::deleted_messages::delete_both_ways(&mut anna).await?;
+
+    // Only a row that is a tombstone counts as deleted.
+    for (account, text, kept) in [
+        ("anna@localhost", "old", 30),
+        ("bert@localhost", "old", 0),
+        ("bert@localhost", "mistake", 2),
+    ] {
+        let command = [
+            "archive", "messages", account, "--reason", "test", "--text", text,
+        ];
+        let found = service
+            .server
+            .command(&command.map(str::to_owned), "")
+            .await?;
+        assert_eq!(
+            found.matches(&format!("(deleted) {text}")).count(),
+            kept,
+            "{found}"
+        );
+    }
+    let clear = ["user", "clear-history", "anna@localhost"].map(str::to_owned);
+    service.server.command(&clear, "").await?;
+    archives::until(
+        &service.main,
+        "eider",
+        "(SELECT count(*) FROM deleted_text) = 2",
+    )
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recent_messages_need_no_archive_database() -> Result<()> {
     const INBOX: &str = "<inbox xmlns='urn:xmpp:inbox:1'/>";
     const NEWEST: &str = "<query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><before/></set></query>";
     let mut service = Service::start(&["fsync=off"], 0, 30).await?;
-    service
-        .server
-        .change_config("hosts = [{ name = 'localhost', erase_retracted = true }]")?;
     // An archive's newest row stays in the main database.
     send_message(&mut service.log_in().await?).await?;
     service.add(1).await?;

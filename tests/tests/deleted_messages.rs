@@ -1,0 +1,304 @@
+//! What the database, the administrators and an export still have of deleted messages, and what `archive_force` stores.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
+use eider_tests::scripts::run::PASSWORD;
+
+use crate::pages::get;
+
+const ROOM: &str = "team@conference.localhost";
+const HISTORY: &str = "<query xmlns='urn:xmpp:mam:2'/>";
+const NO_STORE: &str = "<no-store xmlns='urn:xmpp:hints'/>";
+
+async fn start(config: &str) -> Result<Server> {
+    let server = Server::start(Kind::Eider, config)?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    Ok(server)
+}
+
+async fn run(server: &Server, line: &str) -> Result<String> {
+    let words = Vec::from_iter(line.split(' ').map(str::to_owned));
+    server.command(&words, "").await
+}
+
+async fn log_in(server: &Server, user: &str) -> Result<Client> {
+    Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk").await
+}
+
+/// Sends stanzas, and returns what has arrived when they are handled.
+async fn exchange(client: &mut Client, stanzas: &str) -> Result<String> {
+    client.send(stanzas.as_bytes()).await?;
+    client.barrier().await?;
+    Ok(client
+        .queue
+        .drain(..)
+        .map(|node| node.to_string())
+        .collect())
+}
+
+/// Sends a request, and returns the messages that precede its result.
+async fn ask(client: &mut Client, to: &str, payload: &str) -> Result<String> {
+    let request = format!("<iq type='set' id='q' to='{to}'>{payload}</iq>");
+    client.send(request.as_bytes()).await?;
+    let mut all = String::new();
+    loop {
+        let node = client.until(|_| true).await?;
+        if node.attr("id") == Some("q") {
+            ensure!(node.attr("type") == Some("result"), "{node}");
+            return Ok(all);
+        }
+        all.push_str(&node.to_string());
+    }
+}
+
+fn chat(id: &str, payload: &str) -> String {
+    format!("<message type='chat' to='bert@localhost' id='{id}'>{payload}</message>")
+}
+
+async fn delete_chat(anna: &mut Client, with: &str) -> Result<()> {
+    let change =
+        format!("<conversation xmlns='urn:eider:conversations:0' jid='{with}' deleted='true'/>");
+    ask(anna, "anna@localhost", &change).await.map(drop)
+}
+
+/// Anna retracts "mistake" with its correction, and then deletes her copy of the chat, in which she has also written "hello".
+pub(crate) async fn delete_both_ways(anna: &mut Client) -> Result<()> {
+    let stanzas = [
+        chat("a", "<body>hello</body>"),
+        chat("b", "<body>mistake</body>"),
+        chat(
+            "c",
+            "<body>mistake again</body><replace xmlns='urn:xmpp:message-correct:0' id='b'/>",
+        ),
+        chat("d", "<retract xmlns='urn:xmpp:message-retract:1' id='b'/>"),
+    ];
+    exchange(anna, &stanzas.concat()).await?;
+    delete_chat(anna, "bert@localhost").await
+}
+
+fn database(server: &Server) -> Result<rusqlite::Connection> {
+    Ok(rusqlite::Connection::open(
+        server.directory.join("data/eider.sqlite"),
+    )?)
+}
+
+/// The number of archive rows and kept texts that contain `text`.
+fn copies(server: &Server, text: &str) -> Result<i64> {
+    let sql = "SELECT count(*) FROM (SELECT coalesce(own_bytes, bytes) AS bytes FROM archive LEFT JOIN message ON id = message
+               UNION ALL SELECT bytes FROM deleted_text) WHERE instr(CAST(bytes AS TEXT), ?1)";
+    Ok(database(server)?.query_row(sql, [text], |row| row.get(0))?)
+}
+
+async fn audit(server: &Server, archive: &str) -> Result<String> {
+    run(
+        server,
+        &format!("archive messages {archive} --reason audit"),
+    )
+    .await
+}
+
+async fn expect_page_to_warn(server: &Server, is_kept: bool) -> Result<()> {
+    let settings = get(server, "/chat/server.json", "Host: localhost\r\n").await?;
+    settings.expect(200, &[&format!("\"keeps_deleted\":{is_kept}")]);
+    Ok(())
+}
+
+/// Exports everything, and returns the directory.
+async fn export(server: &Server) -> Result<String> {
+    let directory = server.directory.join("export").display().to_string();
+    run(server, &format!("export {directory}")).await?;
+    Ok(directory)
+}
+
+#[tokio::test]
+async fn only_the_contacts_copy_of_a_deleted_chat_stays() -> Result<()> {
+    let erasing = "archive.admin_access = true\nhosts = [{ name = 'localhost', archive_force = 'on', erase_retracted = true }]";
+    for config in ["", erasing] {
+        let server = start(config).await?;
+        delete_both_ways(&mut log_in(&server, "anna").await?).await?;
+        assert_eq!(copies(&server, "mistake")?, 0, "{config}");
+        assert_eq!(copies(&server, "hello")?, 1, "{config}");
+        expect_page_to_warn(&server, false).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_administrators_read_a_kept_text() -> Result<()> {
+    let server = start("archive.admin_access = true").await?;
+    delete_both_ways(&mut log_in(&server, "anna").await?).await?;
+
+    expect_page_to_warn(&server, true).await?;
+    let annas = audit(&server, "anna@localhost").await?;
+    ensure!(
+        annas.contains("(deleted) hello") && annas.contains("(deleted) mistake again"),
+        "{annas}"
+    );
+    let found = audit(&server, "bert@localhost --text mist").await?;
+    assert_eq!(found.matches("(deleted) mistake").count(), 2, "{found}");
+    let second = audit(&server, "bert@localhost --text mist --limit 1").await?;
+    assert_eq!(second.matches("mistake").count(), 1, "{second}");
+
+    let mut bert = log_in(&server, "bert").await?;
+    let history = ask(&mut bert, "bert@localhost", HISTORY).await?;
+    ensure!(
+        history.contains("hello") && !history.contains("mistake"),
+        "{history}"
+    );
+    let directory = export(&server).await?;
+    let file = |user| std::fs::read_to_string(format!("{directory}/localhost/{user}.xml"));
+    ensure!(!file("bert")?.contains("mistake") && !file("anna")?.contains("<forwarded"));
+
+    assert_eq!(copies(&server, "mistake")?, 4);
+    run(&server, "user clear-history anna@localhost").await?;
+    assert_eq!(copies(&server, "mistake")?, 2);
+    run(&server, "user remove bert@localhost").await?;
+    assert_eq!(copies(&server, "mistake")?, 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn maintenance_removes_a_chat_that_is_only_marked() -> Result<()> {
+    let server = start("").await?;
+    let mut anna = log_in(&server, "anna").await?;
+    // Without the record of the deletion, only its mark is stored, as by the previous release.
+    let refuse =
+        "CREATE TRIGGER refuse BEFORE INSERT ON deleted_chat BEGIN SELECT RAISE(IGNORE); END";
+    database(&server)?.execute(refuse, [])?;
+    let messages = (0..120).map(|n| chat(&n.to_string(), "<body>old</body>"));
+    exchange(&mut anna, &messages.collect::<String>()).await?;
+    delete_chat(&mut anna, "bert@localhost").await?;
+    exchange(&mut anna, &chat("later", "<body>later</body>")).await?;
+    assert_eq!(copies(&server, ">old<")?, 240);
+
+    server.kill();
+    database(&server)?.execute("DROP TRIGGER refuse", [])?;
+    server.run()?;
+    let began = Instant::now();
+    while copies(&server, ">old<")? > 120 {
+        ensure!(began.elapsed() < TIMEOUT * 4, "the chat is still stored");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_eq!(
+        (copies(&server, ">old<")?, copies(&server, ">later<")?),
+        (120, 2)
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn deleted_conversations_do_not_return_by_export_and_import() -> Result<()> {
+    let mut server = start("").await?;
+    run(
+        &server,
+        &format!("room create {ROOM} --owner anna@localhost"),
+    )
+    .await?;
+    run(&server, &format!("send {ROOM} earlier")).await?;
+    let mut anna = log_in(&server, "anna").await?;
+    delete_both_ways(&mut anna).await?;
+    delete_chat(&mut anna, ROOM).await?;
+    run(&server, &format!("send {ROOM} later")).await?;
+
+    // The second export is of imported messages, which have kept their first ids.
+    for _ in 0..2 {
+        let next = Server::start(Kind::Eider, "")?;
+        run(&next, &format!("import {}", export(&server).await?)).await?;
+        server = next;
+        let mut anna = log_in(&server, "anna").await?;
+        let own = ask(&mut anna, "anna@localhost", HISTORY).await?;
+        ensure!(!own.contains("bert@localhost"), "{own}");
+        let room = ask(&mut anna, ROOM, HISTORY).await?;
+        ensure!(
+            room.contains(">later<") && !room.contains("earlier"),
+            "{room}"
+        );
+    }
+    Ok(())
+}
+
+/// Anna joins the room, and posts a message with this payload.
+async fn post(server: &Server, payload: &str) -> Result<()> {
+    let mut anna = log_in(server, "anna").await?;
+    let stanzas = format!(
+        "<presence to='{ROOM}/anna'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>\
+         <message type='groupchat' to='{ROOM}' id='post'>{payload}</message>"
+    );
+    anna.send(stanzas.as_bytes()).await?;
+    let echo = anna.until(|node| node.attr("id") == Some("post")).await?;
+    ensure!(echo.attr("type") == Some("groupchat"), "{echo}");
+    anna.close().await
+}
+
+#[tokio::test]
+async fn rooms_store_nothing_new_if_archives_are_forbidden() -> Result<()> {
+    let server = start("").await?;
+    let create = format!("room create {ROOM} enablearchiving=0 --owner anna@localhost");
+    run(&server, &create).await?;
+    post(&server, "<body>before</body>").await?;
+
+    server.kill();
+    server.change_config("hosts = [{ name = 'localhost', archive_force = 'off' }]")?;
+    server.run()?;
+    post(&server, "<body>after</body>").await?;
+    run(&server, &format!("send {ROOM} after")).await?;
+    assert_eq!(
+        (copies(&server, ">before<")?, copies(&server, ">after<")?),
+        (1, 0)
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_forced_archive_overrides_hints_but_delivers_nothing_more() -> Result<()> {
+    let config =
+        "archive.admin_access = true\nhosts = [{ name = 'localhost', archive_force = 'on' }]";
+    let server = start(config).await?;
+    let mut anna = log_in(&server, "anna").await?;
+    let headline = "<message type='headline' to='bert@localhost'><body>headline</body></message>";
+    exchange(&mut anna, headline).await?;
+    let mut bert = log_in(&server, "bert").await?;
+    let waiting = exchange(&mut bert, "<presence/>").await?;
+    ensure!(!waiting.contains("headline"), "{waiting}");
+
+    let stanzas = [
+        chat("a", &format!("<body>no-store</body>{NO_STORE}")),
+        chat(
+            "b",
+            "<body>not-permanent</body><no-permanent-store xmlns='urn:xmpp:hints'/>",
+        ),
+        "<message type='error' to='bert@localhost/desk'><body>unarchived</body></message>"
+            .to_owned(),
+    ];
+    exchange(&mut anna, &stanzas.concat()).await?;
+    let edit = [
+        "send",
+        "bert@localhost",
+        "unarchived",
+        "--from",
+        "anna@localhost",
+        "--replace",
+        "a",
+        "--xml",
+        NO_STORE,
+    ];
+    server.command(&edit.map(str::to_owned), "").await?;
+    for text in [">headline<", ">no-store<", ">not-permanent<"] {
+        assert_eq!(copies(&server, text)?, 2, "{text}");
+    }
+    assert_eq!(copies(&server, ">unarchived<")?, 0);
+
+    run(
+        &server,
+        &format!("room create {ROOM} --owner anna@localhost"),
+    )
+    .await?;
+    anna.close().await?;
+    post(&server, &format!("<body>in-the-room</body>{NO_STORE}")).await?;
+    ensure!(audit(&server, ROOM).await?.contains("in-the-room"));
+    Ok(())
+}
