@@ -73,7 +73,11 @@ pub fn delete_moderated<'a>(
             return Ok(());
         };
         let name = writer.localpart().unwrap_or_default();
-        let is_own = storage.account_id(&host.name, name).await? == Some(upload.account);
+        let is_own = match storage.account_id(&host.name, name).await? {
+            Some(id) => id == upload.account,
+            // She was removed. `eider user remove --retract` does that without waiting for this task.
+            None => storage.upload_former_owner(file).await?.as_deref() == Some(writer.as_str()),
+        };
         if !is_own
             || !matches!(
                 upload.purpose,
