@@ -37,7 +37,7 @@ use std::time::Duration;
 use eider_base::metrics::{HostCounters, Metrics};
 use eider_base::tasks;
 use eider_base::trace::Tracer;
-use eider_config::{Config, ConfigWatch, Feature};
+use eider_config::{Action, Config, ConfigWatch, Feature};
 use eider_core::messages::writer::Writer;
 use eider_core::presence::Presence;
 use eider_core::sessions::control::{Control, MovePreparation, Resume};
@@ -50,7 +50,7 @@ use eider_net::access::{Class, Meter, Policy};
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Identity, limits_after_login};
 use eider_storage::{AccountId, Storage};
-use eider_xmpp::error::StreamError;
+use eider_xmpp::error::{StreamCondition, StreamError};
 pub use end::{SessionEnd, after_panic};
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
@@ -238,11 +238,17 @@ impl Session {
         self.detached_at = None;
     }
 
-    /// Makes the session end on its first poll if its host was removed from the configuration after the login.
+    /// Makes the session end on its first poll if a reload since the login has removed its host or denies that login.
     fn check_host(&self) {
-        if !self.is_host_configured() {
+        if !self.is_host_configured() || self.is_login_denied() {
             let _ = self.handle.mailbox.control(Control::Reconfigured);
         }
+    }
+
+    /// Whether an access rule would refuse this session's login now. Without a known address, the next resumption decides.
+    fn is_login_denied(&self) -> bool {
+        let subject = self.identity.subject(self.handle.peer());
+        subject.address.is_some() && !self.parts.policy.allows(Action::Login, &subject)
     }
 
     /// Whether the session's host is still configured.
@@ -470,6 +476,11 @@ impl Session {
             }
             Control::Reconfigured if !self.is_host_configured() => {
                 return Progress::End(SessionEnd::HostGone);
+            }
+            Control::Reconfigured if self.is_login_denied() => {
+                let text = "login is not allowed by the access rules";
+                return self
+                    .end_with_error(StreamError::with_text(StreamCondition::NotAuthorized, text));
             }
             Control::Reconfigured => self.apply_config(),
             Control::CatchUp => self.restart_catch_up(),
