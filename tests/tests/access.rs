@@ -1,9 +1,11 @@
 //! Tests access to the HTTP API and the console, and its audit log.
 
+mod adoption;
 mod audit;
 mod console;
 mod creators;
 mod faults;
+mod lost_rights;
 mod names;
 mod tokens;
 

@@ -39,6 +39,10 @@ impl Page {
         self
     }
 
+    pub fn is_ok(&self) -> bool {
+        self.0.starts_with("HTTP/1.0 200 ")
+    }
+
     pub fn between(&self, start: &str, end: char) -> Result<&str> {
         let (_, rest) = self.0.split_once(start).with_context(|| self.0.clone())?;
         rest.split(end).next().context("no end")

@@ -41,7 +41,7 @@ use crate::operations::messages::MessageSend;
 use crate::operations::{Caller, Context, Identity, Placement, Request, authorize, text_limit};
 use crate::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Reply, Talker};
 use crate::runtime::reload::Reloader;
-use crate::{address, audit, grant, server_admins};
+use crate::{address, audit, server_admins};
 
 /// The parts of a running server that operations use.
 pub struct RunningServer {
@@ -266,10 +266,7 @@ impl Commands {
         let allowed = authorize(&caller, &declaration, &request.0.addresses(), &config);
         let allowed = allowed.and_then(|()| text_limit::check(&request));
         let allowed = allowed.and_then(|()| self.check_level(&request));
-        let mut allowed = allowed.and_then(|()| server_admins::protect(&caller, &request, &config));
-        if allowed.is_ok() {
-            allowed = grant::keep_creator_disabled(&caller, &request, &*self.storage).await;
-        }
+        let allowed = allowed.and_then(|()| server_admins::protect(&caller, &request, &config));
         if let Err(failure) = allowed {
             let failure = failure.before_running();
             // The caller may be gone.

@@ -7,15 +7,13 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use eider_config::Config;
 use eider_core::account::changes::Account;
-use eider_storage::{ApiToken, Creator, Storage, Timestamp};
+use eider_storage::{ApiToken, Creator, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::operations::invitations::served_host;
-use crate::operations::users::UserEnable;
 use crate::operations::{
-    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Context, FrontEnd, Identity, Limit,
-    Request, table,
+    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Context, FrontEnd, Identity, Limit, table,
 };
 use crate::protocol::{Failure, FailureKind};
 
@@ -53,10 +51,7 @@ impl Grant {
             let hint = format!("the scopes are: {}", Vec::from_iter(known).join(", "));
             return Err(Failure::new(FailureKind::Usage, what).hint(hint));
         }
-        if let Some(scope) = scopes.iter().find(|scope| !caller.has_scope(scope)) {
-            let what = format!("you cannot grant the scope {scope}, because you do not have it");
-            return Err(Failure::new(FailureKind::Forbidden, what));
-        }
+        check_has_scopes(caller, &scopes)?;
         let hosts = hosts.iter().map(|host| served_host(Some(host), config));
         let hosts = hosts.collect::<Result<BTreeSet<_>, _>>()?;
         if hosts.iter().map(String::len).sum::<usize>() > HOSTS_BYTES {
@@ -87,47 +82,35 @@ impl Grant {
     }
 }
 
+/// Refuses to let a caller pass on a scope that it lacks.
+pub(crate) fn check_has_scopes<'a>(
+    caller: &Caller,
+    scopes: impl IntoIterator<Item = &'a String>,
+) -> Result<(), Failure> {
+    let Some(scope) = scopes.into_iter().find(|scope| !caller.has_scope(scope)) else {
+        return Ok(());
+    };
+    let what = format!("you cannot grant the scope {scope}, because you do not have it");
+    Err(Failure::new(FailureKind::Forbidden, what))
+}
+
 /// The token from which the caller has its rights. A console session whose login link came from a token counts as that token.
 /// Otherwise a token could escape its expiry and its revocation through a link.
 pub(crate) async fn own_token(context: &Context) -> Result<Option<ApiToken>, Failure> {
-    token_of(&context.caller, context.storage()).await
-}
-
-async fn token_of(caller: &Caller, storage: &dyn Storage) -> Result<Option<ApiToken>, Failure> {
     let (Identity::Token { id, .. }
     | Identity::Console {
         token: Some(id), ..
-    }) = &caller.identity
+    }) = &context.caller.identity
     else {
         return Ok(None);
     };
-    let token = storage.token_get(id).await?;
+    let token = context.storage().token_get(id).await?;
     let revoked = || Failure::new(FailureKind::Unauthenticated, "your token has been revoked");
     token.map(Some).ok_or_else(revoked)
 }
 
-/// Refuses a request with which a token that cannot be paused would enable its own creator.
-pub(crate) async fn keep_creator_disabled(
-    caller: &Caller,
-    request: &Request,
-    storage: &dyn Storage,
-) -> Result<(), Failure> {
-    let Some(enable) = request.input::<UserEnable>().filter(|input| input.enabled) else {
-        return Ok(());
-    };
-    let Some(token) = token_of(caller, storage).await? else {
-        return Ok(());
-    };
-
-    if storage.token_disabled_creator(&token).await? == Some(enable.account) {
-        let what = "a token cannot enable the account that created it";
-        return Err(Failure::new(FailureKind::Forbidden, what).hint("ask another administrator"));
-    }
-    Ok(())
-}
-
-/// The caller, as the creator of a link or a hook. The operation must run on the member that received the request, because a
-/// forwarded request does not carry its caller.
+/// The caller, as the creator of something that can be paused. The operation must run on the member that received the request,
+/// because a forwarded request does not carry its caller.
 pub(crate) async fn creator(context: &Context) -> Result<Creator, Failure> {
     if let Some(token) = own_token(context).await? {
         return Ok(Creator::token(&token));

@@ -1,8 +1,8 @@
-//! `eider component`: lists, adds and removes gateways and other external components (XEP-0114) while the server runs.
+//! `eider component`: lists, adds, adopts and removes gateways and other external components (XEP-0114) while the server runs.
 
 use clap::{Subcommand, ValueEnum};
 use eider_admin::operations::components::{
-    Added, ComponentAdd, ComponentInfo, ComponentList, ComponentRemove,
+    Added, ComponentAdd, ComponentAdopt, ComponentInfo, ComponentList, ComponentRemove,
 };
 use eider_admin::protocol::Failure;
 use eider_config::Balancing;
@@ -35,6 +35,11 @@ pub enum Component {
         /// The addresses by which stanzas are distributed over several connections; by default `local`
         #[arg(long, value_enum)]
         balancing: Option<BalancingArg>,
+    },
+    /// Take over a component that somebody else added; a paused component can connect again
+    Adopt {
+        /// The component's domain
+        name: String,
     },
     /// Remove a component that was added by command; its queued stanzas are returned to their senders
     Remove {
@@ -93,6 +98,12 @@ pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
                 Some("was added and can connect"),
             )
         }
+        Component::Adopt { name } => {
+            let done = format!("the component {name} is now yours");
+            ask(global, ComponentAdopt { name }).await?;
+            output::remark(global, done);
+            return Ok(());
+        }
         Component::Remove { name } => (
             ask(global, ComponentRemove { name }).await?,
             Some("was removed"),
@@ -116,7 +127,9 @@ fn list(components: &[ComponentInfo]) {
         let connections: Vec<_> = connections
             .map(|from| format!("{}, {} s", from.address, from.seconds))
             .collect();
-        let connected = if connections.is_empty() {
+        let connected = if let Some(reason) = &one.paused {
+            format!("paused: {reason}")
+        } else if connections.is_empty() {
             "not connected".to_owned()
         } else {
             connections.join("; ")

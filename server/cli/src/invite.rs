@@ -1,4 +1,4 @@
-//! `eider invite`: creates, lists and revokes invitation links.
+//! `eider invite`: creates, lists, adopts and revokes invitation links.
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use eider_admin::operations::Operation;
 use eider_admin::operations::invitations::{
-    Created, InvitationCreate, InvitationInfo, InvitationList, InvitationRevoke,
+    Created, InvitationAdopt, InvitationCreate, InvitationInfo, InvitationList, InvitationRevoke,
 };
 use eider_admin::protocol::{Count, Failure, FailureKind};
 use qrcode::QrCode;
@@ -67,6 +67,14 @@ enum Manage {
         #[arg(long, default_value_t = 1_000)]
         limit: u32,
     },
+    /// Take over a link that somebody else created; a paused link works again
+    Adopt {
+        /// Its id, as `eider invite list` shows it
+        id: String,
+        /// Adopt it only if it belongs to this host; needed with a token that is limited to some hosts
+        #[arg(long)]
+        host: Option<String>,
+    },
     /// Revoke an invitation or a password reset link
     Revoke {
         /// Its id, as `eider invite list` shows it
@@ -97,12 +105,18 @@ pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(),
             create(global, request).await
         }
         Some(_) if new != InviteOptions::default() => {
-            let what = "the options before list or revoke apply only to new invitations";
+            let what = "the options before list, adopt or revoke apply only to new invitations";
             Err(Failure::new(FailureKind::Usage, what))
         }
         Some(Manage::List { host, after, limit }) => {
             let limit = Some(limit);
             list(global, host, Page { after, limit }).await
+        }
+        Some(Manage::Adopt { id, host }) => {
+            let summary = format!("the link {id} is now yours");
+            let adopted: Count = ask(global, InvitationAdopt { id, host }).await?;
+            output::result(global, &adopted, summary);
+            Ok(())
         }
         Some(Manage::Revoke { id, host }) => {
             let request = InvitationRevoke {

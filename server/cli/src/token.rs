@@ -1,9 +1,9 @@
-//! `eider token`: creates, lists and revokes tokens for the HTTP API.
+//! `eider token`: creates, lists, adopts and revokes tokens for the HTTP API.
 
 use std::time::Duration;
 
 use clap::Subcommand;
-use eider_admin::operations::tokens::{TokenAdd, TokenInfo, TokenList, TokenRemove};
+use eider_admin::operations::tokens::{TokenAdd, TokenAdopt, TokenInfo, TokenList, TokenRemove};
 use eider_admin::protocol::Failure;
 
 use crate::request::ask;
@@ -34,6 +34,14 @@ pub enum Token {
     /// List the tokens, without their secrets
     List {
         /// List only the tokens that are limited to this host alone
+        #[arg(long)]
+        host: Option<String>,
+    },
+    /// Take over a token that somebody else created; a paused token works again
+    Adopt {
+        /// Its name
+        name: String,
+        /// Only if the token is limited to this host alone; required if you administer only this host
         #[arg(long)]
         host: Option<String>,
     },
@@ -97,18 +105,16 @@ pub async fn run(global: &Global, command: Token) -> Result<(), Failure> {
                 print_table(tokens);
             }
         }
+        Token::Adopt { name, host } => {
+            let summary = format!("the token {name} is now yours");
+            let adopted = ask(global, TokenAdopt { name, host }).await?;
+            output::result(global, &adopted, summary);
+        }
         Token::Remove { name, host } => {
-            let removed = ask(
-                global,
-                TokenRemove {
-                    name: name.clone(),
-                    host,
-                },
-            )
-            .await?;
             let summary = format!(
                 "the token {name} was revoked; its links have ended, and its hooks are paused"
             );
+            let removed = ask(global, TokenRemove { name, host }).await?;
             output::result(global, &removed, summary);
         }
     }
@@ -122,10 +128,9 @@ fn print_table(tokens: Vec<TokenInfo>) {
         } else {
             token.hosts.join(",")
         };
-        let created_by = if token.paused {
-            format!("{} (paused)", token.created_by)
-        } else {
-            token.created_by
+        let created_by = match token.pause_reason {
+            Some(reason) => format!("{} (paused: {reason})", token.created_by),
+            None => token.created_by,
         };
         vec![
             token.name,

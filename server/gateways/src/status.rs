@@ -10,12 +10,16 @@ use crate::gateway::Connection;
 use crate::{Components, Shared};
 
 /// One component.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ComponentInfo {
     /// Its domain.
     pub component: String,
     /// Whether it stands in the configuration; else it was added by command.
     pub configured: bool,
+    /// Who added or adopted it, as in the audit log. Null if it is configured, or if an older version did not record that.
+    pub created_by: Option<String>,
+    /// Why it cannot connect, if its creator has lost the right to it. `component-adopt` resumes it.
+    pub paused: Option<String>,
     /// Its connections.
     pub connections: Vec<ConnectionInfo>,
     /// Stanzas that wait for it, or that it has not confirmed.
@@ -46,6 +50,8 @@ impl Components {
         ComponentInfo {
             component: component.name.clone(),
             configured,
+            created_by: None,
+            paused: None,
             connections: gateway
                 .connections()
                 .iter()

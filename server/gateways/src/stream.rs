@@ -130,7 +130,8 @@ fn advice(end: &StreamEnd) -> &'static str {
             "; add a [[components]] section with this name, or run `eider component add`"
         }
         StreamCondition::NotAuthorized => {
-            "; the component's password must equal secret in its [[components]] section, or the one given to `eider component add`"
+            "; the component's password must equal secret in its [[components]] section, or the one given to `eider component add`, \
+             and `eider component list` must not show it as paused"
         }
         StreamCondition::InvalidNamespace => {
             "; listeners.component accepts only XEP-0114 components"

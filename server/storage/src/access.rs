@@ -7,8 +7,8 @@ use crate::sql::{Row, Sql, statement};
 use crate::values::split;
 use crate::{AccountId, Error, Timestamp};
 
-/// Who created a hook, or a link for an invitation or a password reset. Names can be reused, so the right of an administrator is
-/// tied to the id of their account or API token.
+/// Who created a hook, a component, an invitation or a password reset link. Names can be reused, so the right of an administrator
+/// is tied to the id of their account or API token.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Creator {
     /// The name for people, as in the audit log. For an account, it is the bare JID.
@@ -19,6 +19,9 @@ pub struct Creator {
 }
 
 impl Creator {
+    /// Precedes the name of an API token. No other creator's name starts with it.
+    pub const TOKEN_PREFIX: &str = "token ";
+
     /// A creator with no administrator's right that could end: the operator, or a user who invites a contact.
     pub fn named(name: &str) -> Creator {
         Creator {
@@ -35,9 +38,19 @@ impl Creator {
         }
     }
 
+    /// Replaces the address of an erased account in `creators`, and returns whether it occurred.
+    pub fn forget<'a>(creators: impl Iterator<Item = &'a mut Creator>, account: &str) -> bool {
+        let mut is_found = false;
+        for creator in creators.filter(|creator| creator.name == account) {
+            "an erased account".clone_into(&mut creator.name);
+            is_found = true;
+        }
+        is_found
+    }
+
     pub fn token(token: &ApiToken) -> Creator {
         Creator {
-            name: format!("token {}", token.name),
+            name: format!("{}{}", Creator::TOKEN_PREFIX, token.name),
             account: None,
             token: Some(token.id.clone()),
         }
@@ -54,49 +67,42 @@ pub struct ApiToken {
     pub scopes: Vec<String>,
     /// Empty if the token is for all hosts.
     pub hosts: Vec<String>,
+    /// The [`Creator::name`] of whoever created or adopted it.
     pub created_by: String,
     pub created_at: Timestamp,
     pub expires_at: Timestamp,
-    /// Whether it is refused while its creator is disabled. False if version 0.3 or older created it.
-    pub can_pause: bool,
 }
 
 #[async_trait]
 pub trait AdminAccess: Sql {
     /// Stores a token. Fails with `Conflict` if its name is taken, and with `Full` if there are already `tokens_max`.
+    /// It sets the column `can_pause`, which only version 0.6.0 reads.
     async fn token_add(&self, token: &ApiToken, tokens_max: u32) -> Result<(), Error>;
 
     /// The token with this id, even if it has expired.
     async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error> {
-        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at, can_pause FROM api_token WHERE id = $1";
+        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE id = $1";
         self.select(statement!(sql, id)).await?.first(read_token)
     }
 
-    /// The account that created a token, directly or through other tokens, if that account is disabled. Names are enough to
-    /// find it, because a token is revoked when its creator is removed.
-    async fn token_disabled_creator(&self, token: &ApiToken) -> Result<Option<String>, Error> {
-        let mut creator = token.created_by.clone();
-        if creator.starts_with("token ") {
-            let sql = "WITH RECURSIVE creators (created_by) AS (
-                           SELECT created_by FROM api_token WHERE id = $1
-                           UNION SELECT t.created_by FROM api_token t JOIN creators c
-                               ON c.created_by LIKE 'token %' AND t.name = substr(c.created_by, 7))
-                       SELECT created_by FROM creators WHERE created_by NOT LIKE 'token %'";
-            let rows = self.select(statement!(sql, token.id.as_str())).await?;
-            creator = rows.first(|row| row.get::<String>(0))?.unwrap_or_default();
+    /// The names of a token's creator, of that creator's creator if it is a token too, and so on, in any order.
+    async fn token_creators(&self, token: &ApiToken) -> Result<Vec<String>, Error> {
+        if !token.created_by.starts_with(Creator::TOKEN_PREFIX) {
+            return Ok(vec![token.created_by.clone()]);
         }
-        let Some((localpart, host)) = creator.split_once('@') else {
-            return Ok(None);
-        };
-
-        let sql = "SELECT 1 FROM account WHERE host = $1 AND localpart = $2 AND disabled <> 0";
-        let rows = self.select(statement!(sql, host, localpart)).await?;
-        Ok((!rows.is_empty()).then_some(creator))
+        let sql = "WITH RECURSIVE creators (created_by) AS (
+                       SELECT created_by FROM api_token WHERE id = $1
+                       UNION SELECT t.created_by FROM api_token t JOIN creators c
+                           ON c.created_by LIKE 'token %' AND t.name = substr(c.created_by, 7))
+                   SELECT created_by FROM creators";
+        let rows = self.select(statement!(sql, token.id.as_str())).await?;
+        rows.all(|row| row.get(0))
     }
 
-    /// Whether a token must be refused because its creator is disabled.
-    async fn token_is_paused(&self, token: &ApiToken) -> Result<bool, Error> {
-        Ok(token.can_pause && self.token_disabled_creator(token).await?.is_some())
+    /// Replaces the creator of the token with this id. Returns false if there is no such token.
+    async fn token_adopt(&self, id: &str, created_by: &str) -> Result<bool, Error> {
+        let sql = "UPDATE api_token SET created_by = $2, can_pause = 1 WHERE id = $1";
+        Ok(self.execute(statement!(sql, id, created_by)).await? > 0)
     }
 
     /// At most `limit` tokens whose name comes after `after`, ordered by name. With `host`, only those for that host alone.
@@ -107,7 +113,7 @@ pub trait AdminAccess: Sql {
         limit: u32,
     ) -> Result<Vec<ApiToken>, Error> {
         let sql =
-            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at, can_pause FROM api_token
+            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
                    WHERE ($1 IS NULL OR hosts = $1) AND name > $2 ORDER BY name LIMIT $3";
         let rows = self.select(statement!(sql, host, after, limit)).await?;
         rows.all(read_token)
@@ -152,7 +158,6 @@ fn read_token(row: &Row) -> Result<ApiToken, Error> {
         created_by: row.get(4)?,
         created_at: row.get(5)?,
         expires_at: row.get(6)?,
-        can_pause: row.get::<i64>(7)? != 0,
     })
 }
 

@@ -36,20 +36,45 @@ async fn set_admins(server: &Server, first: &str, second: &str) -> Result<()> {
     eider(server, "reload").await.map(drop)
 }
 
-/// Runs an operation in the console as root, and returns the page.
-async fn as_root(server: &Server, operation: &str, form: &str) -> Result<String> {
-    let login = "account=root@localhost&password=pencil";
-    let answer = server.http("POST", "/console/login", &[], login).await?;
-    let cookie = answer.cookie()?;
+/// Returns the session's cookie.
+pub async fn log_in_to_console(server: &Server, account: &str, password: &str) -> Result<String> {
+    let form = format!("account={account}&password={password}");
+    server
+        .http("POST", "/console/login", &[], &form)
+        .await?
+        .cookie()
+}
+
+/// Runs an operation in a console session, and returns the page with its result, if it has one.
+pub async fn in_console(
+    server: &Server,
+    cookie: &str,
+    operation: &str,
+    form: &str,
+) -> Result<String> {
     let path = format!("/console/run/{operation}");
-    let headers = [("cookie", cookie.as_str())];
-    let answer = server.http("POST", &path, &headers, form).await?;
-    expect(&answer, 200, "")?;
+    let answer = server
+        .http("POST", &path, &[("cookie", cookie)], form)
+        .await?;
+    let is_done = answer.status == 200 || answer.header("location").contains("done=");
+    ensure!(is_done, "{operation}: {answer:?}");
     Ok(answer.body)
 }
 
+async fn as_root(server: &Server, operation: &str, form: &str) -> Result<String> {
+    let cookie = log_in_to_console(server, "root@localhost", "pencil").await?;
+    in_console(server, &cookie, operation, form).await
+}
+
+/// The API token in an answer.
+pub fn new_token(text: &str) -> Result<String> {
+    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    let token = words.find(|word| word.starts_with("eider_") && word.len() > 40);
+    Ok(token.context("no token")?.to_owned())
+}
+
 /// The path of the link in an answer.
-fn link(text: &str) -> Result<String> {
+pub fn link(text: &str) -> Result<String> {
     let (_, rest) = text.split_once("/invite/").context("no link")?;
     let is_part = |c: &char| c.is_ascii_alphanumeric() || "-_".contains(*c);
     let token: String = rest.chars().take_while(is_part).collect();
@@ -124,36 +149,25 @@ async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_only_reset_links(
 }
 
 #[tokio::test]
-async fn a_new_token_pauses_with_its_creator_and_an_old_one_cannot_enable_her() -> Result<()> {
+async fn a_token_from_an_early_version_pauses_with_its_creator_too() -> Result<()> {
     let server = start().await?;
     let page = as_root(&server, "token-add", "name=own&scopes=all&hosts=localhost").await?;
-    let mut words = page.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
-    let token = words
-        .find(|word| word.starts_with("eider_") && word.len() > 40)
-        .context("no token")?;
-    let invited = invitation(&server, token).await?;
-    let enable = |account: &str| {
-        server.api(
-            token,
-            "user-enable",
-            json!({ "account": account, "enabled": true }),
-        )
-    };
-
-    eider(&server, "user disable root@localhost").await?;
-    expect(&enable("anna@localhost").await?, 401, "paused")?;
-    get(&server, &invited, "").await?.expect(404, &[]);
-    ensure!(only(&server, "token")?["paused"] == true);
-
-    eider(&server, "user enable root@localhost").await?;
-    expect(&enable("anna@localhost").await?, 200, "")?;
-    get(&server, &invited, "").await?.expect(200, &[]);
-
+    let token = new_token(&page)?;
     let file = server.directory.join("data/eider.sqlite");
     rusqlite::Connection::open(file)?.execute_batch("UPDATE api_token SET can_pause = 0")?;
+
     eider(&server, "user disable root@localhost").await?;
-    expect(&enable("anna@localhost").await?, 200, "")?;
-    expect(&enable("Root@localhost").await?, 403, "that created it")?;
+    let enable = json!({ "account": "root@localhost", "enabled": true });
+    expect(
+        &server.api(&token, "user-enable", enable).await?,
+        401,
+        "paused",
+    )?;
+    let listed = only(&server, "token")?;
+    ensure!(
+        listed["paused"] == true && listed["disabled_creator"] == "root@localhost",
+        "{listed}"
+    );
     let findings = format!("{:?}", server.json_rows(&["check"])?);
     ensure!(findings.contains("token-creator-disabled"), "{findings}");
     Ok(())

@@ -1,40 +1,91 @@
-//! Reports API tokens that work although their creator is disabled.
+//! Reports the API tokens, links and components that are paused, because their creators have lost the right to them.
 
 use eider_base::clock;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;
 use crate::accounts::date;
-use crate::operations::tokens::TokenList;
+use crate::operations::components::ComponentList;
+use crate::operations::invitations::InvitationList;
+use crate::operations::tokens::{TokenInfo, TokenList};
+
+/// Only this many of the newest links are checked.
+const LINKS_MAX: u32 = 10_000;
+
+const PAUSED: Kind = Kind {
+    id: "token-paused",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "the API token {token} is paused: {reason}",
+    effect: "programs that use it get status 401, and the links and hooks that it has created are paused",
+    remedy: "if its former creator has no copy of it, run `eider token adopt {token}`; otherwise replace it, and run `eider token remove {token}`",
+};
 
 const CREATOR_DISABLED: Kind = Kind {
     id: "token-creator-disabled",
-    severity: Severity::Warning,
-    symptom: Symptom::Authentication,
-    what: "the API token {token} still works, although its creator {account} is disabled",
-    effect: "that person may still have access, because tokens from version 0.3 or older are not paused",
-    remedy: "give the programs that use it a new token, then run `eider token remove {token}`",
+    what: "the API token {token} is paused, because its creator {account} is disabled",
+    ..PAUSED
 };
 
-pub const KINDS: &[&Kind] = &[&CREATOR_DISABLED];
+const LINKS_PAUSED: Kind = Kind {
+    id: "invitations-paused",
+    severity: Severity::Note,
+    symptom: Symptom::Authentication,
+    what: "invitations or password reset links are paused ({count}), because their creators have lost the right to them",
+    effect: "people who have received these links cannot use them",
+    remedy: "see `eider invite list`, and run `eider invite adopt ID` for each link that should work again",
+};
+
+const COMPONENT_PAUSED: Kind = Kind {
+    id: "component-paused",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the component {domain} is paused: {reason}",
+    effect: "it cannot connect, and the stanzas for it wait",
+    remedy: "if its former creator does not know its secret, run `eider component adopt {domain}`; otherwise remove it, and add it with a new secret",
+};
+
+pub const KINDS: &[&Kind] = &[&PAUSED, &CREATOR_DISABLED, &LINKS_PAUSED, &COMPONENT_PAUSED];
+
+fn token_finding(token: &TokenInfo) -> Option<Finding> {
+    let reason = token.pause_reason.as_ref()?;
+    Some(match &token.disabled_creator {
+        Some(account) => CREATOR_DISABLED.finding(&[("token", &token.name), ("account", account)]),
+        None => PAUSED.finding(&[("token", &token.name), ("reason", reason)]),
+    })
+}
 
 pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
-    let request = TokenList {
+    let tokens = TokenList {
         host: None,
         after: None,
         limit: None,
     };
-    let now = date(clock::timestamp());
+    let links = InvitationList {
+        host: None,
+        after: None,
+        limit: LINKS_MAX,
+    };
+    let components = ComponentList {
+        after: None,
+        limit: None,
+    };
+    // Other checks report a database that does not answer, and a server that is not running.
+    let components = server.call(components).await.unwrap_or_default();
+    let tokens = server.call(tokens).await.unwrap_or_default();
+    let links = server.call(links).await.unwrap_or_default();
 
-    let mut findings = Vec::new();
-    // Another check reports a database that does not answer.
-    for token in server.call(request).await.unwrap_or_default() {
-        if let Some(account) = &token.disabled_creator
-            && !token.paused
-            && token.expires > now
-        {
+    let now = date(clock::timestamp());
+    let unexpired = tokens.iter().filter(|token| token.expires > now);
+    let mut findings = Vec::from_iter(unexpired.filter_map(token_finding));
+    let count = links.iter().filter(|link| link.paused.is_some()).count();
+    if count > 0 {
+        findings.push(LINKS_PAUSED.finding(&[("count", &count)]));
+    }
+    for one in &components {
+        if let Some(reason) = &one.paused {
             findings
-                .push(CREATOR_DISABLED.finding(&[("token", &token.name), ("account", account)]));
+                .push(COMPONENT_PAUSED.finding(&[("domain", &one.component), ("reason", reason)]));
         }
     }
     findings

@@ -1,30 +1,29 @@
 //! Operations on external components. Added components are stored in the database, not in the configuration file.
+//!
+//! Adding and adopting run on the member that received the request, because a forwarded request does not carry its caller.
 
-use std::sync::Arc;
+mod stored;
 
 use eider_config::{Balancing, Config, ExternalComponent, Secret, component_name_fault};
 use eider_core::peers::messages;
 pub use eider_gateways::ComponentInfo;
-use eider_gateways::Components;
-use eider_storage::Storage;
 use eider_xmpp::jid::prepare_domain;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use self::stored::StoredComponent;
+pub(crate) use self::stored::{forget_creator, read_added};
+pub use self::stored::{load_added, poll};
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
 use crate::commands::not_running;
+use crate::grant::creator;
 use crate::paging::slice;
 use crate::protocol::{Failure, FailureKind, Password};
-use crate::runtime::reload::Reloader;
-
-/// The database key of the list of added components.
-const KEY: &str = "components";
-/// The format version of the stored list.
-const VERSION: u32 = 1;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ComponentList>(),
     Entry::of::<ComponentAdd>(),
+    Entry::of::<ComponentAdopt>(),
     Entry::of::<ComponentRemove>(),
 ];
 
@@ -43,6 +42,12 @@ inputs! {
         pub component: Added,
     }
 
+    /// Makes the caller the creator of a component that was added by command. A paused component can then connect again.
+    pub struct ComponentAdopt {
+        /// Its domain.
+        pub name: String,
+    }
+
     /// Removes a component that was added by command, and returns it as the only item of a list.
     pub struct ComponentRemove {
         /// Its domain.
@@ -58,7 +63,21 @@ impl Operation for ComponentList {
         .on(Placement::Keeper);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let all = registry(context)?.list();
+        let components = context.config.components.iter();
+        let all = components.map(|one| info(context, one));
+        let mut all = all.collect::<Result<Vec<_>, _>>()?;
+
+        // The list is useful without the creators too, while the database is down.
+        let stored = stored::read_checked(context.storage(), &context.config).await;
+        for one in stored.ok().flatten().unwrap_or_default() {
+            if let Some(info) = all
+                .iter_mut()
+                .find(|info| !info.configured && info.component == one.added.name)
+            {
+                info.created_by = one.creator.map(|creator| creator.name);
+                info.paused = one.problem.map(|problem| problem.to_string());
+            }
+        }
         Ok(slice(all, self.after.as_deref(), self.limit, |one| {
             &one.component
         }))
@@ -69,7 +88,6 @@ impl Operation for ComponentAdd {
     type Output = Vec<ComponentInfo>;
     const DECLARATION: Declaration = Declaration::changes("components", "component-add")
         .tagged_in("component", "add")
-        .on(Placement::Keeper)
         .title("Add component")
         .success("The component may connect now.");
 
@@ -78,9 +96,54 @@ impl Operation for ComponentAdd {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let added = registry(context)?.add(self.component).await;
-        notify_members(context).await?;
-        Ok(vec![added?])
+        let added = normalise(&context.config, self.component)?;
+        let creator = creator(context).await?;
+        change(context, |all| {
+            // Another request may have taken one of the names since the configuration was read.
+            let taken = Vec::from_iter(all.iter().flat_map(|one| one.added.names()));
+            if let Some(name) = added.names().find(|name| taken.contains(name)) {
+                return Err(exists(name));
+            }
+            all.push(StoredComponent {
+                added: added.clone(),
+                creator: Some(creator.clone()),
+                problem: None,
+            });
+            Ok(())
+        })
+        .await?;
+
+        tracing::info!(name = added.name, "component added by command");
+        Ok(vec![ComponentInfo {
+            component: added.name,
+            created_by: Some(creator.name),
+            ..ComponentInfo::default()
+        }])
+    }
+}
+
+impl Operation for ComponentAdopt {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("components", "component-adopt")
+        .title("Adopt component")
+        .success("The component is now yours.")
+        .warning("Anybody who knows its secret can connect as this component again. Its former creator may know it.");
+    audit!(name);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let creator = creator(context).await?;
+        change(context, |all| {
+            let at = position(&context.config, all, &self.name)?;
+            all[at].creator = Some(creator.clone());
+            Ok(())
+        })
+        .await?;
+        tracing::info!(
+            name = self.name,
+            by = creator.name,
+            "component adopted by command"
+        );
+        Ok(())
     }
 }
 
@@ -95,27 +158,57 @@ impl Operation for ComponentRemove {
     audit!(name);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let removed = registry(context)?.remove(&self.name).await;
-        notify_members(context).await?;
-        Ok(vec![removed?])
+        let removed = change(context, |all| {
+            let at = position(&context.config, all, &self.name)?;
+            let mut removed = info(context, &(&all.remove(at).added).into())?;
+            removed.configured = false;
+            Ok(removed)
+        })
+        .await?;
+        tracing::info!(name = removed.component, "component removed by command");
+        Ok(vec![removed])
     }
 }
 
-fn registry(context: &Context) -> Result<Registry<'_>, Failure> {
+/// A component's connections and queue, which only the keeper knows.
+fn info(context: &Context, component: &ExternalComponent) -> Result<ComponentInfo, Failure> {
     let live = context.live()?;
-    Ok(Registry {
-        storage: &context.commands.storage,
-        reloader: &live.reloader,
-        components: live.components.as_deref().ok_or_else(not_running)?,
-    })
+    let components = live.components.as_deref().ok_or_else(not_running)?;
+    let is_added = live.reloader.added_components().contains(component);
+    Ok(components.info(component, !is_added))
 }
 
-/// Makes the other members reload the list. Call it after a failed write too, which may have been committed nevertheless.
-async fn notify_members(context: &Context) -> Result<(), Failure> {
-    let peers = &context.live()?.accounts.sessions.peers;
+/// Changes the stored list, and makes all members load it. They do so after a database error too, because the write may have been
+/// committed nevertheless.
+async fn change<T>(
+    context: &Context,
+    edit: impl FnMut(&mut Vec<StoredComponent>) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let live = context.live()?;
+    let changed = stored::change(context.storage(), edit).await;
+    let loaded = load_added(context.storage(), &live.reloader).await;
+
+    let peers = &live.accounts.sessions.peers;
     let outcomes = peers.ask_all_by_run(&messages::ComponentsChanged {}).await;
     context.answers(outcomes).await;
-    Ok(())
+    let value = changed?;
+    loaded?;
+    Ok(value)
+}
+
+/// The index in the stored list of the component that a command names.
+fn position(config: &Config, all: &[StoredComponent], name: &str) -> Result<usize, Failure> {
+    let name = prepare_domain(name).unwrap_or(name.into());
+    if let Some(at) = all.iter().position(|one| one.added.name == *name) {
+        return Ok(at);
+    }
+    if config.component(&name).is_some() {
+        let what = format!("{name} is defined in the configuration");
+        return Err(Failure::new(FailureKind::Usage, what)
+            .hint("change or remove it there, then run `eider reload`"));
+    }
+    let what = format!("there is no component {name}");
+    Err(Failure::new(FailureKind::NotFound, what).hint("eider component list"))
 }
 
 /// A component that was added by command, as it is stored.
@@ -146,136 +239,33 @@ impl From<&Added> for ExternalComponent {
     }
 }
 
-impl From<&ExternalComponent> for Added {
-    fn from(component: &ExternalComponent) -> Self {
-        let secret = component.secret.as_ref().map(Secret::reveal);
-        Added {
-            name: component.name.clone(),
-            secret: Password(secret.unwrap_or_default().to_owned()),
-            further_names: component.additional_names.clone(),
-            instances: component.instances,
-            balancing: component.balancing,
-        }
+impl Added {
+    fn names(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.name).chain(&self.further_names)
     }
 }
 
-#[derive(Serialize, Deserialize)]
-struct Stored {
-    version: u32,
-    components: Vec<Added>,
+/// Normalises and checks the domains of a new component.
+fn normalise(config: &Config, added: Added) -> Result<Added, Failure> {
+    let name = check_new_name(config, &added.name)?;
+    let further = added
+        .further_names
+        .iter()
+        .map(|name| check_new_name(config, name));
+    let mut further_names = further.collect::<Result<Vec<_>, _>>()?;
+    further_names.sort();
+    further_names.dedup();
+    further_names.retain(|other| *other != name);
+    Ok(Added {
+        name,
+        further_names,
+        ..added
+    })
 }
 
-/// Loads the components that were added by command into the running configuration.
-///
-/// # Errors
-/// If the query fails.
-pub async fn load_added(
-    storage: &dyn Storage,
-    reloader: &Reloader,
-) -> Result<(), eider_storage::Error> {
-    if let Some(added) = read_added(storage).await? {
-        reloader.set_components(added);
-    }
-    Ok(())
-}
-
-/// The components that were added by command, or `None` if there is no readable list.
-pub(crate) async fn read_added(
-    storage: &dyn Storage,
-) -> Result<Option<Vec<ExternalComponent>>, eider_storage::Error> {
-    let Some(bytes) = storage.meta_get(KEY).await? else {
-        return Ok(None);
-    };
-    match serde_json::from_slice::<Stored>(&bytes) {
-        Ok(stored) if stored.version == VERSION => {
-            return Ok(Some(stored.components.iter().map(Into::into).collect()));
-        }
-        _ => tracing::error!(
-            "cannot parse the stored list of components; those added with `eider component add` are not loaded"
-        ),
-    }
-    Ok(None)
-}
-
-/// Lists, adds and removes components. Changes are made one at a time.
-struct Registry<'a> {
-    storage: &'a Arc<dyn Storage>,
-    /// Publishes the list in the running configuration.
-    reloader: &'a Reloader,
-    components: &'a Components,
-}
-
-impl Registry<'_> {
-    fn list(&self) -> Vec<ComponentInfo> {
-        let config = self.reloader.current();
-        config.components.iter().map(|one| self.info(one)).collect()
-    }
-
-    fn info(&self, component: &ExternalComponent) -> ComponentInfo {
-        let is_added = self.reloader.added_components().contains(component);
-        self.components.info(component, !is_added)
-    }
-
-    async fn add(&self, added: Added) -> Result<ComponentInfo, Failure> {
-        let _guard = self.components.lock_changes().await;
-        let config = self.reloader.current();
-        let name = check_new_name(&config, &added.name)?;
-        let further = added
-            .further_names
-            .iter()
-            .map(|name| check_new_name(&config, name));
-        let mut further_names = further.collect::<Result<Vec<_>, _>>()?;
-        further_names.sort();
-        further_names.dedup();
-        further_names.retain(|other| *other != name);
-        let added = Added {
-            name,
-            further_names,
-            ..added
-        };
-        let mut all = self.reloader.added_components();
-        all.push((&added).into());
-        self.store(all).await?;
-        tracing::info!(name = added.name, "component added by command");
-        Ok(self.info(&(&added).into()))
-    }
-
-    async fn remove(&self, name: &str) -> Result<ComponentInfo, Failure> {
-        let _guard = self.components.lock_changes().await;
-        let name = prepare_domain(name).map_or(name.into(), |name| name.into_owned());
-        let mut all = self.reloader.added_components();
-        let Some(at) = all.iter().position(|one| one.name == name) else {
-            let is_configured = self.reloader.current().component(&name).is_some();
-            return Err(if is_configured {
-                Failure::new(
-                    FailureKind::Usage,
-                    format!("{name} is defined in the configuration"),
-                )
-                .hint("remove it there, then run `eider reload`")
-            } else {
-                Failure::new(
-                    FailureKind::NotFound,
-                    format!("there is no component {name}"),
-                )
-                .hint("eider component list")
-            });
-        };
-        let info = self.info(&all.remove(at));
-        self.store(all).await?;
-        tracing::info!(name, "component removed by command");
-        Ok(info)
-    }
-
-    async fn store(&self, all: Vec<ExternalComponent>) -> Result<(), Failure> {
-        let stored = Stored {
-            version: VERSION,
-            components: all.iter().map(Into::into).collect(),
-        };
-        let bytes = serde_json::to_vec(&stored).unwrap_or_default();
-        self.storage.meta_set(KEY, &bytes).await?;
-        self.reloader.set_components(all);
-        Ok(())
-    }
+fn exists(name: &str) -> Failure {
+    let what = format!("the component {name} already exists");
+    Failure::new(FailureKind::Exists, what).hint("eider component list")
 }
 
 /// Normalises a new component's domain, and checks that it is valid and not in use.
@@ -283,8 +273,7 @@ fn check_new_name(config: &Config, name: &str) -> Result<String, Failure> {
     let prepared = prepare_domain(name).map(|name| name.into_owned());
     let name = prepared.unwrap_or_else(|_| name.to_owned());
     if config.component(&name).is_some() {
-        let what = format!("the component {name} already exists");
-        return Err(Failure::new(FailureKind::Exists, what).hint("eider component list"));
+        return Err(exists(&name));
     }
     // The new component would be last in the list, so with this index its name is compared with those of all others.
     match component_name_fault(config, config.components.len(), &name) {

@@ -1,6 +1,7 @@
 //! Operations on invitations, password reset links and the names that new users may have.
 
-use std::collections::{HashMap, hash_map};
+mod adoption;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,9 +9,9 @@ use eider_base::clock;
 use eider_config::Config;
 use eider_config::invitations::VALID_HOURS_MAX;
 use eider_core::account::changes::{Account, Mark};
-use eider_core::account::invitations::{Error, Invitations, Kind, NewInvitation};
+use eider_core::account::invitations::{Error, Invitations, Kind, LinkCheck, NewInvitation};
 use eider_net::access::Policy;
-use eider_net::access::grants::{GrantProblem, Grants, Rights};
+use eider_net::access::grants::GrantProblem;
 use eider_storage::{AccountId, InvitationRecord, InvitationTerms};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<InvitationCreate>(),
     Entry::of::<InvitationReset>(),
     Entry::of::<InvitationList>(),
+    Entry::of::<InvitationAdopt>(),
     Entry::of::<InvitationRevoke>(),
     Entry::of::<UserRelease>(),
 ];
@@ -77,6 +79,15 @@ inputs! {
         pub limit: u32,
     }
 
+    /// Makes the caller the creator of an invitation or a password reset link, which then works again if it was paused. The caller
+    /// needs the rights to create such a link.
+    pub struct InvitationAdopt {
+        /// Its id.
+        pub id: String,
+        /// Only if it belongs to this host. The administrator of a host must give this.
+        pub host: Option<String>,
+    }
+
     /// Revokes an invitation.
     pub struct InvitationRevoke {
         /// Its id.
@@ -93,6 +104,31 @@ inputs! {
 }
 
 impl InvitationCreate {
+    /// Checks the additional scopes that the invitation's name, groups and room require.
+    async fn check_scopes(&self, context: &Context, host: &str) -> Result<(), Failure> {
+        if let Some(name) = self.name.as_deref()
+            && let Ok(jid) = BareJid::new(Some(name), host)
+            && !context.caller.has_scope("accounts:write")
+            && Account::of(&jid)
+                .is_protected(context.storage(), &context.config)
+                .await?
+        {
+            let what = format!(
+                "{jid} has special rights or belonged to a removed account, so its invitation requires the scope accounts:write"
+            );
+            return Err(Failure::new(FailureKind::Forbidden, what).hint("choose another name"));
+        }
+        if !self.groups.is_empty() && !context.caller.has_scope("groups:write") {
+            let what = "an invitation with groups requires the scope groups:write";
+            return Err(Failure::new(FailureKind::Forbidden, what));
+        }
+        if self.room.is_some() && !context.caller.has_scope("rooms:write") {
+            let what = "an invitation into a room requires the scope rooms:write";
+            return Err(Failure::new(FailureKind::Forbidden, what));
+        }
+        Ok(())
+    }
+
     /// Checks that no group would exceed its member limit if this invitation and all open ones were used.
     async fn check_group_sizes(
         &self,
@@ -137,10 +173,6 @@ impl InvitationCreate {
             let what = "an invitation into a room needs an inviter";
             return Err(Failure::usage(what).hint("name one of the room's owners with --from"));
         };
-        if !context.caller.has_scope("rooms:write") {
-            let what = "an invitation into a room requires the scope rooms:write";
-            return Err(Failure::new(FailureKind::Forbidden, what));
-        }
         // Only the running group chat service knows who may invite.
         context.live()?;
 
@@ -177,10 +209,6 @@ impl InvitationCreate {
                 "a note must be one line of at most {NOTE_CHARACTERS} characters"
             )));
         }
-        if !self.groups.is_empty() && !context.caller.has_scope("groups:write") {
-            let what = "an invitation with groups requires the scope groups:write";
-            return Err(Failure::new(FailureKind::Forbidden, what));
-        }
         self.check_group_sizes(context, host, uses).await?;
         Ok(InvitationTerms {
             groups: self.groups.clone(),
@@ -208,18 +236,7 @@ impl Operation for InvitationCreate {
         };
         let own_host = inviter.as_ref().map(BareJid::domain);
         let host = served_host(self.host.as_deref().or(own_host), config)?;
-        if let Some(name) = self.name.as_deref()
-            && let Ok(jid) = BareJid::new(Some(name), &host)
-            && !context.caller.has_scope("accounts:write")
-            && Account::of(&jid)
-                .is_protected(context.storage(), config)
-                .await?
-        {
-            let what = format!(
-                "{jid} has special rights or belonged to a removed account, so its invitation requires the scope accounts:write"
-            );
-            return Err(Failure::new(FailureKind::Forbidden, what).hint("choose another name"));
-        }
+        self.check_scopes(context, &host).await?;
         let mut terms = self.terms(context, &host).await?;
         terms.room = self.room_id(context, inviter.as_ref()).await?;
         // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
@@ -290,21 +307,32 @@ impl Operation for InvitationList {
         let found = storage
             .invitation_list(host.as_deref(), after, now, self.limit)
             .await?;
-        // A link is listed as paused if its creator has lost the right to create it. Each creator's rights are read once.
-        let grants = Grants::new(&context.config);
-        let mut by_creator = HashMap::new();
+        let mut check = LinkCheck::new(storage, &context.config);
         let mut infos = Vec::new();
         for record in found {
-            let creator = record.creator.as_ref();
-            let rights = match by_creator.entry(creator.cloned()) {
-                hash_map::Entry::Occupied(known) => known.into_mut(),
-                hash_map::Entry::Vacant(new) => new.insert(Rights::of(storage, creator).await?),
-            };
-            let lapse = grants.check_link(rights, &record, now);
+            let problem = check.problem(&record).await?;
             let room = room_address(context, &record).await?;
-            infos.push(info(record, lapse.err(), room));
+            infos.push(info(record, problem, room));
         }
         Ok(infos)
+    }
+}
+
+impl Operation for InvitationAdopt {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-adopt")
+        .needs(Needs::Database)
+        .title("Adopt invitation")
+        .success("The link is now yours.")
+        .warning(
+            "The link works again for anybody who has it. Its former creator may have kept a copy.",
+        );
+    concerns!(host);
+    audit!(id, host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        adoption::adopt(context, &self.id, self.host.as_deref()).await?;
+        Ok(Count { count: 1 })
     }
 }
 
@@ -372,9 +400,9 @@ pub struct InvitationInfo {
     pub name: Option<String>,
     /// The account that becomes a contact of the invitee.
     pub inviter: Option<String>,
-    /// Who created it, as in the audit log. Null if an older version did not record that.
+    /// Who created or adopted it, as in the audit log. Null if an older version did not record that.
     pub created_by: Option<String>,
-    /// Why it does not work at present, if its creator has lost the right to it.
+    /// Why it does not work at present, if its creator has lost the right to it. `invitation-adopt` resumes it.
     pub paused: Option<String>,
     /// When it expires: `2026-03-01T12:00:00Z`.
     pub expires: String,

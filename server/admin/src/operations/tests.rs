@@ -96,6 +96,7 @@ invitation-create {"request":"invitation","wanted":"create","host":"one.example"
 invitation-create {"request":"invitation","wanted":"create","from":"a@one.example","groups":[],"uses":5,"room":"r@conference.one.example"}
 invitation-reset {"request":"invitation","wanted":"reset","account":"a@one.example","valid_seconds":5}
 invitation-list {"request":"invitation","wanted":"list","host":"one.example","limit":5}
+invitation-adopt {"request":"invitation-adopt","id":"1","host":"one.example"}
 invitation-revoke {"request":"invitation","wanted":"revoke","id":"1"}
 invitation-revoke {"request":"invitation","wanted":"revoke","id":"1","host":"one.example"}
 room-list {"request":"room","wanted":"list","host":"one.example"}
@@ -129,6 +130,7 @@ federation-retry {"request":"federation","wanted":"retry","domain":"far.example"
 federation-close {"request":"federation","wanted":"close","domain":"far.example"}
 component-list {"request":"component","wanted":"list"}
 component-add {"request":"component","wanted":"add","component":{"name":"c","secret":"hunter2","further_names":[],"instances":1,"balancing":null}}
+component-adopt {"request":"component-adopt","name":"c"}
 component-remove {"request":"component","wanted":"remove","name":"c"}
 host-list {"request":"host-list","after":"a","limit":5}
 host-show {"request":"host-show","host":"one.example","check":false,"no_usage":true}
@@ -146,6 +148,7 @@ certificate-list {"request":"certificate-list"}
 certificate-list {"request":"certificate-list","host":"one.example"}
 token-add {"request":"token-add","name":"t","scopes":["all"],"hosts":["one.example"],"valid_seconds":5}
 token-list {"request":"token-list","host":"one.example","after":"t","limit":5}
+token-adopt {"request":"token-adopt","name":"eider_hunter2-0123456789012345678901234567890123","host":"one.example"}
 token-remove {"request":"token-remove","name":"eider_hunter2-0123456789012345678901234567890123","host":"one.example"}
 console-link {"request":"console-link","scopes":["all"],"hosts":["one.example"]}
 audit-list {"request":"audit-list","host":"one.example","after":"1","limit":5}

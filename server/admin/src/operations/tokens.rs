@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use aws_lc_rs::rand::SystemRandom;
 use eider_base::{clock, random};
+use eider_net::access::grants::{GrantProblem, Grants, Origin};
 use eider_storage::{ApiToken, Creator, Error, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::accounts::date;
 use crate::console_links::{Link, VALID_SECONDS};
-use crate::grant::{Grant, hash, later, own_token};
+use crate::grant::{Grant, check_has_scopes, creator, hash, later, own_token};
 use crate::namespace;
 use crate::namespace::Name;
 use crate::paging::slice;
@@ -34,6 +35,7 @@ const TOKEN_PREFIX: &str = "eider_";
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<TokenAdd>(),
     Entry::of::<TokenList>(),
+    Entry::of::<TokenAdopt>(),
     Entry::of::<TokenRemove>(),
     Entry::of::<ConsoleLink>(),
 ];
@@ -60,6 +62,15 @@ inputs! {
         pub after: Option<String>,
         /// The maximum number to list; by default, all.
         pub limit: Option<u32>,
+    }
+
+    /// Makes the caller the creator of an API token. If it was paused, it works again, with the tokens, links and hooks that it has
+    /// created. The caller needs all its scopes.
+    pub struct TokenAdopt {
+        /// Its name.
+        pub name: String,
+        /// Only if the token is limited to this host alone. The administrator of a host must set this.
+        pub host: Option<String>,
     }
 
     /// Revokes an API token on all members, with the tokens and links that it has created. Its hooks are paused.
@@ -90,7 +101,7 @@ pub struct TokenInfo {
     pub scopes: Vec<String>,
     /// Its hosts; empty for the whole server.
     pub hosts: Vec<String>,
-    /// Who created it, as in the audit log.
+    /// Who created or adopted it, as in the audit log.
     pub created_by: String,
     /// When it was created: `2026-03-01T12:00:00Z`.
     pub created: String,
@@ -98,13 +109,15 @@ pub struct TokenInfo {
     pub expires: String,
     /// The account that created it, directly or through other tokens, if that account is disabled.
     pub disabled_creator: Option<String>,
-    /// Whether it is refused until that account is enabled. A token from version 0.3 or older is never paused.
+    /// Whether it is refused, because its creator has lost the right to it. `token-adopt` resumes it.
     #[serde(default)]
     pub paused: bool,
+    /// Why it is paused.
+    pub pause_reason: Option<String>,
 }
 
 impl TokenInfo {
-    fn new(name: String, token: ApiToken, disabled_creator: Option<String>) -> Self {
+    fn new(name: String, token: ApiToken) -> Self {
         Self {
             name,
             scopes: token.scopes,
@@ -112,8 +125,17 @@ impl TokenInfo {
             created_by: token.created_by,
             created: date(token.created_at),
             expires: date(token.expires_at),
-            paused: token.can_pause && disabled_creator.is_some(),
-            disabled_creator,
+            disabled_creator: None,
+            paused: false,
+            pause_reason: None,
+        }
+    }
+
+    fn pause(&mut self, problem: GrantProblem, origin: &Origin) {
+        self.paused = true;
+        self.pause_reason = Some(problem.to_string());
+        if problem == GrantProblem::Disabled {
+            self.disabled_creator = Some(origin.name.clone());
         }
     }
 }
@@ -215,6 +237,47 @@ fn expiry(
     Ok(later(now, seconds))
 }
 
+/// The token that a request names, among all or among those of one host.
+async fn find(context: &Context, name: &str, host: Option<&str>) -> Result<ApiToken, Failure> {
+    check_label(name)?;
+    let mut tokens = context.storage().token_list(host, "", u32::MAX).await?;
+    let at = namespace::find(&names(&tokens), name)?.ok_or_else(|| missing(name))?;
+    Ok(tokens.swap_remove(at))
+}
+
+fn missing(name: &str) -> Failure {
+    let what = format!("there is no token with the name {name}");
+    Failure::new(FailureKind::NotFound, what).hint("eider token list")
+}
+
+/// The name of a token, as the audit log may record it. Users may pass the secret instead by mistake. A secret has 49 characters,
+/// so a text under 40 is taken for a name even with the prefix.
+fn audited_name(name: &str) -> Option<&str> {
+    (!name.starts_with(TOKEN_PREFIX) || name.len() < 40).then_some(name)
+}
+
+/// Checks that the token `own` could have created `adopted`.
+async fn check_parent(
+    context: &Context,
+    own: &ApiToken,
+    adopted: &ApiToken,
+) -> Result<(), Failure> {
+    // The two would otherwise be each other's creators, and depend on no person.
+    let creators = context.storage().token_creators(own).await?;
+    if own.id == adopted.id || creators.contains(&Creator::token(adopted).name) {
+        let what = "a token cannot adopt itself, or a token from which it comes";
+        return Err(Failure::new(FailureKind::Forbidden, what).hint("ask an administrator"));
+    }
+    if adopted.expires_at > own.expires_at {
+        let what = format!(
+            "the token would outlive your own access, which expires at {}",
+            date(own.expires_at)
+        );
+        return Err(Failure::new(FailureKind::Forbidden, what));
+    }
+    Ok(())
+}
+
 impl Operation for TokenAdd {
     type Output = NewToken;
     const DECLARATION: Declaration = Declaration::changes("tokens", "token-add")
@@ -230,17 +293,6 @@ impl Operation for TokenAdd {
             Grant::new(caller, self.scopes, &self.hosts, &context.config)?;
         let own = own_token(context).await?;
         let own_expiry = own.as_ref().map(|own| own.expires_at);
-        if let Some(own) = &own
-            && context
-                .storage()
-                .token_disabled_creator(own)
-                .await?
-                .is_some()
-        {
-            let what = "the new token would be paused, because the account that created your token is disabled";
-            return Err(Failure::new(FailureKind::Forbidden, what)
-                .hint("ask an administrator for a new token"));
-        }
 
         // Revoking a token also revokes those that name it here, so a console session that came from a token names that token.
         let created_by = own.map_or_else(|| caller.name(), |own| Creator::token(&own).name);
@@ -262,12 +314,11 @@ impl Operation for TokenAdd {
             created_by,
             created_at: now,
             expires_at: expiry(self.valid_seconds, own_expiry, now)?,
-            can_pause: true,
         };
         match context.storage().token_add(&record, total_max).await {
             Ok(()) => Ok(NewToken {
                 token,
-                info: TokenInfo::new(self.name, record, None),
+                info: TokenInfo::new(self.name, record),
             }),
             Err(Error::Conflict(_)) => Err(name_taken(&self.name)),
             Err(Error::Full(_)) => Err(too_many(TOTAL_MAX as usize)),
@@ -297,17 +348,52 @@ impl Operation for TokenList {
         let labelled: Vec<(String, ApiToken)> = labels.into_iter().zip(tokens).collect();
         let page = slice(labelled, Some(after.as_str()), self.limit, |one| &one.0);
 
-        let mut by_creator = HashMap::<String, Option<String>>::new();
+        let grants = Grants::new(&context.config);
+        let mut origins = HashMap::new();
         let mut infos = Vec::new();
         for (name, token) in page {
-            let disabled = match by_creator.get(&token.created_by) {
-                Some(known) => known.clone(),
-                None => context.storage().token_disabled_creator(&token).await?,
-            };
-            by_creator.insert(token.created_by.clone(), disabled.clone());
-            infos.push(TokenInfo::new(name, token, disabled));
+            if !origins.contains_key(&token.created_by) {
+                let origin = Origin::of(context.storage(), &token).await?;
+                origins.insert(token.created_by.clone(), origin);
+            }
+            let origin = &origins[&token.created_by];
+            let mut info = TokenInfo::new(name, token);
+            if let Err(problem) = grants.check_token(origin, &info.hosts) {
+                info.pause(problem, origin);
+            }
+            infos.push(info);
         }
         Ok(infos)
+    }
+}
+
+impl Operation for TokenAdopt {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("tokens", "token-adopt")
+        .needs(Needs::Database)
+        .title("Adopt token")
+        .success("The token is now yours.")
+        .warning("It works again for anybody who has it, and so does everything that it has created. Its former creator may have kept a copy.");
+    concerns!(host);
+
+    fn audit(&self) -> Value {
+        json!({ "name": audited_name(&self.name), "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let token = find(context, &self.name, domain(self.host)?.as_deref()).await?;
+        check_has_scopes(&context.caller, &token.scopes)?;
+        if let Some(own) = own_token(context).await? {
+            check_parent(context, &own, &token).await?;
+        }
+
+        let by = creator(context).await?.name;
+        if !context.storage().token_adopt(&token.id, &by).await? {
+            return Err(missing(&self.name));
+        }
+        context.accounts().sessions.hooks.recheck_tokens().await;
+        tracing::info!(name = token.name, by, "token adopted by command");
+        Ok(Count { count: 1 })
     }
 }
 
@@ -321,29 +407,21 @@ impl Operation for TokenRemove {
     concerns!(host);
 
     fn audit(&self) -> Value {
-        // Users may pass the secret token instead of its name by mistake, and that must not be recorded. A secret has 49
-        // characters, so a text under 40 is taken for a name even with the prefix.
-        let name =
-            Some(&self.name).filter(|name| !name.starts_with(TOKEN_PREFIX) || name.len() < 40);
-        json!({ "name": name, "host": self.host })
+        json!({ "name": audited_name(&self.name), "host": self.host })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        check_label(&self.name)?;
         let host = domain(self.host)?;
-        let (storage, host) = (context.storage(), host.as_deref());
-        let tokens = storage.token_list(host, "", u32::MAX).await?;
-        let found = namespace::find(&names(&tokens), &self.name)?;
-        if let Some(at) = found
-            && storage.token_remove(host, &tokens[at].name).await?
+        let token = find(context, &self.name, host.as_deref()).await?;
+        if !context
+            .storage()
+            .token_remove(host.as_deref(), &token.name)
+            .await?
         {
-            // Pause the hooks that this token has added, by checking the rights of all creators that are tokens.
-            let sessions = context.accounts().sessions;
-            sessions.hooks.recheck(|by| by.token.is_some()).await;
-            return Ok(Count { count: 1 });
+            return Err(missing(&self.name));
         }
-        let what = format!("there is no token with the name {}", self.name);
-        Err(Failure::new(FailureKind::NotFound, what).hint("eider token list"))
+        context.accounts().sessions.hooks.recheck_tokens().await;
+        Ok(Count { count: 1 })
     }
 }
 

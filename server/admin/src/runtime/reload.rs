@@ -27,6 +27,8 @@ pub struct Reloader {
     callbacks: Mutex<Vec<ReloadCallback>>,
     /// Components that were added by command. Configured ones take precedence.
     stored_components: Mutex<Vec<ExternalComponent>>,
+    /// Held from a read of those components until they are applied, so that an older list cannot replace a newer one.
+    pub(crate) loading_components: tokio::sync::Mutex<()>,
     /// Hosts that were added by command.
     stored_hosts: Mutex<StoredHostList>,
     /// Held from a read of those hosts until they are applied, so that an older list cannot replace a newer one.
@@ -47,6 +49,7 @@ impl Reloader {
             log,
             callbacks: Mutex::default(),
             stored_components: Mutex::default(),
+            loading_components: tokio::sync::Mutex::default(),
             stored_hosts: Mutex::default(),
             loading_hosts: tokio::sync::Mutex::default(),
             reloading: Mutex::default(),

@@ -21,6 +21,7 @@ use eider_admin::operations::{Caller, Identity};
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_admin::{api, audit};
 use eider_base::clock;
+use eider_net::access::grants::token_problem;
 use eider_net::stream::StreamParts;
 use eider_storage::ApiToken;
 use serde_json::Value;
@@ -92,13 +93,12 @@ async fn authenticate(
         )
     };
     let token = parts.storage.token_get(id).await.map_err(unavailable)?;
-    let is_paused = match &token {
-        Some(token) => parts
-            .storage
-            .token_is_paused(token)
+    let config = parts.config.borrow().clone();
+    let problem = match &token {
+        Some(token) => token_problem(&*parts.storage, &config, token)
             .await
             .map_err(unavailable)?,
-        None => false,
+        None => None,
     };
 
     let name = token.as_ref().map_or_else(
@@ -107,10 +107,11 @@ async fn authenticate(
     );
     let expires_at = token.as_ref().map(|token| token.expires_at);
     let mut caller = caller_of(token, &parts, peer);
-    if is_paused && caller.is_ok() {
-        caller = Err(unauthenticated(
-            "the token is paused, because its creator's account is disabled",
-        ));
+    if let Some(problem) = problem
+        && caller.is_ok()
+    {
+        let failure = unauthenticated(&format!("the token is paused, because {problem}"));
+        caller = Err(failure.hint("an administrator can resume it with `eider token adopt`"));
     }
 
     // Grant or withdraw the exemption from the limit. The two times decide which token is forgotten if too many are remembered.

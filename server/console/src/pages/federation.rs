@@ -1,6 +1,8 @@
 //! Remote servers and external components.
 
-use eider_admin::operations::components::{ComponentAdd, ComponentList, ComponentRemove};
+use eider_admin::operations::components::{
+    ComponentAdd, ComponentAdopt, ComponentList, ComponentRemove,
+};
 use eider_admin::operations::federation::{
     FederationClose, FederationList, FederationRetry, FederationTest,
 };
@@ -77,12 +79,16 @@ pub async fn components(visit: Visit) -> Result<Page, Failure> {
     let pages = visit.pages(&mut found, |one| one.component.clone());
     let rows = found.iter().map(|one| {
         let name = one.component.as_str();
-        let state = if one.connections.is_empty() {
+        let state = if let Some(reason) = &one.paused {
+            cell::badge(Tone::Bad, "Paused").note(reason)
+        } else if one.connections.is_empty() {
             cell::badge(Tone::Warn, "Not connected")
         } else {
             cell::badge(Tone::Good, "Connected")
         };
         let addresses = one.connections.iter().map(|one| one.address.as_str());
+        let adopt = visit.action("Adopt", ComponentAdopt::NAME, &[("name", name)]);
+        let adopt = adopt.filter(|_| one.paused.is_some());
         let remove = visit.action("Remove", ComponentRemove::NAME, &[("name", name)]);
         [
             text(name),
@@ -90,7 +96,7 @@ pub async fn components(visit: Visit) -> Result<Page, Failure> {
             text(Vec::from_iter(addresses).join("\n")),
             queue(one.waiting, one.oldest_seconds),
             text(if one.configured { "File" } else { "Database" }),
-            cell::buttons(name, [remove.filter(|_| !one.configured)]),
+            cell::buttons(name, [adopt, remove.filter(|_| !one.configured)]),
         ]
     });
     let columns = [

@@ -1,6 +1,6 @@
 //! The page that lists the API tokens.
 
-use eider_admin::operations::tokens::{TokenList, TokenRemove};
+use eider_admin::operations::tokens::{TokenAdopt, TokenList, TokenRemove};
 use eider_admin::protocol::Failure;
 
 use crate::cell;
@@ -20,11 +20,12 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let rows = tokens.iter().map(|one| {
         let host = host.as_deref().unwrap_or_default();
         let fixed = [("name", one.name.as_str()), ("host", host)];
-        let expires = match cell::seconds_until(&one.expires) {
-            Some(..=0) => cell::badge(Tone::Bad, "Expired"),
-            _ if one.paused => cell::badge(Tone::Bad, "Paused"),
-            _ => cell::time(&one.expires),
+        let expires = match (cell::seconds_until(&one.expires), &one.pause_reason) {
+            (Some(..=0), _) => cell::badge(Tone::Bad, "Expired"),
+            (_, Some(reason)) => cell::badge(Tone::Bad, "Paused").note(reason),
+            (_, None) => cell::time(&one.expires),
         };
+        let adopt = visit.action("Adopt", TokenAdopt::NAME, &fixed);
         let hosts = if one.hosts.is_empty() {
             "All".to_owned()
         } else {
@@ -38,7 +39,10 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
             expires,
             cell::buttons(
                 &one.name,
-                [visit.action("Revoke", TokenRemove::NAME, &fixed)],
+                [
+                    adopt.filter(|_| one.paused),
+                    visit.action("Revoke", TokenRemove::NAME, &fixed),
+                ],
             ),
         ]
     });

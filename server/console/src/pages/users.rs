@@ -1,6 +1,6 @@
 //! Invitations and announcements.
 
-use eider_admin::operations::invitations::{InvitationList, InvitationRevoke};
+use eider_admin::operations::invitations::{InvitationAdopt, InvitationList, InvitationRevoke};
 use eider_admin::operations::notices::{Announce, MotdSet, NoticeShow, WelcomeSet};
 use eider_admin::protocol::Failure;
 
@@ -24,6 +24,7 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
         };
         let groups: Vec<String> = one.groups.iter().chain(&one.room).cloned().collect();
         let fixed = [("id", one.id.as_str()), ("host", one.host.as_str())];
+        let adopt = visit.action("Adopt", InvitationAdopt::NAME, &fixed);
         [
             text(invitee).note(one.note.as_ref().unwrap_or(&one.id)),
             match &one.paused {
@@ -37,7 +38,10 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
             cell::time(&one.expires),
             cell::buttons(
                 &one.id,
-                [visit.action("Revoke", InvitationRevoke::NAME, &fixed)],
+                [
+                    adopt.filter(|_| one.paused.is_some()),
+                    visit.action("Revoke", InvitationRevoke::NAME, &fixed),
+                ],
             ),
         ]
     });

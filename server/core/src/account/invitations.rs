@@ -3,9 +3,10 @@
 //! Invitations exist only in the database, so any cluster member can handle them.
 //!
 //! There are three kinds. `Account` creates an account, `Contact` also makes the invitee a contact of the inviter, and `Reset`
-//! sets a new password. The *creator* is the user, operator or API token that created the link. `Rights` and `Grants` check that
+//! sets a new password. The *creator* is the user, operator or API token that created the link. [`LinkCheck`] checks that
 //! the creator may still do so, each time the link is used. The *terms* are its groups, room, number of uses and note.
 
+mod creators;
 mod finishing;
 mod newcomer;
 mod own;
@@ -31,10 +32,12 @@ use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
+pub use self::creators::LinkCheck;
+use self::creators::may_invite_as_user;
 pub use self::finishing::NoticeSender;
 use self::newcomer::Newcomer;
 pub use self::own::{Allowance, LinkRequest};
-use crate::account::changes::{self, Account, AccountChanges, Change, Mark};
+use crate::account::changes::{self, Account, AccountChanges, Change};
 use crate::account::profile;
 
 /// The creator of the link that a new server prints for its first account.
@@ -179,22 +182,11 @@ impl Invitations {
 
     /// Whether an account, connected from `address`, may invite others to its host.
     pub async fn may_invite(&self, account: &BareJid, address: Option<IpAddr>) -> bool {
-        inviters(&self.config(), account.domain()) == Inviters::Accounts
-            || self.may_manage(account.domain(), account, address)
-            || self.is_first_inviter(account).await
-    }
-
-    /// Whether the account came from the first link, and its host has no `admins` yet who could invite instead.
-    async fn is_first_inviter(&self, account: &BareJid) -> bool {
-        let (config, account) = (self.config(), Account::of(account));
-        let has_admins = config
-            .host(&account.host)
-            .is_some_and(|host| !host.admins.is_empty());
-        if has_admins || inviters(&config, &account.host) == Inviters::Off {
-            return false;
+        if self.may_manage(account.domain(), account, address) {
+            return true;
         }
-        let mark = Mark::FirstLink(&account).get(&*self.storage).await;
-        matches!(mark, Ok(Some(_)))
+        let may_invite = may_invite_as_user(&*self.storage, &self.config(), account).await;
+        may_invite.unwrap_or(false)
     }
 
     /// Creates an invitation for an administrator. A password reset link replaces the account's earlier one.
@@ -518,11 +510,8 @@ pub(crate) async fn usable(
     let Some(record) = storage.invitation_get(id).await? else {
         return Ok(None);
     };
-    let rights = Rights::of(storage, record.creator.as_ref()).await?;
-    let is_usable = is_enabled(config, &record.host, record.kind)
-        && Grants::new(config)
-            .check_link(&rights, &record, clock::timestamp())
-            .is_ok();
+    let problem = LinkCheck::new(storage, config).problem(&record).await?;
+    let is_usable = is_enabled(config, &record.host, record.kind) && problem.is_none();
     Ok(is_usable.then_some(record))
 }
 

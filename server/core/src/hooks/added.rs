@@ -134,11 +134,25 @@ impl Hooks {
         Err(Error::Unavailable(why.into()).into())
     }
 
-    /// Makes all members read the creators' rights now, if a creator is affected by a change. Otherwise they notice within seconds.
-    pub async fn recheck(&self, is_affected: impl Fn(&Creator) -> bool) {
+    /// Pauses or resumes the hooks that API tokens have added, after a token was revoked or adopted.
+    pub async fn recheck_tokens(&self) {
+        self.recheck(|one| one.creator.as_ref().is_some_and(|by| by.token.is_some()))
+            .await;
+    }
+
+    /// Pauses or resumes the hooks that depend on an account, after it has changed.
+    pub(crate) async fn recheck_account(&self, account: &str) {
+        self.recheck(|one| match &one.rights {
+            Rights::Token { origin, .. } => origin.name == account,
+            _ => one.creator.as_ref().is_some_and(|by| by.name == account),
+        })
+        .await;
+    }
+
+    /// Makes all members read the creators' rights now, if a hook is affected by a change. Otherwise they notice within seconds.
+    async fn recheck(&self, is_affected: impl Fn(&Added) -> bool) {
         let Some(shared) = &self.0 else { return };
-        let has_changed = |one: &Added| one.creator.as_ref().is_some_and(&is_affected);
-        if !shared.added.lock().iter().any(has_changed) {
+        if !shared.added.lock().iter().any(is_affected) {
             return;
         }
         // After a failure, the next periodic reload reads them.
@@ -154,12 +168,7 @@ impl Hooks {
     pub async fn forget_creator(&self, storage: &dyn Storage, account: &str) -> Result<(), Error> {
         let forget = |all: &mut Vec<Added>| {
             let creators = all.iter_mut().filter_map(|one| one.creator.as_mut());
-            let mut is_found = false;
-            for creator in creators.filter(|creator| creator.name == account) {
-                "an erased account".clone_into(&mut creator.name);
-                is_found = true;
-            }
-            Ok::<bool, Error>(is_found)
+            Ok::<bool, Error>(Creator::forget(creators, account))
         };
         if forget(&mut read_or_none(storage).await?)? {
             self.change(storage, forget).await?;

@@ -70,7 +70,7 @@ impl Definition {
             let host = added.hosts.first().map(String::as_str);
             Some(Definition {
                 created_by: added.creator.as_ref().map(|creator| creator.name.clone()),
-                paused: grants.check(&added.rights, host).err(),
+                paused: grants.check_console(&added.rights, host).err(),
                 hook,
                 queue: added.queue.clone(),
                 limits: Some(config.hook_api.clone()),

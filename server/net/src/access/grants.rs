@@ -1,12 +1,14 @@
-//! Decides whether the creator of a hook, or of an invitation or password reset link, still has the right to create it.
+//! Decides whether the creator of an API token, a hook, a component or a link still has the right to create it.
 //!
-//! A right can end in many ways, for example by a change of the configuration. So the creator's [`Rights`] are read whenever a link
-//! is used, and regularly for hooks.
+//! A right can end in many ways, for example by a change of the configuration. So the creator's [`Rights`] are read whenever a
+//! token or a link is used, and regularly for hooks and components.
+
+use std::sync::OnceLock;
 
 use eider_config::{Config, Host};
 use eider_storage::{
-    AccountFilter, AccountId, AccountSource, Creator, Error, InvitationKind, InvitationRecord,
-    Storage, Timestamp,
+    AccountFilter, AccountSource, ApiToken, Creator, Error, InvitationKind, InvitationRecord,
+    LoginRecord, Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 
@@ -15,13 +17,15 @@ use super::Rules;
 /// The most administrators that an account source can give a host.
 pub const SOURCE_ADMINS_MAX: u32 = 1_000;
 
-/// Why a link does not work, or a hook is paused.
+/// Why a token, a link, a hook or a component is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum GrantProblem {
     #[error("its creator's account was removed")]
     Removed,
     #[error("its creator's account is disabled")]
     Disabled,
+    #[error("the configuration no longer lets its creator log in")]
+    LoginDenied,
     #[error("the token that created it was revoked")]
     Revoked,
     #[error("the token that created it has expired")]
@@ -42,6 +46,7 @@ pub enum Rights {
         /// Empty for the whole server.
         hosts: Vec<String>,
         expires_at: Timestamp,
+        origin: Box<Origin>,
     },
     Account {
         jid: BareJid,
@@ -49,6 +54,36 @@ pub enum Rights {
         admin_by: Option<AccountSource>,
     },
     Lost(GrantProblem),
+}
+
+/// Who created an API token, directly or through other tokens.
+#[derive(Debug, Clone)]
+pub struct Origin {
+    /// As in the audit log. Empty if one of those tokens no longer exists.
+    pub name: String,
+    rights: Rights,
+}
+
+impl Origin {
+    /// Reads a token's origin. The name is enough to find an account, because a token is revoked when its creator is removed.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn of(storage: &dyn Storage, token: &ApiToken) -> Result<Origin, Error> {
+        let mut creators = storage.token_creators(token).await?.into_iter();
+        let name = creators.find(|name| !name.starts_with(Creator::TOKEN_PREFIX));
+        let name = name.unwrap_or_default();
+
+        let rights = match name.split_once('@') {
+            Some((localpart, host)) => {
+                let login = storage.account_login(host, localpart).await?;
+                Rights::of_account(storage, &name, login).await?
+            }
+            None if name.is_empty() => Rights::Lost(GrantProblem::Revoked),
+            None => Rights::Unlimited,
+        };
+        Ok(Origin { name, rights })
+    }
 }
 
 impl Rights {
@@ -65,7 +100,7 @@ impl Rights {
                 account: Some(id),
                 name,
                 ..
-            }) => Rights::of_account(storage, name, *id).await,
+            }) => Rights::of_account(storage, name, storage.account_by_id(*id).await?).await,
             _ => Ok(Rights::Unlimited),
         }
     }
@@ -74,18 +109,19 @@ impl Rights {
         let Some(token) = storage.token_get(id).await? else {
             return Ok(Rights::Lost(GrantProblem::Revoked));
         };
-        if storage.token_is_paused(&token).await? {
-            return Ok(Rights::Lost(GrantProblem::Disabled));
-        }
         Ok(Rights::Token {
+            origin: Box::new(Origin::of(storage, &token).await?),
             hosts: token.hosts,
             expires_at: token.expires_at,
         })
     }
 
-    async fn of_account(storage: &dyn Storage, name: &str, id: AccountId) -> Result<Rights, Error> {
-        let (Some(login), Ok(jid)) = (storage.account_by_id(id).await?, BareJid::parse(name))
-        else {
+    async fn of_account(
+        storage: &dyn Storage,
+        name: &str,
+        login: Option<LoginRecord>,
+    ) -> Result<Rights, Error> {
+        let (Some(login), Ok(jid)) = (login, BareJid::parse(name)) else {
             return Ok(Rights::Lost(GrantProblem::Removed));
         };
         if login.disabled {
@@ -98,7 +134,7 @@ impl Rights {
                 ..AccountFilter::default()
             };
             let admins = storage.account_select(jid.domain(), None, &filter, SOURCE_ADMINS_MAX);
-            let is_admin = admins.await?.iter().any(|admin| admin.id == id);
+            let is_admin = admins.await?.iter().any(|admin| admin.id == login.id);
             admin_by = is_admin.then_some(login.status.source);
         }
         Ok(Rights::Account { jid, admin_by })
@@ -117,22 +153,42 @@ impl Rights {
 /// Checks creators' rights against one configuration.
 pub struct Grants<'a> {
     config: &'a Config,
-    rules: Rules,
+    /// Compiled only if a creator is an account, because each API request has its token checked.
+    rules: OnceLock<Rules>,
 }
 
 impl<'a> Grants<'a> {
-    /// Compiles the access rules, so use one value for a whole list.
+    /// Use one value for a whole list, so that the access rules are compiled only once.
     pub fn new(config: &'a Config) -> Self {
-        let rules = Rules::new(config);
+        let rules = OnceLock::new();
         Grants { config, rules }
     }
 
-    /// Checks that a creator administers a host, or the whole server if `host` is `None`. An expired token still does: programs
-    /// replace their tokens regularly, and that must not end their invitations and hooks.
+    fn rules(&self) -> &Rules {
+        self.rules.get_or_init(|| Rules::new(self.config))
+    }
+
+    /// Checks that a creator can still act at all: an account can log in, and a token is not paused. An expired token counts:
+    /// programs replace their tokens regularly, and that must not end their invitations and hooks.
     ///
     /// # Errors
-    /// Why the creator does not.
-    pub fn check(&self, creator: &Rights, host: Option<&str>) -> Result<(), GrantProblem> {
+    /// Why the creator cannot.
+    pub fn check_active(&self, creator: &Rights) -> Result<(), GrantProblem> {
+        match creator {
+            Rights::Unlimited => Ok(()),
+            Rights::Token { hosts, origin, .. } => self.check_token(origin, hosts),
+            Rights::Account { jid, .. } => {
+                let is_served = self.config.host(jid.domain()).is_some();
+                let may_log_in = is_served && self.rules().may_log_in(jid);
+                may_log_in.then_some(()).ok_or(GrantProblem::LoginDenied)
+            }
+            Rights::Lost(problem) => Err(*problem),
+        }
+    }
+
+    /// Checks that a creator administers a host, or the whole server if `host` is `None`.
+    fn check(&self, creator: &Rights, host: Option<&str>) -> Result<(), GrantProblem> {
+        self.check_active(creator)?;
         let is_admin = match creator {
             Rights::Unlimited => true,
             Rights::Token { hosts, .. } => {
@@ -143,11 +199,44 @@ impl<'a> Grants<'a> {
                 let source = self.config.host(jid.domain()).zip(*admin_by);
                 let is_source_admin =
                     source.is_some_and(|(own, by)| accepts_source_admin(own, localpart, by));
-                self.rules.administers(jid, host, is_source_admin)
+                self.rules().administers(jid, host, is_source_admin)
             }
-            Rights::Lost(problem) => return Err(*problem),
+            Rights::Lost(_) => false,
         };
         is_admin.then_some(()).ok_or(GrantProblem::Demoted)
+    }
+
+    /// Checks that a creator could still add a hook or a token for a host, or for the whole server if `host` is `None`. An account
+    /// can do that only in the console.
+    ///
+    /// # Errors
+    /// Why the creator could not.
+    pub fn check_console(&self, creator: &Rights, host: Option<&str>) -> Result<(), GrantProblem> {
+        self.check(creator, host)?;
+        let Rights::Account { jid, .. } = creator else {
+            return Ok(());
+        };
+
+        let mut server_admins = self.config.admin.accounts.iter();
+        let host = host.and_then(|name| self.config.host(name));
+        let has_console = server_admins.any(|admin| admin == jid.as_str())
+            || host.is_some_and(|host| host.console_login);
+        has_console.then_some(()).ok_or(GrantProblem::Demoted)
+    }
+
+    /// Checks that the origin of a token for these hosts could still create it.
+    ///
+    /// # Errors
+    /// Why the token is paused.
+    pub fn check_token(&self, origin: &Origin, hosts: &[String]) -> Result<(), GrantProblem> {
+        if hosts.is_empty() {
+            return self.check_console(&origin.rights, None);
+        }
+        self.check_active(&origin.rights)?;
+
+        // A token can do nothing on a host that is not served, so removing one host does not pause it for its other hosts.
+        let mut served = hosts.iter().filter_map(|name| self.config.host(name));
+        served.try_for_each(|host| self.check_console(&origin.rights, Some(&host.name)))
     }
 
     /// Checks that the creator of a link could still create it.
@@ -172,10 +261,23 @@ impl<'a> Grants<'a> {
         let Ok(account) = BareJid::new(link.localpart.as_deref(), &link.host) else {
             return Ok(());
         };
-        let mut needed = self.rules.administered_elsewhere(&account).into_iter();
+        let mut needed = self.rules().administered_elsewhere(&account).into_iter();
         let has_all = needed.all(|host| self.check(creator, host).is_ok());
         has_all.then_some(()).ok_or(GrantProblem::Outranked)
     }
+}
+
+/// Why an API token is paused, if it is.
+///
+/// # Errors
+/// If the database fails.
+pub async fn token_problem(
+    storage: &dyn Storage,
+    config: &Config,
+    token: &ApiToken,
+) -> Result<Option<GrantProblem>, Error> {
+    let origin = Origin::of(storage, token).await?;
+    Ok(Grants::new(config).check_token(&origin, &token.hosts).err())
 }
 
 /// Whether a host still accepts an administrator whom the account source `by` (for example LDAP) has named. The host must still

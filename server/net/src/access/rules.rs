@@ -167,11 +167,7 @@ impl Rules {
         is_source_admin: bool,
     ) -> bool {
         let subject = Subject::absent(account);
-        // Skip a rule that denies only some networks, because the account could connect from another one.
-        let rule = self.admin_rules().find(|rule| {
-            rule.selector.matches_account(&subject)
-                && (rule.allow || rule.selector.networks.is_empty())
-        });
+        let rule = self.rule_from_any_network(Action::Administer, &subject);
         // Only `admin.accounts` can administer the whole server. A rule can take that right away, but cannot grant it.
         (host.is_some() || self.server_admins.contains(account.as_str()))
             && self.decide(
@@ -180,6 +176,21 @@ impl Rules {
                 &subject,
                 is_source_admin,
             )
+    }
+
+    /// Whether an account may log in from at least one network.
+    pub(super) fn may_log_in(&self, account: &BareJid) -> bool {
+        let rule = self.rule_from_any_network(Action::Login, &Subject::absent(account));
+        rule.is_none_or(|rule| rule.allow)
+    }
+
+    /// Skips a rule that denies only some networks, because the account could connect from another one.
+    fn rule_from_any_network(&self, action: Action, subject: &Subject<'_>) -> Option<&Rule> {
+        self.rules.iter().find(|rule| {
+            rule.actions.contains(&action)
+                && rule.selector.matches_account(subject)
+                && (rule.allow || rule.selector.networks.is_empty())
+        })
     }
 
     fn decide(

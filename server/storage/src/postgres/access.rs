@@ -20,7 +20,7 @@ impl AdminAccess for Postgres {
         }
         let sql =
             "INSERT INTO api_token (id, name, scopes, hosts, created_by, created_at, expires_at, can_pause)
-                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8) ON CONFLICT DO NOTHING RETURNING id";
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, 1) ON CONFLICT DO NOTHING RETURNING id";
         let statement = sqlx::query(sql)
             .bind(&token.id)
             .bind(&token.name)
@@ -28,8 +28,7 @@ impl AdminAccess for Postgres {
             .bind(joined(&token.hosts))
             .bind(&token.created_by)
             .bind(token.created_at.0)
-            .bind(token.expires_at.0)
-            .bind(i64::from(token.can_pause));
+            .bind(token.expires_at.0);
         if self.write(statement).await?.is_empty() {
             Err(NAME_TAKEN)
         } else {

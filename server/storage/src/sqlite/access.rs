@@ -20,10 +20,10 @@ impl AdminAccess for Sqlite {
                 return Err(TOO_MANY_TOKENS);
             }
             let sql = "INSERT INTO api_token (id, name, scopes, hosts, created_by, created_at, expires_at, can_pause)
-                       VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO NOTHING";
+                       VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, 1) ON CONFLICT DO NOTHING";
             let (scopes, hosts) = (joined(&new.scopes), joined(&new.hosts));
             let values = params![
-                new.id, new.name, scopes, hosts, new.created_by, new.created_at.0, new.expires_at.0, new.can_pause
+                new.id, new.name, scopes, hosts, new.created_by, new.created_at.0, new.expires_at.0
             ];
             match execute(connection, sql, values)? {
                 0 => Err(NAME_TAKEN),

@@ -85,16 +85,7 @@ impl Invitations {
             terms.room = Some(self.check_room(inviter, room).await?);
         }
 
-        // Every invitation ends with its inviter's account. If only administrators may invite, the creator is stored with its
-        // account id, so that the invitation also ends when the inviter stops being one.
-        let is_admin = self.may_manage(inviter.domain(), inviter, address);
-        let creator = if !is_admin || inviters(&config, inviter.domain()) == Inviters::Accounts {
-            Creator::named(inviter.as_str())
-        } else {
-            let id = changes::id(&*self.storage, &Account::of(inviter)).await?;
-            Creator::account(inviter.as_str(), id)
-        };
-        let new = NewInvitation {
+        let new = |creator| NewInvitation {
             creator,
             kind: Kind::Contact,
             host: inviter.domain(),
@@ -102,7 +93,20 @@ impl Invitations {
             inviter: Some(inviter),
             valid_for: Some(Duration::from_hours(hours.into())),
         };
-        self.store(new, terms, limit_of(&config, is_admin)).await
+
+        // An administrator's link counts as an ordinary user's if it can, so that it outlasts her role.
+        let is_admin = self.may_manage(inviter.domain(), inviter, address);
+        if !is_admin || inviters(&config, inviter.domain()) == Inviters::Accounts {
+            let (as_user, limit) = (Creator::named(inviter.as_str()), limit_of(&config, false));
+            match self.store(new(as_user), terms.clone(), limit).await {
+                Err(Error::TooMany(_)) if is_admin => {}
+                outcome => return outcome,
+            }
+        }
+        let id = changes::id(&*self.storage, &Account::of(inviter)).await?;
+        let as_admin = Creator::account(inviter.as_str(), id);
+        self.store(new(as_admin), terms, InvitationLimit::NONE)
+            .await
     }
 
     /// The limits for the next link of a user who may invite.

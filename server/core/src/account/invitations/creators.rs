@@ -1,0 +1,88 @@
+//! Decides whether a link is paused, because its creator could no longer create it.
+
+use std::collections::HashMap;
+
+use eider_base::clock;
+use eider_config::{Config, Inviters};
+use eider_net::access::grants::{GrantProblem, Grants, Rights};
+use eider_storage::{Creator, Error, InvitationRecord, Storage};
+use eider_xmpp::jid::BareJid;
+
+use super::inviters;
+use crate::account::changes::{Account, Mark};
+
+/// Checks links against one configuration. It reads each creator's rights once, so use one value for a whole list.
+pub struct LinkCheck<'a> {
+    storage: &'a dyn Storage,
+    config: &'a Config,
+    grants: Grants<'a>,
+    by_creator: HashMap<Creator, Rights>,
+}
+
+impl<'a> LinkCheck<'a> {
+    pub fn new(storage: &'a dyn Storage, config: &'a Config) -> Self {
+        LinkCheck {
+            storage,
+            config,
+            grants: Grants::new(config),
+            by_creator: HashMap::new(),
+        }
+    }
+
+    /// Why a link is paused, if it is.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn problem(
+        &mut self,
+        link: &InvitationRecord,
+    ) -> Result<Option<GrantProblem>, Error> {
+        let user = inviting_user(link);
+        let Some(creator) = user.as_ref().or(link.creator.as_ref()) else {
+            return Ok(None);
+        };
+        if !self.by_creator.contains_key(creator) {
+            let rights = Rights::of(self.storage, Some(creator)).await?;
+            self.by_creator.insert(creator.clone(), rights);
+        }
+        let rights = &self.by_creator[creator];
+
+        // A user's link that an ordinary user could not create now needs an administrator, like all other links.
+        if user.is_some()
+            && link.terms.extra_uses < self.config.invitations.per_account
+            && let Rights::Account { jid, .. } = rights
+            && may_invite_as_user(self.storage, self.config, jid).await?
+        {
+            return Ok(self.grants.check_active(rights).err());
+        }
+        Ok(self
+            .grants
+            .check_link(rights, link, clock::timestamp())
+            .err())
+    }
+}
+
+/// The inviter, if she has created the link with the right of an ordinary user.
+fn inviting_user(link: &InvitationRecord) -> Option<Creator> {
+    let (inviter, id) = link.inviter.as_deref().zip(link.account)?;
+    let is_own = link.creator == Some(Creator::named(inviter));
+    is_own.then(|| Creator::account(inviter, id))
+}
+
+/// Whether an account may invite without being an administrator. The account from the first link may, as long as its host has no
+/// `admins` who could invite instead.
+pub(super) async fn may_invite_as_user(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &BareJid,
+) -> Result<bool, Error> {
+    let account = Account::of(account);
+    let host = config.host(&account.host);
+    match inviters(config, &account.host) {
+        Inviters::Accounts => Ok(true),
+        Inviters::Admins if host.is_some_and(|host| host.admins.is_empty()) => {
+            Ok(Mark::FirstLink(&account).get(storage).await?.is_some())
+        }
+        Inviters::Admins | Inviters::Off => Ok(false),
+    }
+}
