@@ -34,7 +34,7 @@ async function enterAccountPage(page) {
 
 const romeo = await phone("iPhone 13");
 const friend = await phone("Pixel 5");
-let link;
+let link, inviter;
 await step("Romeo creates an invitation, whose QR code contains the link", async () => {
   await enterAccountPage(romeo);
   await see(romeo, env.EIDER_ROMEO, "account");
@@ -82,7 +82,7 @@ await step("the two are contacts, and chat", async () => {
   const referrer = await friend.evaluate(() => document.referrer);
   if (referrer) throw new Error(`the web client knows the link: ${referrer}`);
   const newcomer = user(friend);
-  const inviter = await login(env.EIDER_ROMEO);
+  inviter = await login(env.EIDER_ROMEO);
   await newcomer.sees("h2 button", env.EIDER_ROMEO.split("@")[0]);
   await inviter.open("Pages Friend");
   for (const one of [newcomer, inviter]) await one.sees("h2", "online");
@@ -98,5 +98,18 @@ await step("Romeo sees his web client on the account page, and logs it out", asy
   await see(romeo, "Last used", "devices");
   await follow(romeo, ".devices button");
   await see(romeo, "The device was", "device-revoked");
+});
+await step("that browser deletes what it has stored", async () => {
+  await inviter.sees(".note", "logged out");
+  await inviter.page.waitForFunction(
+    () =>
+      new Promise((resolve) => {
+        indexedDB.open("eider-chat").onsuccess = function () {
+          const keys = this.result.transaction("values").objectStore("values").count();
+          keys.onsuccess = () => resolve(keys.result === 0 && !localStorage.eiderAccount);
+        };
+      }),
+    { polling: 50 },
+  );
 });
 await finish();
