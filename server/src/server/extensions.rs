@@ -228,7 +228,14 @@ fn account_routes(
     avatars: &Arc<Avatars>,
     bookmarks: &Arc<Bookmarks>,
 ) -> Vec<Route> {
+    let conversations = Conversations {
+        storage: parts.storage.clone(),
+        accounts: parts.cache.clone(),
+        ids: parts.ids.clone(),
+        readable_after: eider_muc::readable_after,
+    };
     let vcards = Arc::new(VCards {
+        conversations: conversations.clone(),
         rosters: parts.rosters.clone(),
         storage: parts.storage.clone(),
         cache: parts.cache.clone(),
@@ -249,12 +256,6 @@ fn account_routes(
     routes.push(eider_xep::names::route(&parts.cache));
     routes.extend(last.routes());
     routes.extend(archives.routes());
-    let conversations = Conversations {
-        storage: parts.storage.clone(),
-        accounts: parts.cache.clone(),
-        ids: parts.ids.clone(),
-        readable_after: eider_muc::readable_after,
-    };
     let push = parts.changes.push();
     push.count_badges_with(conversations.clone());
     let inbox = Inbox::new(conversations, archives, bookmarks.clone(), push.clone());

@@ -137,7 +137,7 @@ impl Avatars {
 
     /// §3.2: publishes the photo of a new vCard as the PEP avatar, or removes the avatar if there is no photo. The hashes are
     /// those of the old and the new photo. A first photo is public, like the vCard. A later one keeps the avatar's audience.
-    /// Only a temporary failure is an error.
+    /// With `restricts`, only contacts may read the nodes from now on. Only a temporary failure is an error.
     pub(crate) async fn publish_photo(
         &self,
         account: &BareJid,
@@ -145,8 +145,9 @@ impl Avatars {
         photo: Option<&Photo>,
         old_hash: &str,
         hash: &str,
+        restricts: bool,
     ) -> Result<(), StanzaError> {
-        if old_hash == hash {
+        if old_hash == hash && !restricts {
             return Ok(());
         }
 
@@ -155,8 +156,10 @@ impl Avatars {
             None => removal_requests(old_hash),
         };
         for change in changes {
-            let published = if old_hash.is_empty() {
-                self.publish_for_everybody(account, change).await
+            let published = if restricts {
+                self.publish_with_access(account, change, "presence").await
+            } else if old_hash.is_empty() {
+                self.publish_with_access(account, change, "open").await
             } else {
                 let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
                 self.pep.publish(account, &pubsub).await
@@ -174,17 +177,19 @@ impl Avatars {
         Ok(())
     }
 
-    /// Publishes an item to an open node. A node that is not open is deleted first, so that its older items stay private.
-    async fn publish_for_everybody(
+    /// Publishes an item to a node with this access model. A node with another one is deleted first, so that its older items get
+    /// no new readers.
+    async fn publish_with_access(
         &self,
         account: &BareJid,
         publish: Element,
+        model: &str,
     ) -> Result<(), StanzaError> {
         let delete =
             Element::new("delete", ns::PUBSUB_OWNER).with_attr_opt("node", publish.attr("node"));
         let pubsub = Element::new("pubsub", ns::PUBSUB)
             .with_child(publish)
-            .with_child(access_model("open"));
+            .with_child(access_model(model));
         match self.pep.publish(account, &pubsub).await {
             // The node exists with another access model.
             Err(error) if error.condition == StanzaCondition::Conflict => {}

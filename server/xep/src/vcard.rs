@@ -5,12 +5,15 @@
 //!
 //! A user has one name. A new one in her vCard replaces the name of her profile, unless that is assigned, and her nickname.
 
+mod photo;
+
 use std::sync::Arc;
 
 use eider_config::Feature;
 use eider_core::account::assigned_names::{check_chosen, names_in, remove_other_names};
 use eider_core::account::cache::{AccountCache, CachedAccount};
 use eider_core::account::{profile, user_search};
+use eider_core::conversations::Conversations;
 use eider_core::roster::Rosters;
 use eider_storage::{AccountId, Profile, Storage, VCard};
 use eider_xmpp::element::Element;
@@ -40,6 +43,8 @@ pub struct VCards {
     pub storage: Arc<dyn Storage>,
     pub cache: Arc<AccountCache>,
     pub rosters: Arc<Rosters>,
+    /// Finds the fellow members, who may see a restricted photo.
+    pub conversations: Conversations,
     /// Keeps PEP avatars in step with vCard photos.
     pub avatars: Arc<Avatars>,
 }
@@ -78,7 +83,7 @@ impl VCards {
         let found = found.map_err(|error| storage_error(&error))?;
         let read = found.and_then(|found| Element::parse_stored(found.xml).ok());
         let mut read = match read {
-            Some(card) => Some(self.without_private_photo(request, card).await?),
+            Some(card) => Some(self.without_private_photo(request, &cached, card).await?),
             None => None,
         };
         if let (Some(card), Some(assigned)) = (&mut read, &cached.assigned_name)
@@ -95,25 +100,6 @@ impl VCards {
             // §3.3: other users must not be able to distinguish a missing vCard from a missing account.
             None => Err(StanzaError::new(StanzaCondition::ServiceUnavailable)),
         }
-    }
-
-    /// XEP-0398 §7: the photo is a copy of the PEP avatar, so it is removed for a requester who may not read the avatar.
-    async fn without_private_photo(
-        &self,
-        request: &Request,
-        mut card: Element,
-    ) -> Result<Element, StanzaError> {
-        if !request.is_own()
-            && card.has("PHOTO", ns::VCARD)
-            && !self
-                .avatars
-                .pep()
-                .shows_avatar(&request.to, &request.from)
-                .await?
-        {
-            card.retain_children(|child| !child.is("PHOTO", ns::VCARD));
-        }
-        Ok(card)
     }
 
     /// Passes the name of a new vCard on to the profile, or else to the nickname. `old` is the name of the stored vCard.
@@ -176,6 +162,13 @@ impl VCards {
         let public_name = stored.as_ref().and_then(display_name);
 
         let card = public_part(&request.payload, &given, public_name.as_deref());
+        let restricts = self
+            .restricts_photo(request, &card, stored.as_ref())
+            .await?;
+        let card = photo::with_mark(
+            card,
+            restricts || stored.as_ref().is_some_and(photo::is_marked),
+        );
         let xml = card.to_xml();
         if xml.len() > request.config.limits.vcard_bytes as usize {
             return Err(StanzaError::over("vcard_bytes"));
@@ -196,7 +189,14 @@ impl VCards {
 
         // PEP comes first. Once the vCard is stored, a repeated request no longer changes the photo, and would publish nothing.
         self.avatars
-            .publish_photo(&request.to, account, photo.as_ref(), &before, &photo_hash)
+            .publish_photo(
+                &request.to,
+                account,
+                photo.as_ref(),
+                &before,
+                &photo_hash,
+                restricts,
+            )
             .await?;
         let set = self.storage.vcard_set(account, Some(&written)).await;
         set.map_err(|error| storage_error(&error))?;

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use eider_config::Config;
 use eider_storage::{AccountId, Error, MembershipFilter};
+use futures_util::future::BoxFuture;
 
 use super::{Bookmarked, Conversations, ROOMS_MAX};
 use crate::account::cache::CachedAccount;
@@ -12,11 +13,28 @@ use crate::added_by::AddedBy;
 /// A local room for members only, which the account has not left.
 pub(crate) struct SharedRoom {
     pub jid: String,
-    /// False if another user has added the account, and it has not bookmarked the room. That user can also have subscribed it.
+    /// Whether the account has bookmarked the room, or an operator has added it. A subscription does not count if another user
+    /// has added the account, because that user can also have subscribed it.
     pub is_accepted: bool,
+    pub is_added_by_user: bool,
+    pub shows_jids: bool,
 }
 
 impl Conversations {
+    /// Whether the bare JID `other` takes part in a private room that the account has accepted. An anonymous room does not count,
+    /// because the answer would reveal who is in it.
+    pub fn is_fellow_member<'a>(
+        &'a self,
+        config: &'a Config,
+        account: &'a CachedAccount,
+        other: &'a str,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let rooms = self.private_rooms_with(config, account, other).await?;
+            Ok(rooms.iter().any(|room| room.is_accepted && room.shows_jids))
+        })
+    }
+
     /// The private rooms in which both the account and the bare JID `other` take part.
     pub(crate) async fn private_rooms_with(
         &self,
@@ -49,9 +67,14 @@ impl Conversations {
             {
                 continue;
             }
-            let is_answered = bookmark.is_some();
+            let is_assigned = match room.group.added_by {
+                Some(origin) => origin == AddedBy::Operator,
+                None => room.is_subscribed,
+            };
             found.push(SharedRoom {
-                is_accepted: is_answered || room.group.added_by != Some(AddedBy::User),
+                is_accepted: bookmark.is_some() || is_assigned,
+                is_added_by_user: room.group.added_by == Some(AddedBy::User),
+                shows_jids: room.group.senders_after.is_some(),
                 jid: room.jid,
             });
         }

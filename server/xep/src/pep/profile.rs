@@ -239,6 +239,22 @@ impl Pep {
         Ok(())
     }
 
+    /// The access models of the account's two avatar nodes. A node that does not exist has none.
+    pub(crate) async fn avatar_access(
+        &self,
+        account: &BareJid,
+    ) -> Result<[Option<AccessModel>; 2], StanzaError> {
+        let mut models = [None, None];
+        for (model, node) in models
+            .iter_mut()
+            .zip([ns::AVATAR_DATA, ns::AVATAR_METADATA])
+        {
+            let found = self.parts.engine.access_model(account, node).await;
+            *model = found.map_err(|problem| problem.to_error())?;
+        }
+        Ok(models)
+    }
+
     /// XEP-0398 §7: whether `reader` may read those of the account's avatar nodes that exist.
     pub(crate) async fn shows_avatar(
         &self,
