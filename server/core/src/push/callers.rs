@@ -48,8 +48,12 @@ impl Push {
         }
 
         for room in rooms.iter().take(INVITATIONS_MAX) {
-            let inviter = self.inviter(account.id, &room.jid).await?;
-            if inviter.is_some_and(|inviter| contacts.state(inviter.bare_str()).from()) {
+            let Some(inviter) = self.inviter(account.id, &room.jid).await? else {
+                continue;
+            };
+            // An operator's invitation names the room itself.
+            let is_operator = inviter.as_str() == room.jid && !room.is_added_by_user;
+            if is_operator || contacts.state(inviter.bare_str()).from() {
                 return Ok(true);
             }
         }

@@ -88,6 +88,11 @@ export class Group {
         return Boolean(this.#facts.details?.isAddedByOperator);
     }
 
+    /** Whether this session is in the group. */
+    get isJoined() {
+        return Boolean(this.#joined);
+    }
+
     get isInviterTrusted() {
         return Boolean(this.#facts.isInviterTrusted);
     }
@@ -135,11 +140,12 @@ export class Group {
 
     /** Joins or leaves if the membership changes. @param {Facts} changes */
     learn(changes) {
-        const { membership, wantsJoin, isListed, isAddedByUser } = this;
+        const { membership, wantsJoin, isListed, isAddedByUser, isAddedByOperator } = this;
         this.#facts = { ...this.#facts, ...changes };
         if (this.wantsJoin !== wantsJoin) this.update();
-        if (this.membership !== membership || this.isAddedByUser !== isAddedByUser)
-            this.#groups.changed.emit(this.address);
+        const hasNewOrigin =
+            this.isAddedByUser !== isAddedByUser || this.isAddedByOperator !== isAddedByOperator;
+        if (this.membership !== membership || hasNewOrigin) this.#groups.changed.emit(this.address);
         if (this.isListed && !isListed) this.#groups.listed.emit(this.address);
     }
 

@@ -29,13 +29,17 @@ export function followInviters({ session, groups, contacts }) {
         contacts.blocked.get().some((one) => one === address || one === domainOf(address));
 
     /**
-     * An invitation by a command or the API names the group itself. So does a missing one, unless the room knows better.
+     * An invitation by a command or the API names the group itself. Without one, only the room's record shows an operator.
      * @param {Group} group
      */
     function isTrusted(group) {
-        const inviter = inviterOf(group, invitations.get(group));
+        const invitation = invitations.get(group);
+        const inviter = inviterOf(group, invitation);
         if (isBlocked(inviter)) return false;
-        if (inviter === group.address) return !group.isAddedByUser;
+        if (inviter === group.address) {
+            const isInvited = Boolean(invitation && !invitation.isDirect);
+            return group.isAddedByOperator || (isInvited && !group.isAddedByUser);
+        }
         return inviter === session.account || contacts.seesPresence(inviter);
     }
 
@@ -49,8 +53,11 @@ export function followInviters({ session, groups, contacts }) {
         group.learn({ isInviterTrusted: isTrusted(group) });
 
         // If another device has received the invitation, the user needs it here too.
-        if (archived && !stored && group.membership === 'invited' && !isBlocked(archived.from))
-            await groups.addInvitation(archived);
+        const missing = archived ?? questionFor(group);
+        if (!missing || stored || group.membership !== 'invited' || isBlocked(missing.from)) return;
+        await groups.addInvitation(missing);
+        // A bookmark that has arrived meanwhile has found no invitation to remove.
+        if (group.bookmark) await groups.removeInvitation(group.address);
     }
 
     const job = new Job(session, async (connection) => {
@@ -78,6 +85,17 @@ export function followInviters({ session, groups, contacts }) {
 function inviterOf(group, invitation) {
     if (!invitation || (invitation.isDirect && group.isListed)) return group.address;
     return invitation.from;
+}
+
+/**
+ * Asks the user about a membership of unknown origin, such as an imported one. Like a direct invitation, this proves nothing. A
+ * group that this session has joined is one that it is creating.
+ * @param {Group} group
+ * @returns {Invitation | undefined}
+ */
+function questionFor(group) {
+    if (!group.isListed || group.isAddedByUser || group.isJoined) return undefined;
+    return { group: group.address, from: group.address, isDirect: true };
 }
 
 /** The newest invitation that the group itself has sent to the account. @param {Connection} connection @param {string} group */
