@@ -4,6 +4,7 @@ mod cluster;
 mod erase;
 mod isolation;
 mod limits;
+mod strangers;
 mod together;
 
 use anyhow::{Context, Result, bail, ensure};

@@ -11,7 +11,7 @@ use eider_storage::RoomAffiliation;
 pub enum AddedBy {
     /// A command, the API, a shared group, or an invitation link that the member has used.
     Operator,
-    /// A request from a user's client.
+    /// A request from a user's client, or from an administrator of other hosts than the member's.
     User,
 }
 

@@ -11,7 +11,7 @@ use eider_core::push::{Mentions, RoomPushContext, Wake};
 use eider_core::sessions::Sessions;
 use eider_storage::{Error, Timestamp};
 use eider_xep::request_kind;
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::privacy::Traffic;
@@ -22,7 +22,7 @@ use crate::change::RankChanges;
 use crate::contact_policies::excludes;
 use crate::occupant::Occupant;
 use crate::room::{Incoming, Room};
-use crate::service::Shared;
+use crate::service::{Rooms, Shared};
 use crate::{nick, refuse};
 
 const LOADS_AT_ONCE: usize = 16;
@@ -192,6 +192,25 @@ pub(crate) fn wake(
         }
     }
     Wake::for_room(account, message, &context, at)
+}
+
+impl Rooms {
+    /// Whether the two users' block lists, privacy lists and contact policies let one of them invite the other.
+    ///
+    /// # Errors
+    /// If an account cannot be read.
+    pub async fn may_invite(&self, inviter: &BareJid, invitee: &BareJid) -> Result<bool, Error> {
+        let parties = Parties {
+            sender: Party::named(inviter.to_jid()),
+            recipient: Party::named(invitee.to_jid()),
+        };
+        match self.0.is_accepted(&parties, Traffic::Message).await {
+            Err(error) if error.kind == ErrorType::Wait => {
+                Err(Error::Unavailable(error.to_string()))
+            }
+            result => Ok(result.unwrap_or(false)),
+        }
+    }
 }
 
 impl Shared {

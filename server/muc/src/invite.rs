@@ -18,7 +18,7 @@ use crate::room::{Effect, Effects, Incoming, Notification, Room};
 use crate::{nick, refuse};
 
 /// Stands for the nickname of an inviter who is not an occupant.
-const ANONYMOUS: &str = "(anonymous)";
+pub(crate) const ANONYMOUS: &str = "(anonymous)";
 
 impl RoomConfig {
     /// The lowest affiliation that may invite.

@@ -107,8 +107,20 @@ fn apply_change(
     known.end_lapsed(&config, &mut affiliations);
     known.add_subscriptions(&config, &change.subscriptions, &mut affiliations)?;
     known.set_mutes(&change.mutes, &mut affiliations)?;
-    known.record_new_members(&mut affiliations, AddedBy::Operator);
+    record_origins(known, change, &mut affiliations);
     Ok((config, affiliations))
+}
+
+/// Records who has begun the new memberships among `rows`.
+fn record_origins(known: &Affiliations, change: &RoomChange, rows: &mut [RoomAffiliation]) {
+    for row in rows {
+        let origin = if change.invited.contains(&row.jid) {
+            AddedBy::User
+        } else {
+            AddedBy::Operator
+        };
+        known.record_new_members(std::slice::from_mut(row), origin);
+    }
 }
 
 /// Computes the settings and the affiliations of a stored room after a change.

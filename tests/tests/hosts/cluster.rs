@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server};
 use serde_json::json;
 
-use super::{eider, eider_json, gets, isolation, log_in, refuses};
+use super::{eider, eider_json, gets, isolation, log_in, refuses, strangers};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_host_reaches_every_member_even_one_that_was_down() -> Result<()> {
@@ -66,6 +66,7 @@ async fn a_host_reaches_every_member_even_one_that_was_down() -> Result<()> {
         .find(|(home, _)| *home != berts_home[0])
         .context("another home")?;
     isolation::check([members[down], members[keeper]], [apart, "bert@localhost"]).await?;
+    strangers::check_invitations(&members, [apart, "bert@localhost"]).await?;
 
     let erased = eider_json(members[down], "host remove shop.test --erase").await?;
     ensure!(erased["pending_members"] == json!([]), "{erased}");

@@ -1,5 +1,6 @@
 //! The traits through which extensions and rooms take part in presence.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eider_storage::{AccountId, RoomGone, Timestamp};
@@ -61,6 +62,14 @@ impl From<RoomOrder> for Order {
         match order {
             RoomOrder::Admit(account) => Order::Admit(account),
             RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
+            RoomOrder::Set(change) if !change.invited.is_empty() => Order::Invite {
+                fields: change.fields,
+                affiliations: change.affiliations,
+                subscriptions: change.subscriptions,
+                mutes: change.mutes,
+                data: change.data,
+                invited: change.invited,
+            },
             RoomOrder::Set(change) if change.data.is_some() => Order::Data {
                 fields: change.fields,
                 affiliations: change.affiliations,
@@ -113,7 +122,7 @@ impl From<Order> for RoomOrder {
                 affiliations,
                 subscriptions,
                 mutes,
-                data: None,
+                ..RoomChange::default()
             }),
             Order::Data {
                 fields,
@@ -127,6 +136,22 @@ impl From<Order> for RoomOrder {
                 subscriptions,
                 mutes,
                 data: Some(data),
+                ..RoomChange::default()
+            }),
+            Order::Invite {
+                fields,
+                affiliations,
+                subscriptions,
+                mutes,
+                data,
+                invited,
+            } => RoomOrder::Set(RoomChange {
+                fields,
+                affiliations,
+                subscriptions,
+                mutes,
+                data,
+                invited,
             }),
         }
     }
@@ -145,6 +170,8 @@ pub struct RoomChange {
     pub mutes: Vec<(String, bool)>,
     /// The JSON that replaces the room's. An empty text removes it.
     pub data: Option<String>,
+    /// The accounts in `affiliations` whose host the caller does not administer. To them, the caller is an ordinary user.
+    pub invited: BTreeSet<String>,
 }
 
 /// A room that a user may include in an invitation link.

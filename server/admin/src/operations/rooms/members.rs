@@ -5,16 +5,17 @@
 
 use std::collections::HashMap;
 
+use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
 use eider_storage::{MembershipFilter, RoomAffiliation};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::join_all;
 
 use super::{RoomInfo, RoomList, host_of, info};
-use crate::acting;
 use crate::operations::Context;
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
+use crate::{acting, grant};
 
 const INVITATIONS_AT_ONCE: usize = 64;
 const ROOMS_PER_QUERY: u32 = 500;
@@ -23,8 +24,100 @@ fn is_membership(affiliation: &str) -> bool {
     matches!(affiliation, "owner" | "admin" | "member")
 }
 
-/// Checks a change, and adds its subscriptions. Returns the accounts that become members. Only accounts of the room's host are
-/// considered, because the caller may have no rights on other hosts.
+/// Treats the new members whose host the caller does not administer as if a user had invited them, and returns them. This needs
+/// the real caller, so the operation must not be forwarded to another member.
+async fn invite_outsiders(
+    context: &Context,
+    known: &HashMap<&str, &RoomAffiliation>,
+    change: &mut RoomChange,
+) -> Result<Vec<BareJid>, Failure> {
+    let is_outsider = |account: &BareJid| {
+        account.localpart().is_some()
+            && context.config.host(account.domain()).is_some()
+            && !context.caller.hosts.allows(account.domain())
+            && !known
+                .get(account.as_str())
+                .is_some_and(|row| row.is_member())
+    };
+    let members = change
+        .affiliations
+        .iter()
+        .filter(|(_, to)| is_membership(to));
+    let mut outsiders: Vec<BareJid> = members
+        .filter_map(|(jid, _)| BareJid::parse(jid).ok())
+        .filter(is_outsider)
+        .collect();
+    outsiders.sort_by(|one, other| one.as_str().cmp(other.as_str()));
+    outsiders.dedup();
+    if outsiders.is_empty() {
+        return Ok(outsiders);
+    }
+
+    let inviters = inviters(context, known, change);
+    for outsider in &outsiders {
+        // Somebody who has registered or subscribed has asked for it.
+        let has_asked = known
+            .get(outsider.as_str())
+            .is_some_and(|row| row.nick.is_some());
+        if !has_asked {
+            check_invitation(context, &inviters, outsider).await?;
+        }
+    }
+
+    // A room on a member of the previous release would not understand the order.
+    let peers = &context.live()?.accounts.sessions.peers;
+    if !peers.all_support(FeatureLevel::V0_7) {
+        return Ok(Vec::new());
+    }
+    change.invited = outsiders.iter().map(BareJid::to_string).collect();
+    Ok(outsiders)
+}
+
+/// The users on whose behalf the caller adds members: its own account, or else the room's owners on its hosts.
+fn inviters(
+    context: &Context,
+    known: &HashMap<&str, &RoomAffiliation>,
+    change: &RoomChange,
+) -> Vec<BareJid> {
+    if let Some(account) = grant::own_account(&context.caller) {
+        return vec![account];
+    }
+    let stored = known.values().map(|row| (&row.jid, &row.affiliation));
+    let changed = change.affiliations.iter().map(|(jid, to)| (jid, to));
+    let mut owners = Vec::new();
+    for (jid, affiliation) in stored.chain(changed) {
+        if affiliation == "owner"
+            && let Ok(owner) = BareJid::parse(jid)
+            && context.caller.hosts.allows(owner.domain())
+        {
+            owners.push(owner);
+        }
+    }
+    owners
+}
+
+/// Refuses an account that none of the `inviters` could invite, because members get mention and push notifications.
+async fn check_invitation(
+    context: &Context,
+    inviters: &[BareJid],
+    account: &BareJid,
+) -> Result<(), Failure> {
+    if inviters.is_empty() {
+        return Ok(());
+    }
+    let rooms = &context.live()?.rooms;
+    for inviter in inviters {
+        if rooms.may_invite(inviter, account).await? {
+            return Ok(());
+        }
+    }
+    let what = format!("you cannot add {account} to this room");
+    Err(Failure::new(FailureKind::Forbidden, what)
+        .hint("ask an administrator of that account's host"))
+}
+
+/// Checks a change, and adds its subscriptions. Returns the new members to invite: those of the room's host, and those of hosts
+/// that the caller does not administer. Only the former can be subscribed.
 ///
 /// `known` has the room's affiliations before the change. If `subscribe` is true, each member that the change names is
 /// subscribed, under its stored nickname or else its user name. If it is false, their subscriptions end. `None` leaves them as
@@ -44,7 +137,7 @@ pub(super) async fn prepare(
     }
     let known: HashMap<&str, &RoomAffiliation> =
         known.iter().map(|one| (one.jid.as_str(), one)).collect();
-    let mut added = Vec::new();
+    let mut added = invite_outsiders(context, &known, change).await?;
     for (jid, affiliation) in &change.affiliations {
         let Ok(account) = BareJid::parse(jid) else {
             continue;
@@ -77,7 +170,8 @@ pub(super) async fn prepare(
 }
 
 /// Invites the new members of a members-only room (XEP-0045 §9.5), who could not find it otherwise. Its `creator` is
-/// invited in her own name, so that her clients find the room but her phone is not woken.
+/// invited in her own name, so that her clients find the room but her phone is not woken. Clients trust an invitation
+/// in the room's name, so an account that the caller does not administer gets an anonymous one.
 pub(super) async fn invite(
     context: &Context,
     room: &BareJid,
@@ -96,7 +190,13 @@ pub(super) async fn invite(
         let mut invitations = Vec::new();
         for member in chunk {
             let is_creator = creator == Some(member.as_str());
-            let inviter = if is_creator { member } else { room };
+            let inviter = if is_creator {
+                Some(member)
+            } else if context.caller.hosts.allows(member.domain()) {
+                Some(room)
+            } else {
+                None
+            };
             invitations.push(live.rooms.invite_member(room, member, inviter));
         }
         join_all(invitations).await;
