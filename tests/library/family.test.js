@@ -260,6 +260,29 @@ describe("a family", { concurrency: 4 }, () => {
     assert.equal((await carla.say(group, "muted")).error.code, "forbidden");
   });
 
+  test("a new member reads from when she was added, and a visitor from when the group was opened", async (t) => {
+    const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+    const { groups } = anna.chat;
+    const group = await groups.create({ name: "Parents" });
+    const readBy = ({ address }) => archivedTexts(server, address, group);
+    await anna.say(group, "first");
+    await groups.invite(group, bert.address);
+    await anna.say(group, "second");
+    assert.equal(await groups.isHistoryHidden(group), true);
+    assert.deepEqual(await readBy(bert), ["second"]);
+
+    await groups.setPublic(group, true);
+    await anna.say(group, "third");
+    await carla.chat.groups.join(group);
+    await carla.sees(group, "third");
+    assert.deepEqual(shown(carla, group), ["third"]);
+    assert.deepEqual(await readBy(bert), ["second", "third"]);
+
+    await groups.setHistoryHidden(group, false);
+    assert.equal(await groups.isHistoryHidden(group), false);
+    await equals(() => shown(bert, group), ["first", "second", "third"]);
+  });
+
   test("an owner hands a group over or deletes it, but does not abandon it", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     const group = await anna.chat.groups.create({ name: "Football" });

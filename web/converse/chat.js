@@ -85,7 +85,15 @@ converse.plugins.add('same-resource', {
 
 // Converse would accept the server's defaults, which make a new room public and temporary. This runs only if the user has just
 // created the room, and while it is still locked. OMEMO needs the members' addresses.
-const NEW_GROUP = { membersonly: true, persistentroom: true, publicroom: false, whois: 'anyone' };
+const NEW_GROUP = {
+    membersonly: true,
+    persistentroom: true,
+    publicroom: false,
+    whois: 'anyone',
+    // Converse removes `muc#roomconfig_` from the middle of a field's name too.
+    'x-hidehistory': true,
+    'x-openhistory': true,
+};
 converse.plugins.add('private-groups', {
     dependencies: ['converse-muc'],
     overrides: {

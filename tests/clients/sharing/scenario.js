@@ -313,7 +313,11 @@ await step(
     await juliet.fill("Your name in this group", "Juliet");
     await juliet.press("Join");
     await juliet.sees("[role=alert]");
-    await romeo.press("Chat options", "Group info", "Make group public", "Make group public");
+    await romeo.press("Chat options", "Group info");
+    for (const action of ["Show history to new members", "Hide history from new members"])
+      await romeo.press(action, action);
+    await romeo.control("Show history to new members");
+    await romeo.press("Make group public", "Make group public");
     await romeo.sees("h3", "Anybody with the address can join");
     await juliet.press("Join");
 

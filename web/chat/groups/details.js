@@ -23,7 +23,7 @@ import { confirmAction, showDialog } from '../ui/dialog.js';
 import { MenuButton, showMenu } from '../ui/menu.js';
 import { copyText } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
-import { AccessRow } from './access.js';
+import { AccessRow, HistoryRow } from './access.js';
 import { showAddMembers } from './forms.js';
 import { confirmDeleteGroup, confirmLeave } from './leaving.js';
 
@@ -160,6 +160,7 @@ function Details({ group }) {
             <div class="section">
                 <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>
                 ${mayEdit && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
+                ${mayEdit && isLocal(group) && html`<${HistoryRow} group=${group} />`}
                 <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
                 <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
                 ${

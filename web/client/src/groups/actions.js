@@ -19,18 +19,25 @@ import { rightsIn, rightsOver } from './rights.js';
 /** The server stores one after the other, so the last of a long list could time out, and hold up the user's messages. */
 const INVITATIONS_AT_ONCE = 20;
 
+/** With `openhistory`, people who join a public group read what was written since it became public. */
+const HIDDEN_HISTORY = { hidehistory: '1', openhistory: '1' };
+
 const PRIVATE_GROUP = {
     persistentroom: '1',
     membersonly: '1',
     publicroom: '0',
     whois: 'anyone',
     announcemembers: '1',
+    ...HIDDEN_HISTORY,
 };
+
+/** The settings that XEP-0045 does not define, whose fields have a prefix. */
+const OWN_SETTINGS = ['announcemembers', 'hidehistory', 'openhistory'];
 
 /** @param {Record<string, string>} settings */
 function configuration(settings) {
     const fieldFor = (/** @type {string} */ name) =>
-        `${name === 'announcemembers' ? 'x-' : ''}muc#roomconfig_${name}`;
+        `${OWN_SETTINGS.includes(name) ? 'x-' : ''}muc#roomconfig_${name}`;
     const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
     return xml(
         'query',
@@ -206,6 +213,21 @@ export class GroupActions {
         await this.#session.request(
             'set',
             configuration({ membersonly: isPublic ? '0' : '1' }),
+            normalise(address),
+        );
+    }
+
+    /** @param {string} address */
+    async isHistoryHidden(address) {
+        const connection = await this.#session.connected();
+        return (await describe(connection, normalise(address))).hidesHistory;
+    }
+
+    /** @param {string} address @param {boolean} isHidden */
+    async setHistoryHidden(address, isHidden) {
+        await this.#session.request(
+            'set',
+            configuration(isHidden ? HIDDEN_HISTORY : { hidehistory: '0' }),
             normalise(address),
         );
     }

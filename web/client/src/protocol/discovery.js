@@ -71,6 +71,7 @@ export async function describe(connection, address) {
         kinds: identities.map(({ attrs }) => `${attrs.category}/${attrs.type}`),
         features: info?.getChildren('feature').map(({ attrs }) => attrs.var) ?? [],
         membersMayInvite: isTrue(fieldOf(info, 'muc#roomconfig_allowinvites') ?? undefined),
+        hidesHistory: isTrue(fieldOf(info, 'x-muc#roomconfig_hidehistory') ?? undefined),
         fileBytesMax: Number(fieldOf(info, 'max-file-size')) || undefined,
     };
 }
