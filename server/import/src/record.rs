@@ -285,6 +285,9 @@ pub struct Upload {
     pub purpose: Option<String>,
     /// When an ephemeral file expires.
     pub expires_at: Option<i64>,
+    /// The name of the removed account that has sent it. Such a record belongs to the host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_owner: Option<String>,
 }
 
 /// The kinds of records, in the order in which they are stored. Each is a row of the import report.

@@ -321,8 +321,10 @@ impl Sink for Staging {
         if !self.is_wanted(&host, owner.is_room) {
             return self.warn(place, &format!("{host} is left out because of --host"));
         }
-        // Groups belong to the host, whose `name` is empty. Everything else needs an account or a room.
-        if owner.name.is_empty() != (kind == Kind::Group) {
+        // Groups and the files of removed accounts belong to the host, whose `name` is empty. Everything else needs an account or
+        // a room.
+        let is_kept = matches!(&record, Record::Upload(upload) if upload.former_owner.is_some());
+        if owner.name.is_empty() != (kind == Kind::Group || is_kept) {
             return self.skip(place, &host, kind, "it names no account or room");
         }
         // The members go to their own table, where those of several records for one group are merged.

@@ -237,6 +237,10 @@ impl<'a> Reader<'a> {
                 (ns::PIE, "user") => reader.user(document, &child, host),
                 (ns::EIDER_EXPORT, "room") => reader.room(document, &child, host),
                 (ns::EIDER_EXPORT, "group") => reader.group(document, child, host),
+                (ns::EIDER_EXPORT, "upload") => {
+                    let upload = reader.upload(document, &child);
+                    reader.emit(document, &Owner::host(host), Kind::Upload, upload)
+                }
                 // The pubsub service is not imported, which is reported only if it has content.
                 (ns::EIDER_EXPORT, "pubsub-service") => match document.child()? {
                     Some(_) => reader.skip_unknown(document, host, &child),

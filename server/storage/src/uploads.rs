@@ -4,7 +4,7 @@
 //! account which exceeds its quota has its oldest message and ephemeral files deleted in this way: they are *evicted*.
 //!
 //! A trigger makes an account's files expire with it, unless they are *kept*: their `former_owner` has its address. Account ids are
-//! never reused, so a kept file belongs to no account. Only an erasure finds it by that address.
+//! never reused, so a kept file belongs to no account.
 
 use async_trait::async_trait;
 
@@ -147,6 +147,51 @@ pub trait Uploads: Sql {
         let query = statement!(sql, after, limit);
         let rows = self.select_as(Workload::Slow, query).await?;
         rows.all(|row| row.get(0))
+    }
+
+    /// The bare JID under which a file is kept.
+    async fn upload_former_owner(&self, id: &str) -> Result<Option<String>, Error> {
+        let sql = "SELECT former_owner FROM upload WHERE id = $1 AND former_owner IS NOT NULL";
+        let rows = self.select(statement!(sql, id)).await?;
+        rows.first(|row| row.get(0))
+    }
+
+    /// The ids and former owners of a host's kept files that can be downloaded at `now`, in the order of their ids after `after`,
+    /// at most `limit`. An account whose removal has failed still has its files, so they are left out.
+    async fn upload_kept(
+        &self,
+        host: &str,
+        after: &str,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<(String, String)>, Error> {
+        let sql = "SELECT id, former_owner FROM upload
+                   WHERE former_owner IS NOT NULL AND host = $1 AND id > $2 AND stored_at IS NOT NULL AND expires_at > $3
+                   AND NOT EXISTS (SELECT 1 FROM account a WHERE a.id = upload.account) ORDER BY id LIMIT $4";
+        let query = statement!(sql, host, after, now, limit);
+        let rows = self.select_as(Workload::FullScan, query).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
+    /// Records an imported file that another server has kept, unless its id exists.
+    async fn upload_add_kept(&self, upload: &Upload, former_owner: &str) -> Result<(), Error> {
+        let sql = "INSERT INTO upload
+                   (id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at, former_owner)
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $8, $9, $10) ON CONFLICT DO NOTHING";
+        let query = statement!(
+            sql,
+            upload.id.as_str(),
+            upload.account,
+            upload.host.as_str(),
+            upload.name.as_str(),
+            upload.content_type.as_deref(),
+            upload.size.cast_signed(),
+            upload.purpose as i64,
+            upload.made_at,
+            upload.expires_at,
+            former_owner,
+        );
+        self.execute(query).await.map(drop)
     }
 
     /// Makes the kept files of this bare JID expire that were created by `until`.

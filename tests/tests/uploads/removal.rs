@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use eider_tests::scripts::client::Client;
 
-use super::bench::{Bench, Browser, FileLocation, TIMEOUT, log_in, slot};
+use super::bench::{Bench, Browser, FileLocation, TIMEOUT, log_in, place, slot};
 use crate::commands::{pages, run};
 
 const REMOVE: &str = "user remove anna@localhost";
@@ -42,6 +42,56 @@ async fn sent_files_stay_until_an_erasure() -> Result<()> {
 
     run(server, "user erase anna@localhost", "").await?;
     ensure!(browser.get(&sent, "").await?.status == 404);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_moderator_deletes_the_kept_file_of_a_message() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
+    let (server, room) = (&bench.server, "team@conference.localhost");
+    let spam = upload(&browser, &mut anna).await?;
+    let other = upload(&browser, &mut anna).await?;
+    server.add_accounts(&["bert".to_owned()], "pencil").await?;
+    let create = format!("room create {room} --owner bert@localhost --member anna@localhost");
+    run(server, &create, "").await?;
+    let stanzas = format!(
+        "<presence to='{room}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
+         <message type='groupchat' id='m' to='{room}'><body>{spam}</body></message>"
+    );
+    anna.send(stanzas.as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("m")).await?;
+
+    run(server, REMOVE, "").await?;
+    run(server, "room retract anna@localhost", "").await?;
+    bench.until_files(1).await?;
+    ensure!(browser.get(&other, "").await?.status == 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn kept_files_survive_an_export_and_import() -> Result<()> {
+    let (old, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
+    let sent = upload(&browser, &mut anna).await?;
+    run(&old.server, REMOVE, "").await?;
+    let export = old.server.directory.join("export").display().to_string();
+    run(&old.server, &format!("export {export}"), "").await?;
+
+    // This server has another anna.
+    let (new, browser, mut next) = Bench::start(FileLocation::Folder, "").await?;
+    let own = upload(&browser, &mut next).await?;
+    let moved = own.replace(place(&own)?.1, place(&sent)?.1);
+    let import = format!("import {export}");
+    for _ in 0..2 {
+        run(&new.server, &import, "").await?;
+    }
+    ensure!(browser.get(&moved, "").await?.body == b"abc");
+    ensure!(pages(&new.server, "upload list anna@localhost", "id", "id")?.len() == 1);
+
+    run(&new.server, "user erase anna@localhost", "").await?;
+    ensure!(browser.get(&moved, "").await?.status == 404);
+    let refusal = run(&new.server, &import, "").await.err();
+    ensure!(refusal.is_some(), "the import has not reported the file");
+    ensure!(browser.get(&moved, "").await?.status == 404);
     Ok(())
 }
 

@@ -124,7 +124,7 @@ impl Sender<'_> {
 
     async fn send_owner(&self, staged: &Staged) -> Result<(), Failure> {
         let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
-        // An owner without a name stands for the host, which has only shared groups.
+        // An owner without a name stands for the host, which has only shared groups and the files of removed accounts.
         if staged.owner.name.is_empty() || self.send_batches(staged, &keep).await? {
             if staged.owner.is_room {
                 self.rooms.borrow_mut().insert(address(&staged.owner));
@@ -320,8 +320,9 @@ impl Sender<'_> {
     }
 
     async fn send_file(&self, owner: &Owner, upload: Upload) -> Result<ImportOutcome, Failure> {
+        let name = upload.former_owner.as_ref().unwrap_or(&owner.name);
         let mut request = ImportFile {
-            owner: address(owner),
+            owner: format!("{name}@{}", owner.host),
             upload,
         };
         match self.ask(&request).await {

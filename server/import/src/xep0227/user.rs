@@ -135,7 +135,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn upload(&self, document: &Document, tag: &Element) -> Result<Record, String> {
+    pub(super) fn upload(&self, document: &Document, tag: &Element) -> Result<Record, String> {
         let file = tag
             .attr("file")
             .ok_or("the export has only a link to the file")?;
@@ -152,6 +152,7 @@ impl Reader<'_> {
             file,
             purpose: optional(tag, "purpose"),
             expires_at: time(tag.attr("expires")),
+            former_owner: optional(tag, "former-owner"),
         }))
     }
 }

@@ -90,6 +90,7 @@ impl Export {
                 self.user_file(out, account, copier).await?;
             }
         }
+        self.kept_uploads(out, &host.name, copier).await?;
         self.rooms(out, &host.rooms_domain(), &copier.root).await?;
         self.groups(out, &host.name).await?;
         let service = host.pubsub_domain();

@@ -1,4 +1,4 @@
-//! An account's uploaded files (XEP-0363), which XEP-0227 leaves to extensions.
+//! Uploaded files (XEP-0363), which XEP-0227 leaves to extensions.
 
 use std::path::PathBuf;
 
@@ -80,18 +80,9 @@ impl Export {
                 .upload_list(account.id, after.as_deref(), now, PAGE_ROWS)
                 .await?;
             for upload in &page {
-                let copy = match files {
-                    Some(files) => files.copy(upload).await?,
-                    None => None,
-                };
-                if let (Some(files), None) = (files, &copy) {
-                    let (name, host) = (&account.localpart, &account.host);
-                    let reason = files.reason();
-                    self.skip(format!("cannot copy a file of {name}@{host}: {reason}"));
-                    continue;
+                if let Some(element) = self.file(upload, &account.localpart, files).await? {
+                    out.element(&element, ns::PIE);
                 }
-                out.element(&self.upload(upload).with_attr_opt("file", copy), ns::PIE);
-                self.done.uploads += 1;
             }
             out.drain().await?;
             after = page.last().map(|last| last.id.clone());
@@ -99,6 +90,53 @@ impl Export {
                 return Ok(());
             }
         }
+    }
+
+    /// Describes and copies the files that have stayed with the messages of a host's removed accounts.
+    pub(super) async fn kept_uploads(
+        &mut self,
+        out: &mut Output,
+        host: &str,
+        files: &Copier,
+    ) -> Result<(), Error> {
+        let (now, mut after) = (clock::timestamp(), String::new());
+        loop {
+            let page = self.storage.upload_kept(host, &after, now, PAGE_ROWS);
+            let page = page.await?;
+            let Some((last, _)) = page.last() else {
+                return Ok(());
+            };
+            after.clone_from(last);
+            for (id, owner) in &page {
+                let name = owner.split('@').next().unwrap_or_default();
+                if let Some(upload) = self.storage.upload_get(id).await?
+                    && let Some(element) = self.file(&upload, name, Some(files)).await?
+                {
+                    out.element(&element.with_attr("former-owner", name), ns::PIE);
+                }
+            }
+            out.drain().await?;
+        }
+    }
+
+    /// Copies a file of the account `name` if there is a copier, and returns its element. `None` if it cannot be copied.
+    async fn file(
+        &mut self,
+        upload: &Upload,
+        name: &str,
+        files: Option<&Copier>,
+    ) -> Result<Option<Element>, Error> {
+        let copy = match files {
+            Some(files) => files.copy(upload).await?,
+            None => None,
+        };
+        if let (Some(files), None) = (files, &copy) {
+            let (host, reason) = (&upload.host, files.reason());
+            self.skip(format!("cannot copy a file of {name}@{host}: {reason}"));
+            return Ok(None);
+        }
+        self.done.uploads += 1;
+        Ok(Some(self.upload(upload).with_attr_opt("file", copy)))
     }
 
     fn upload(&self, upload: &Upload) -> Element {

@@ -13,6 +13,7 @@ use eider_xmpp::payload::upload::Purpose;
 use tokio::io::AsyncReadExt as _;
 
 use super::{Problem, convert, failure, owner};
+use crate::erasure::erased_at;
 use crate::operations::Context;
 use crate::operations::import::{ImportFile, ImportOutcome};
 use crate::protocol::{Failure, FailureKind};
@@ -52,9 +53,12 @@ async fn build_row(
 ) -> Result<Upload, Problem> {
     // `false`: the owner must be an account, not a room.
     let (jid, host) = owner::locate(&context.config, owner, false)?;
-    let account = context
-        .storage()
-        .account_id(jid.domain(), jid.localpart().unwrap_or_default());
+    let (storage, name) = (context.storage(), jid.localpart().unwrap_or_default());
+    let account = match given.former_owner {
+        // Whoever has the name now is somebody else.
+        Some(_) => Some(NO_OWNER),
+        None => storage.account_id(jid.domain(), name).await?,
+    };
     let made_at = convert::time(Some(given.at));
     // The same purpose in two types: `asked` decides the expiry time, and `purpose` is stored.
     let (asked, purpose) = match given.purpose.as_deref() {
@@ -79,9 +83,7 @@ async fn build_row(
     };
     Ok(Upload {
         id: store::imported_id(&given.url_path),
-        account: account
-            .await?
-            .ok_or_else(|| format!("{jid} does not exist"))?,
+        account: account.ok_or_else(|| format!("{jid} does not exist"))?,
         host: host.name.clone(),
         name: file_name(convert::check_xml_text(&given.name)?),
         content_type: given.content_type.clone().filter(is_type),
@@ -105,9 +107,11 @@ fn mark(account: AccountId, id: &str) -> ImportMark {
 /// Writes the database row of a file that has been copied into the store, in the two steps of a normal upload: reserve, then
 /// confirm. An interrupted import may have done either already. The import mark follows, under pass 0 because it belongs to no
 /// pass.
-async fn record(context: &Context, upload: &Upload) -> Result<(), Error> {
+async fn record(context: &Context, upload: &Upload, owner: &str) -> Result<(), Error> {
     let storage = context.storage();
-    if storage.upload_get(&upload.id).await?.is_none() {
+    if upload.account == NO_OWNER {
+        storage.upload_add_kept(upload, owner).await?;
+    } else if storage.upload_get(&upload.id).await?.is_none() {
         storage.upload_reserve(upload, UNLIMITED).await?;
     }
     storage
@@ -141,6 +145,11 @@ pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcom
         Err(Problem::Storage(error)) => return Err(failure(error)),
         Err(Problem::Skip(reason)) => return Ok(outcome.skipping(reason)),
     };
+    if upload.account == NO_OWNER
+        && erased_at(storage, &request.owner).await? >= Some(upload.made_at)
+    {
+        return Ok(outcome.skipping("its owner was erased on Eider".to_owned()));
+    }
     let file_mark = mark(upload.account, &upload.id);
     if storage
         .import_marks(NO_OWNER, std::slice::from_ref(&file_mark.key))
@@ -185,7 +194,8 @@ pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcom
     let store = store.map_err(|error| failed(error.to_string()))?;
     let copied = copy(store, &upload.id, path, upload.size).await;
     copied.map_err(|error| failed(error.to_string()))?;
-    record(context, &upload).await.map_err(failure)?;
+    let recorded = record(context, &upload, &request.owner).await;
+    recorded.map_err(failure)?;
     // An outcome lists records by their index, and the file is this request's only record.
     outcome.stored.push(0);
     Ok(outcome)

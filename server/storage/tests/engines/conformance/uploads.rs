@@ -229,11 +229,26 @@ pub async fn kept_files_outlast_their_account(bench: &mut Bench) {
     let rest = s.upload_former_owners(&owners[0], 9).await.unwrap();
     assert_eq!(rest, ["bob@example.org"]);
 
+    let imported = file(eider_storage::NO_OWNER, "b2", 1, 0);
+    for _ in 0..2 {
+        s.upload_add_kept(&imported, &rest[0]).await.unwrap();
+    }
+    let stored = s.upload_store("b2", None, 9, at_second(0)).await;
+    assert!(!stored.unwrap());
+    let kept = s.upload_kept("example.org", "a2", at_second(9), 9).await;
+    let of_bob = |id: &str| (id.to_owned(), rest[0].clone());
+    assert_eq!(kept.unwrap(), [of_bob("b"), of_bob("b2")]);
+    assert_eq!(
+        s.upload_former_owner("b").await.unwrap().as_ref(),
+        rest.first()
+    );
+    assert_eq!(s.upload_former_owner("c").await.unwrap(), None);
+
     let end = s.upload_end_kept("alice@example.org", at_second(1), Cause::Request);
     end.await.unwrap();
     assert_eq!(ended().await, ["a1", "c", "profile"]);
 
-    for (host, count) in [("other.example", 3), ("example.org", 5)] {
+    for (host, count) in [("other.example", 3), ("example.org", 6)] {
         while s.host_erase_step(host, 1, Cause::Request).await.unwrap() > 0 {}
         assert_eq!(ended().await.len(), count);
     }
