@@ -66,7 +66,7 @@ function enter(chat, isTrusted) {
     });
 }
 
-/** The library has cleared its store. This removes what the page has kept of a device that was logged out. @param {string} address */
+/** Removes what the page has kept beside the store, which the library has cleared. @param {string} address */
 async function forgetRevoked(address) {
     localStorage.removeItem(ACCOUNT);
     closeChat();

@@ -73,8 +73,7 @@ impl Operation for ClientRevoke {
         .tagged_with("client", "revoke")
         .title("Log out device")
         .success("The device was logged out.")
-        .warning("The device is disconnected, and a browser deletes its messages and encryption keys. If the device is lost, also \
-             change the password.");
+        .warning("A browser deletes its messages and encryption keys. If the device is lost, also change the password.");
     concerns!(account);
     audit!(account, revoke);
 

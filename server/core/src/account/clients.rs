@@ -48,8 +48,8 @@ impl Client {
             && self.software.as_deref() != Some(WEB_CHAT)
     }
 
-    /// Whether the account's password is refused for it after a logout. The client library is exempt, because it saves no password,
-    /// so one that it sends was typed again.
+    /// Whether the account's password is refused for it after a logout. The client library is exempt, because it saves no
+    /// password, so one that it sends was typed again.
     pub fn is_kept_out(&self) -> bool {
         let resource = self.resource.as_deref().unwrap_or_default();
         self.has_record && self.may_have_password() && !resource.starts_with(LIBRARY_RESOURCE)

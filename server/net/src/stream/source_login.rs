@@ -199,8 +199,8 @@ impl LoginCheck<'_> {
     }
 }
 
-/// Whether the keys in an account's row are those of its password. They are not while its host has a source, nor after that, until
-/// the account gets a new password or is listed in `local_accounts`.
+/// Whether the keys in an account's row are those of its password. They are not while its host has a source, nor after that,
+/// until the account gets a new password or is listed in `local_accounts`.
 pub fn accepts_own_password(host: Option<&Host>, name: &str, status: &AccountStatus) -> bool {
     let is_listed =
         host.is_some_and(|host| host.source.local_accounts.iter().any(|one| one == name));

@@ -26,8 +26,8 @@ export class Login {
     /** A password login that got no answer can still reach the server, and would end the token of a later one. */
     #unanswered = 0;
     /**
-     * Tokens that no longer work. They stay in the store until a login succeeds, because only with them can the device learn later
-     * that it was logged out.
+     * Tokens that no longer work. They stay in the store until a login succeeds, because only with them can the device learn
+     * later that it was logged out.
      * @type {Set<string>}
      */
     #ended = new Set();

@@ -82,7 +82,7 @@ impl SourcedAccounts {
                     Ok(true) => continue,
                     Ok(false) => {}
                     Err(error) => {
-                        tracing::warn!(host = host.name, %error, "cannot retire the passwords from before an account source; will retry");
+                        tracing::warn!(host = host.name, %error, "cannot retire old passwords; will retry");
                     }
                 }
                 hosts.push(host);
