@@ -138,6 +138,7 @@ impl Session {
             }
         };
         sm.new_stream();
+        sm.apply_queued_retractions();
         sm.resumed_at = eider_base::clock::timestamp();
         let resumed = Element::new("resumed", ns::SM)
             .with_attr("previd", previd.as_str())

@@ -8,7 +8,17 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::{carbons, retraction};
 use eider_xmpp::stanza::Stanza;
 
-use super::StreamManagement;
+use super::{Sent, StreamManagement};
+
+/// The most retractions that one resumption applies, because each searches the queue.
+const RETRACTIONS_MAX: usize = 100;
+
+/// A stanza at an index of the queue, and the message that it is or contains.
+struct Queued {
+    place: usize,
+    outer: Stanza,
+    message: Stanza,
+}
 
 /// The message inside a carbon copy, or else the stanza itself. The server removes the carbons that senders have forged.
 fn unwrapped(stanza: &Stanza) -> Stanza {
@@ -39,25 +49,44 @@ impl StreamManagement {
     /// Empties the queued versions of the message that `stanza` retracts, if it is a retraction.
     pub(crate) fn apply_retraction(&mut self, stanza: &Stanza) {
         let request = unwrapped(stanza);
-        if retraction::target(&request).is_none() {
-            return;
+        if retraction::target(&request).is_some() {
+            self.empty_versions(&request, &self.parsed());
         }
+    }
 
-        let mut queued = Vec::new();
-        for (place, sent) in self.queue.iter().enumerate() {
-            if let Ok(outer) = Stanza::parse_stored(sent.bytes.clone()) {
-                queued.push((place, unwrapped(&outer), outer));
-            }
+    /// Applies the retractions in the queue before it is resent. They may have been written to a connection that was already dead,
+    /// or the queue may come from a mirror.
+    pub(crate) fn apply_queued_retractions(&mut self) {
+        let queued = self.parsed();
+        let is_request = |index: &usize| retraction::target(&queued[*index].message).is_some();
+        let requests = (0..queued.len()).filter(is_request);
+        for index in requests.take(RETRACTIONS_MAX) {
+            self.empty_versions(&queued[index].message, &queued[..index]);
         }
-        let messages = queued.iter().map(|(_, message, _)| message);
-        for index in retracted_in_queue(&request, messages) {
-            let (place, message, outer) = &queued[index];
-            let tombstone = emptied(message, request.id().as_deref());
-            let mut sent = self.queue[*place].clone();
+    }
+
+    fn parsed(&self) -> Vec<Queued> {
+        let parse = |(place, sent): (usize, &Sent)| {
+            let outer = Stanza::parse_stored(sent.bytes.clone()).ok()?;
+            Some(Queued {
+                place,
+                message: unwrapped(&outer),
+                outer,
+            })
+        };
+        self.queue.iter().enumerate().filter_map(parse).collect()
+    }
+
+    fn empty_versions(&mut self, request: &Stanza, earlier: &[Queued]) {
+        let messages = earlier.iter().map(|one| &one.message);
+        for index in retracted_in_queue(request, messages) {
+            let version = &earlier[index];
+            let tombstone = emptied(&version.message, request.id().as_deref());
+            let mut sent = self.queue[version.place].clone();
             *self.bytes_of(&sent) -= sent.cost_bytes();
-            sent.bytes = rewrapped(outer, tombstone).into_bytes();
+            sent.bytes = rewrapped(&version.outer, tombstone).into_bytes();
             *self.bytes_of(&sent) += sent.cost_bytes();
-            self.queue[*place] = sent;
+            self.queue[version.place] = sent;
         }
     }
 }
