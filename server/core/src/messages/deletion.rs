@@ -15,6 +15,7 @@ use eider_xmpp::stanza::{Child, Fragment, Stanza};
 use futures_util::future::BoxFuture;
 
 use super::versions::Version;
+use crate::conversations::States;
 
 /// The rows of a deleted chat that one commit replaces. New messages wait for that commit, so it is small.
 const STEP: PageRequest = PageRequest {
@@ -26,6 +27,8 @@ const STEP: PageRequest = PageRequest {
 };
 /// The steps that the request to delete a chat waits for. Maintenance does the rest.
 const REQUEST_STEPS_MAX: u32 = 10;
+/// The most deleted chats that are searched for messages which may have had a file.
+const CHATS_MAX: usize = 1_000;
 
 /// A message without its content, which names the retraction if there is one. It keeps the ids and the delay: duplicate detection
 /// needs the origin-id, and an imported message needs the others.
@@ -146,4 +149,38 @@ pub fn empty_next<'a>(
         };
         storage.deleted_chat_advance(chat).await
     })
+}
+
+/// Whether an account has deleted a chat with messages that are newer than its file. The contact's copy may still have that file,
+/// and the tombstones cannot tell.
+pub(super) async fn may_have_had_file(
+    storage: &dyn Storage,
+    account: AccountId,
+    file: &str,
+) -> Result<bool, Error> {
+    let states = States::read(storage, account).await?;
+    let chats = states.deletion_marks(None);
+    if chats.is_empty() || chats.len() > CHATS_MAX {
+        return Ok(!chats.is_empty());
+    }
+
+    let start = storage.upload_get(file).await?.map(|upload| upload.made_at);
+    let names_no_retraction = |one: Version| {
+        let mark = one.stanza.find("retracted", ns::RETRACTION);
+        mark.is_some_and(|mark| mark.attr("id").is_none())
+    };
+    for (peer, _) in chats {
+        let filter = ArchiveFilter {
+            with: Some((peer.to_owned(), None)),
+            start,
+            ..ArchiveFilter::default()
+        };
+        // The deleted messages are the oldest of a chat, so one page is enough.
+        let page = storage.archive_query(account, &filter, &STEP).await?;
+        let mut messages = page.rows.iter().filter_map(Version::parse);
+        if messages.any(names_no_retraction) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

@@ -13,6 +13,7 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 
+use super::deletion::may_have_had_file;
 use super::versions::{Version, changes_of, corrected_id, sender_ids};
 
 /// If the owner has written in more rooms, the file counts as used.
@@ -137,7 +138,7 @@ pub fn is_used<'a>(
                 return Ok(true);
             }
         }
-        Ok(rooms.len() == ROOMS_MAX as usize)
+        Ok(rooms.len() == ROOMS_MAX as usize || may_have_had_file(storage, id, file).await?)
     })
 }
 
