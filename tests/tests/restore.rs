@@ -1,9 +1,11 @@
 //! A restore gives back no access that was taken away after its backup.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::load::scram::Hash;
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
@@ -11,6 +13,7 @@ use tokio::task::block_in_place;
 
 use crate::commands::{refused, run};
 use crate::device_passwords::{by_token, create, outcome, revoke, scram, with_token};
+use crate::fast::one_round_trip;
 
 const PASSWORD: &str = "first-password";
 const CONFIG: &str = "login = { attempts_per_account = 0, attempts_per_address = 0 }";
@@ -143,6 +146,64 @@ async fn the_replaced_database_knows_and_without_it_the_command_warns() -> Resul
     std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
     let said = restore(&server, &backup, &[])?;
     ensure!(said.contains(NOT_KNOWN), "{said}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_phone_that_was_logged_out_cannot_return_with_its_saved_password() -> Result<()> {
+    let server = Server::start(Kind::Eider, CONFIG)?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let plain = BASE64_STANDARD.encode(format!("\0anna\0{PASSWORD}"));
+    let phone = async || {
+        let (_, answer) = one_round_trip(&server, "PLAIN", &plain, "").await?;
+        anyhow::Ok(outcome(&answer))
+    };
+    assert_eq!(phone().await?, "success");
+    let backup = back_up(&server, "backup").await?;
+    let listed = server.json_rows(&["client", "list", "anna@localhost"])?;
+    let id = listed[0]["id"].as_str().unwrap_or_default();
+    run(&server, &format!("client revoke anna@localhost {id}"), "").await?;
+    server.terminate()?;
+
+    std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
+    restore(&server, &backup, &[])?;
+    server.run()?;
+    assert_eq!(phone().await?, "not-authorized");
+    assert_eq!(admitted(&server).await, ["anna"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_upgrade_disables_nobody_if_the_restored_database_was_used() -> Result<()> {
+    let release = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/29d7d762");
+    let server = Server::start(Kind::Eider, CONFIG)?;
+    let database = server.directory.join("data/eider.sqlite");
+    let roll_back = || {
+        server.terminate()?;
+        anyhow::Ok(std::fs::copy(release.join("eider.sqlite"), &database)?)
+    };
+    let admits_bert = async || {
+        server.run()?;
+        let bert = ("bert", "compat-pass-1");
+        let login = Client::log_in(Transport::Direct, &server, bert, "desk");
+        anyhow::Ok(login.await.is_ok())
+    };
+    roll_back()?;
+    server.run()?;
+    run(&server, "user disable bert@localhost", "").await?;
+    roll_back()?;
+    ensure!(!admits_bert().await?);
+
+    // This time, 0.6.0 has recorded a login.
+    roll_back()?;
+    let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_micros() as i64;
+    rusqlite::Connection::open(&database)?.execute("UPDATE account SET last_login = ?1", [now])?;
+    ensure!(admits_bert().await?);
+
+    // The database that is replaced may be one of 0.6.0 too.
+    roll_back()?;
+    let said = restore(&server, &release.join("backup"), &["--replace"])?;
+    ensure!(!said.contains("cannot read"), "{said}");
     Ok(())
 }
 

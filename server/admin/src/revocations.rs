@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::clock;
-use eider_storage::{Access, Cause, Revocation, Revoked, Storage, Timestamp, identity};
+use eider_storage::{Access, Cause, Revocation, Revoked, Storage, Timestamp, UNRECORDED, identity};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
@@ -65,12 +65,13 @@ impl Entries {
             if old.revocation.at >= new.revocation.at {
                 return;
             }
-            // A removed account must not get a replaced password back when it is enabled.
+            // A removed account must not get a replaced password or a revoked device back when it is enabled.
             if let (Access::Account(old), Access::Account(new)) =
                 (&old.revocation.access, &mut new.revocation.access)
                 && new.password.is_none()
             {
                 new.password.clone_from(&old.password);
+                new.devices.clone_from(&old.devices);
             }
         }
         self.all.insert(key, new);
@@ -128,7 +129,11 @@ pub async fn apply(storage: &dyn Storage, directory: &Path) -> Result<Applied, E
         }
         let new = entry.revocation;
         applied.newest = applied.newest.max(Some(new.at));
-        if Some(new.at) >= forgotten_before && Some(&new.at) > times.get(&new.subject) {
+        // After a rollback to a backup of 0.6.0, an account may have been enabled or given a password without a record.
+        let is_outdated =
+            matches!(new.access, Access::Account(_)) && Some(&new.at) < times.get(UNRECORDED);
+        let is_lost = Some(new.at) >= forgotten_before && Some(&new.at) > times.get(&new.subject);
+        if is_lost && !is_outdated {
             let revoked = storage.revocation_apply(&new, Cause::Consequence).await?;
             applied.changes.extend(revoked.into_iter().map(describe));
         }

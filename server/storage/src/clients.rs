@@ -168,7 +168,11 @@ pub trait Clients: Sql {
         let trim = statement!(sql, account, LOGOUTS_MAX);
         let sql = "DELETE FROM client_logout WHERE id IN (SELECT id FROM client_logout WHERE logged_out_at < $1 LIMIT $2)";
         let expire = statement!(sql, logout.at.minus_seconds(LOGOUT_SECONDS), LOGOUTS_MAX);
-        self.transact(Transaction::of([insert, trim, expire]))
+        // A server may have copied the revocation that the client's deletion recorded. A new time makes it read this row too.
+        let sql = "UPDATE revocation SET at = at + 1
+                   WHERE subject = (SELECT 'account ' || id || ' ' || created_at FROM account WHERE id = $1)";
+        let touch = statement!(sql, account);
+        self.transact(Transaction::of([insert, trim, expire, touch]))
             .await
             .map(drop)
     }

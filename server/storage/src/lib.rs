@@ -152,8 +152,8 @@ pub use quotas::{
 };
 pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use revocations::{
-    Access, AccountAccess, Devices, NAME_SALT_KEY, Replaced, Revocation, Revocations, Revoked,
-    read_replaced,
+    Access, AccountAccess, Devices, Logout, NAME_SALT_KEY, Replaced, Revocation, Revocations,
+    Revoked, UNRECORDED, read_replaced,
 };
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,

@@ -23,7 +23,11 @@ use crate::{
 
 /// The key of `meta` with the salt for the keys that stand for names.
 pub const NAME_SALT_KEY: &str = "name_salt";
+/// The subject whose time is the last login before the database had the triggers.
+pub const UNRECORDED: &str = "unrecorded";
 const PAGE: u32 = 1_000;
+/// Limits the size of a revocation, which a user can cause as often as she likes.
+const LOGOUTS_MAX: u32 = 20;
 const BY_ADMINISTRATOR: i16 = DisabledBy::Administrator as i16;
 
 /// A subject's last change, and the access that it has left.
@@ -58,7 +62,7 @@ pub struct AccountAccess {
     pub devices: Option<Devices>,
 }
 
-/// The devices that can log in or are notified.
+/// The devices that can log in or are notified, and those that are kept out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Devices {
     /// The ids of the device passwords.
@@ -67,6 +71,17 @@ pub struct Devices {
     pub tokens: Vec<i64>,
     /// `device` of the push registrations.
     pub push: Vec<i64>,
+    /// The latest clients that were logged out and have not returned.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logouts: Vec<Logout>,
+}
+
+/// The part of a [`crate::ClientLogout`] that refuses a saved password.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Logout {
+    pub client: String,
+    pub keys_fingerprint: i64,
+    pub at: Timestamp,
 }
 
 /// What [`Revocations::revocation_apply`] has taken away. Each variant has an account's address or a token's name.
@@ -251,6 +266,11 @@ async fn read_account<S: Sql + ?Sized>(
         list.split(' ').flat_map(str::parse::<i64>).collect()
     };
     let rows = sql.select(statement!(text, id, created_at)).await?;
+    if rows.is_empty() {
+        return Ok(None);
+    }
+
+    let logouts = read_logouts(sql, id).await?;
     rows.first(|row| {
         let device_passwords = device_passwords::decode(&row.get::<Vec<u8>>(3)?)?;
         Ok(StoredAccount {
@@ -262,8 +282,23 @@ async fn read_account<S: Sql + ?Sized>(
                 passwords: device_passwords.iter().map(|one| one.id).collect(),
                 tokens: numbers(row.get(4)?),
                 push: numbers(row.get(5)?),
+                logouts: logouts.clone(),
             },
             device_passwords,
+        })
+    })
+}
+
+async fn read_logouts<S: Sql + ?Sized>(sql: &S, id: AccountId) -> Result<Vec<Logout>, Error> {
+    let text = "SELECT id, keys_fingerprint, logged_out_at FROM client_logout
+                WHERE account = $1 AND refuses_password = 1 AND id NOT IN (SELECT id FROM client WHERE account = $1)
+                ORDER BY logged_out_at DESC LIMIT $2";
+    let rows = sql.select(statement!(text, id, LOGOUTS_MAX)).await?;
+    rows.all(|row| {
+        Ok(Logout {
+            client: row.get(0)?,
+            keys_fingerprint: row.get(1)?,
+            at: row.get(2)?,
         })
     })
 }
@@ -361,8 +396,24 @@ impl Plan {
                 self.add(statement!(sql, id, *device));
             }
         }
+        for logout in &kept.logouts {
+            if !found.devices.logouts.contains(logout) {
+                self.log_out(id, logout);
+            }
+        }
         if self.statements.len() > before {
             self.revoked.push(Revoked::Devices(found.address));
         }
+    }
+
+    /// The row has no tokens, so the device is refused, but not told to delete its data.
+    fn log_out(&mut self, account: AccountId, logout: &Logout) {
+        let (client, fingerprint) = (&logout.client, logout.keys_fingerprint);
+        let sql = "DELETE FROM client WHERE account = $1 AND id = $2";
+        self.add(statement!(sql, account, client));
+        let sql = "INSERT INTO client_logout (id, account, first_seen, keys_fingerprint, logged_out_at, refuses_password)
+                   VALUES ($1, $2, 0, $3, $4, 1) ON CONFLICT (id) DO UPDATE SET account = $2, keys_fingerprint = $3,
+                   token_expiry = NULL, previous_expiry = NULL, logged_out_at = $4, refuses_password = 1";
+        self.add(statement!(sql, client, account, fingerprint, logout.at));
     }
 }

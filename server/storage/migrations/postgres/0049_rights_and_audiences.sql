@@ -68,6 +68,11 @@ CREATE TABLE revocation (
 
 CREATE INDEX revocation_time ON revocation (at, subject);
 
+-- Until when the database was used without these records.
+INSERT INTO revocation (subject, at)
+    SELECT 'unrecorded', last_login FROM account WHERE last_login <= extract(epoch FROM now()) * 1000000
+    ORDER BY last_login DESC LIMIT 1;
+
 CREATE FUNCTION record_revocation() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
     changed text;

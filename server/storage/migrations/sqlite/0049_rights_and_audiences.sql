@@ -62,6 +62,11 @@ CREATE TABLE revocation (
 
 CREATE INDEX revocation_time ON revocation (at, subject);
 
+-- Until when the database was used without these records.
+INSERT INTO revocation (subject, at)
+    SELECT 'unrecorded', last_login FROM account WHERE last_login <= (unixepoch() + 1) * 1000000
+    ORDER BY last_login DESC LIMIT 1;
+
 CREATE TRIGGER revocation_of_changed AFTER UPDATE OF disabled, credentials, device_passwords ON account
 WHEN (old.disabled, old.credentials, old.device_passwords) <> (new.disabled, new.credentials, new.device_passwords) BEGIN
     INSERT INTO revocation (subject, at)

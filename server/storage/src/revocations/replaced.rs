@@ -9,6 +9,7 @@ use tokio::sync::Mutex;
 
 use super::{Revocation, Revocations as _, meta};
 use crate::sql::{Dialect, Rows, Sql, Statement, Transaction, Workload, statement};
+use crate::sqlite::error;
 use crate::sqlite::maintenance::open_to_read;
 use crate::sqlite::sql::fetch;
 use crate::{Error, Timestamp, identity};
@@ -17,6 +18,9 @@ use crate::{Error, Timestamp, identity};
 const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM account
                         UNION ALL SELECT 'token ' || id FROM api_token";
 const JWT_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'";
+/// Stands in for a table that 0.6.0 lacks.
+const NO_LOGOUTS: &str = "CREATE TEMP VIEW client_logout (id, account, keys_fingerprint, logged_out_at, refuses_password)
+                          AS SELECT '', 0, 0, 0, 0";
 const READ_ONLY: Error = Error::Impossible("the database is open only for reading");
 
 /// What a replaced database knows.
@@ -81,7 +85,11 @@ struct File(Mutex<Connection>);
 
 impl File {
     fn open(path: &Path) -> Result<File, Error> {
-        Ok(File(Mutex::new(open_to_read(path)?)))
+        let connection = open_to_read(path)?;
+        if connection.prepare("SELECT 1 FROM client_logout").is_err() {
+            connection.execute_batch(NO_LOGOUTS).map_err(error)?;
+        }
+        Ok(File(Mutex::new(connection)))
     }
 
     async fn texts(&self, sql: &'static str) -> Result<Vec<String>, Error> {
