@@ -142,6 +142,24 @@ await step(
     assert.equal((await dora.page.goto(link)).status(), 404);
   },
 );
+await step("a removed member returns by a new link", async () => {
+  await anna.press("Chat options", "Group info");
+  const member = await anna.sees(items("Members"), "Bert");
+  await member.evaluate((one) => one.querySelector("button").click());
+  await anna.press("Remove from group", "Remove from group");
+  await anna.lacks(items("Members"), "Bert");
+  await anna.press("Invite someone new by link");
+  const link = await createLink(anna);
+  await anna.press("Close");
+
+  await bert.page.goto(link);
+  await follow(bert.page, "a[href*='#invitation=']");
+  await bert.sees("form", "you will join the group");
+  await bert.press("Accept");
+  await bert.sees("h2 button", "家人");
+  await bert.say("Back again");
+  await anna.reads("Back again");
+});
 await step("her right to invite ends when the host gets an administrator", async () => {
   await anna.press("Menu", "Invite someone");
   configure(', admins = ["bert@localhost"]');

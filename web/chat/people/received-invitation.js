@@ -3,8 +3,8 @@
 import '../app.js';
 import { isAddress, typedAddress } from '../state/address.js';
 import { useName } from '../state/profiles.js';
-import { openChat, openJoinedGroup } from '../state/route.js';
-import { client, summaryOf } from '../state/session.js';
+import { isInGroup, openChat, openJoinedGroup } from '../state/route.js';
+import { client } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
@@ -26,29 +26,33 @@ export function showReceivedInvitation(invitation) {
     );
 }
 
-/** @param {string} group */
-const isInvitedTo = (group) =>
+/** A removed member still has her bookmark, so she returns without an invitation to answer. @param {string} group */
+const isAdmitted = (group) =>
+    isInGroup(group) ||
     client()
         .groups.invitations.get()
         .some((invitation) => invitation.group === group);
 
 /** The server invites in the background, and not at all if the link was used up meanwhile. @param {string} group */
 async function awaitAdmission(group) {
-    let stop = () => {};
+    const { groups, conversations } = client();
+    /** @type {(() => void)[]} */
+    let stops = [];
     await new Promise((resolve) => {
-        if (isInvitedTo(group)) return resolve(true);
-        stop = client().groups.invitations.subscribe(() => isInvitedTo(group) && resolve(true));
+        const check = () => isAdmitted(group) && resolve(true);
+        stops = [groups.invitations.subscribe(check), conversations.subscribe(check)];
         setTimeout(resolve, ADMISSION_TIMEOUT_MS);
+        check();
     });
-    stop();
-    return isInvitedTo(group);
+    stops.forEach((stop) => stop());
+    return isAdmitted(group);
 }
 
 /** @param {Invitation} invitation */
 async function accept({ uri, group }) {
     const { people, groups } = client();
     // A member would only take one of the link's uses away.
-    if (summaryOf(group).isGroup && !summaryOf(group).left) return openChat(group);
+    if (isInGroup(group)) return openChat(group);
 
     const inviter = await people.acceptInvitation(uri);
     if (group && (await awaitAdmission(group))) {

@@ -13,6 +13,9 @@ export const route = liveValue(/** @type {{address?: string, around?: Message}} 
 /** @type {(() => void) | undefined} */
 let removeLayer;
 
+/** @param {string} address */
+export const isInGroup = (address) => summaryOf(address).isGroup && !summaryOf(address).left;
+
 /** @param {string} address @param {Message} [around] The message at which the chat opens. */
 export function openChat(address, around) {
     route.set({ address, around });
@@ -22,11 +25,10 @@ export function openChat(address, around) {
 
 /** A group that was just joined has no name until the list has it. @param {string} address */
 export async function openJoinedGroup(address) {
-    const isListed = () => summaryOf(address).isGroup && !summaryOf(address).left;
     let stop = () => {};
     await new Promise((resolve) => {
-        if (isListed()) return resolve(true);
-        stop = client().conversations.subscribe(() => isListed() && resolve(true));
+        if (isInGroup(address)) return resolve(true);
+        stop = client().conversations.subscribe(() => isInGroup(address) && resolve(true));
         setTimeout(resolve, LISTING_TIMEOUT_MS);
     });
     stop();
