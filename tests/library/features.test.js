@@ -54,6 +54,7 @@ describe("the API", { concurrency: 3 }, () => {
     anna.chat.people.onProfile((address) => changed.add(address));
     assert.equal((await anna.chat.people.profile(bert.address)).picture, undefined);
     await bert.chat.people.setProfile({ picture: new Blob(["picture"], { type: "image/png" }) });
+    assert.ok(bert.sent.some((frame) => /<restricted [^>]*urn:eider:photo:0/.test(frame)));
     await equals(() => [...changed], [bert.address]);
     assert.equal(await (await anna.chat.people.profile(bert.address)).picture.text(), "picture");
     await anna.chat.people.remove(bert.address);
@@ -714,11 +715,9 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => joins(anna, group).length, before + 1);
   });
 
-  test("a membership of unknown origin is joined only when the user agrees", async (t) => {
-    const address = await server.addUser("unrecorded");
-    const group = "unrecorded@conference.localhost";
-    // Like an imported member, a room's creator has no record, no invitation and no bookmark.
-    await plainSession(server, address, (exchange) =>
+  /** Like an imported member, a room's creator has no record, no invitation and no bookmark. */
+  const createWithoutBookmark = (address, group) =>
+    plainSession(server, address, (exchange) =>
       exchange([
         `<presence to='${group}/x'><x xmlns='http://jabber.org/protocol/muc'/></presence>`,
         `<iq type='set' id='c' to='${group}'><query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>
@@ -726,6 +725,11 @@ describe("the API", { concurrency: 3 }, () => {
           <field var='muc#roomconfig_membersonly'><value>1</value></field></x></query></iq>`,
       ]),
     );
+
+  test("a membership of unknown origin is joined only when the user agrees", async (t) => {
+    const address = await server.addUser("unrecorded");
+    const group = "unrecorded@conference.localhost";
+    await createWithoutBookmark(address, group);
     const anna = await deviceOf(t, { server, address });
     const asked = () => anna.chat.groups.invitations.get().filter((one) => one.group === group);
     await equals(() => asked().length, 1);
@@ -737,6 +741,19 @@ describe("the API", { concurrency: 3 }, () => {
     assert.deepEqual(joins(anna, group), []);
     await anna.chat.groups.join(group);
     await equals(asked, []);
+  });
+
+  test("a creator's other device is not asked while the new group has no bookmark", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    await equals(anna.chat.isListCurrent.get, true);
+    const group = "unfinished@conference.localhost";
+    await createWithoutBookmark(anna.address, group);
+    await eventually(() => anna.sent.some((frame) => frame.includes(`<value>${group}</value>`)));
+    await joinsBackendGroup(anna);
+    assert.deepEqual(
+      anna.chat.groups.invitations.get().filter((one) => one.group === group),
+      [],
+    );
   });
 
   test("a contact's group is joined unasked, until the user blocks him", async (t) => {

@@ -18,11 +18,16 @@ import { readInvitation } from './groups.js';
 /** Besides invitations, the account's archive has only the private messages of a group. */
 const ARCHIVE_ROWS = 20;
 
-/** @param {Pick<Parts, 'session' | 'groups' | 'contacts'>} parts */
-export function followInviters({ session, groups, contacts }) {
+/** @param {Pick<Parts, 'session' | 'groups' | 'contacts' | 'entries'>} parts */
+export function followInviters({ session, groups, contacts, entries }) {
     const trustsAnybody = session.options.autoJoin === 'anybody';
     /** @type {Map<Group, Invitation | undefined>} */
     const invitations = new Map();
+    /** The addresses in the first current list. @type {Set<string> | undefined} */
+    let listedAtStart;
+    entries.settled.on(() => {
+        if (entries.isCurrent) listedAtStart ??= new Set(entries.addresses());
+    });
 
     /** @param {string} address */
     const isBlocked = (address) =>
@@ -52,8 +57,10 @@ export function followInviters({ session, groups, contacts }) {
         invitations.set(group, archived ?? stored);
         group.learn({ isInviterTrusted: isTrusted(group) });
 
+        // A new group without a record is one that the user is creating on another device, and its bookmark follows.
+        const isNew = listedAtStart && !listedAtStart.has(group.address);
         // If another device has received the invitation, the user needs it here too.
-        const missing = archived ?? questionFor(group);
+        const missing = archived ?? (isNew ? undefined : questionFor(group));
         if (!missing || stored || group.membership !== 'invited' || isBlocked(missing.from)) return;
         await groups.addInvitation(missing);
         // A bookmark that has arrived meanwhile has found no invitation to remove.
