@@ -108,11 +108,11 @@ export class Profiles {
                 throw invalid('A picture must be PNG, JPEG, GIF or WebP.');
             const bytes = new Uint8Array(await picture.arrayBuffer());
             const data = btoa(binary(photoWithoutLocation(bytes) ?? bytes));
-            const photo = xml('PHOTO', {}, xml('TYPE', {}, picture.type), xml('BINVAL', {}, data));
+            const fields = [xml('TYPE', {}, picture.type), xml('BINVAL', {}, data)];
             // Otherwise anybody who knows the user's address could see it.
             if (address === this.#session.account)
-                photo.append(xml('restricted', { xmlns: ns.EIDER_PHOTO }));
-            changed.push(photo);
+                fields.push(xml('restricted', { xmlns: ns.EIDER_PHOTO }));
+            changed.push(xml('PHOTO', {}, ...fields));
         }
         const kept = (await this.#card(address))
             ?.getChildElements()
