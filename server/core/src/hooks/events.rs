@@ -178,15 +178,16 @@ fn is_reported(stanza: &Stanza, is_stored: bool) -> bool {
 ///
 /// The JID of a hook that a host's administrator added is considered only for that host's added hooks. Otherwise the
 /// administrator could hide any user's messages from all other hooks. For a reply to an event, which is addressed to a domain,
-/// all hooks count.
+/// all hooks count. Otherwise a paused hook counts only for itself, so that it cannot go on hiding its former creator.
 fn may_loop(own: &Definition, running: &[Arc<Running>], parties: &[&Jid]) -> bool {
     let is_reply = matches!(parties, [_, to] if to.is_domain());
     running.iter().map(|one| &one.definition).any(|other| {
-        let counts = is_reply
-            || match own.tenant() {
-                Some(host) => other.hook.covers(&[host]),
-                None => other.tenant().is_none(),
-            };
+        let is_trusted = match own.tenant() {
+            _ if other.paused.is_some() => other.queue == own.queue,
+            Some(host) => other.hook.covers(&[host]),
+            None => other.tenant().is_none(),
+        };
+        let counts = is_reply || is_trusted;
         let jid = other.hook.jid.as_deref();
         counts && parties.iter().any(|party| jid == Some(party.bare_str()))
     })
