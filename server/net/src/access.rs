@@ -21,6 +21,7 @@ pub use admission::{
 };
 pub use attempts::{Attempt, AttemptLimits, Attempts, Mark, RepeatedFailures, Windows};
 use eider_config::{Action, Config, ListenerKind};
+use eider_xmpp::jid::BareJid;
 pub use gate::{GatePermit, QueueFull, WeightedGate};
 pub use isolation::Barriers;
 use parking_lot::RwLock;
@@ -41,7 +42,7 @@ pub struct Policy {
 
 #[derive(Debug)]
 struct Compiled {
-    rules: Rules,
+    rules: Arc<Rules>,
     classes: Classes,
 }
 
@@ -67,6 +68,11 @@ impl Policy {
     /// Whether the access rules allow `subject` to perform `action`.
     pub fn allows(&self, action: Action, subject: &Subject<'_>) -> bool {
         self.current.read().rules.allows(action, subject)
+    }
+
+    /// Whether an account may log in from at least one network.
+    pub fn may_log_in(&self, account: &BareJid) -> bool {
+        self.current.read().rules.may_log_in(account)
     }
 
     /// Whether the rules let `peer` connect to this kind of listener. If not, the log names the rule.
@@ -115,7 +121,7 @@ impl Policy {
 impl Compiled {
     fn new(config: &Config) -> Self {
         Compiled {
-            rules: Rules::new(config),
+            rules: Arc::new(Rules::new(config)),
             classes: Classes::new(config),
         }
     }

@@ -95,7 +95,7 @@ async fn authenticate(
     let token = parts.storage.token_get(id).await.map_err(unavailable)?;
     let config = parts.config.borrow().clone();
     let problem = match &token {
-        Some(token) => token_problem(&*parts.storage, &config, token)
+        Some(token) => token_problem(&*parts.storage, &config, &parts.policy, token)
             .await
             .map_err(unavailable)?,
         None => None,
@@ -107,17 +107,20 @@ async fn authenticate(
     );
     let expires_at = token.as_ref().map(|token| token.expires_at);
     let mut caller = caller_of(token, &parts, peer);
-    if let Some(problem) = problem
-        && caller.is_ok()
-    {
-        let failure = unauthenticated(&format!("the token is paused, because {problem}"));
-        caller = Err(failure.hint("an administrator can resume it with `eider token adopt`"));
-    }
 
     // Grant or withdraw the exemption from the limit. The two times decide which token is forgotten if too many are remembered.
-    match expires_at.filter(|_| caller.is_ok()) {
-        Some(at) => internal.failures.set_valid(id, at, clock::timestamp()),
-        None => internal.failures.set_invalid(id),
+    match (expires_at.filter(|_| caller.is_ok()), problem) {
+        (Some(at), None) => internal.failures.set_valid(id, at, clock::timestamp()),
+        (Some(at), Some(problem)) => {
+            let failure = unauthenticated(&format!("the token is paused, because {problem}"))
+                .hint("an administrator can resume it with `eider token adopt`");
+            // Count a pause only once. Otherwise a program that retries would lock out its address, also after the adoption.
+            if internal.failures.set_paused(id, at, clock::timestamp()) {
+                return Err(failure);
+            }
+            caller = Err(failure);
+        }
+        (None, _) => internal.failures.set_invalid(id),
     }
     if let Err(failure) = &caller {
         let mut entry = audit::entry(

@@ -22,13 +22,14 @@ const VALID_TOKENS_MAX: usize = 2_000;
 struct ValidToken {
     used_at: Timestamp,
     expires_at: Timestamp,
+    is_paused: bool,
 }
 
 /// The state of the limit on this member.
 #[derive(Default)]
 pub(super) struct Failures {
     by_address: Mutex<Windows<IpAddr>>,
-    /// The ids of the tokens that were valid at their last use.
+    /// The ids of the tokens that were valid, or only paused, at their last use.
     valid_tokens: Mutex<HashMap<String, ValidToken>>,
 }
 
@@ -45,6 +46,7 @@ impl Failures {
             ValidToken {
                 used_at: now,
                 expires_at,
+                is_paused: false,
             },
         );
         if tokens.len() > VALID_TOKENS_MAX {
@@ -55,6 +57,16 @@ impl Failures {
             let oldest = oldest.map(|(id, _)| id.clone()).unwrap_or_default();
             tokens.remove(&oldest);
         }
+    }
+
+    /// Like [`Failures::set_valid`], for a paused token. Returns whether it was already paused at its last use.
+    pub(super) fn set_paused(&self, token: &str, expires_at: Timestamp, now: Timestamp) -> bool {
+        let was_paused = (self.valid_tokens.lock().get(token)).is_some_and(|one| one.is_paused);
+        self.set_valid(token, expires_at, now);
+        if let Some(one) = self.valid_tokens.lock().get_mut(token) {
+            one.is_paused = true;
+        }
+        was_paused
     }
 
     pub(super) fn set_invalid(&self, token: &str) {

@@ -289,8 +289,8 @@ async fn has_ended(parts: &StreamParts, ticket: &Ticket, peer: Peer) -> Option<b
                 return Some(true);
             }
             let config = parts.config.borrow().clone();
-            let problem = token_problem(&*parts.storage, &config, &token).await.ok()?;
-            Some(problem.is_some())
+            let problem = token_problem(&*parts.storage, &config, &parts.policy, &token);
+            Some(problem.await.ok()?.is_some())
         }
         Basis::Account {
             account,

@@ -3,7 +3,7 @@
 //! A right can end in many ways, for example by a change of the configuration. So the creator's [`Rights`] are read whenever a
 //! token or a link is used, and regularly for hooks and components.
 
-use std::sync::OnceLock;
+use std::sync::Arc;
 
 use eider_config::{Config, Host};
 use eider_storage::{
@@ -12,7 +12,7 @@ use eider_storage::{
 };
 use eider_xmpp::jid::BareJid;
 
-use super::Rules;
+use super::{Policy, Rules};
 
 /// The most administrators that an account source can give a host.
 pub const SOURCE_ADMINS_MAX: u32 = 1_000;
@@ -153,19 +153,14 @@ impl Rights {
 /// Checks creators' rights against one configuration.
 pub struct Grants<'a> {
     config: &'a Config,
-    /// Compiled only if a creator is an account, because each API request has its token checked.
-    rules: OnceLock<Rules>,
+    rules: Arc<Rules>,
 }
 
 impl<'a> Grants<'a> {
     /// Use one value for a whole list, so that the access rules are compiled only once.
     pub fn new(config: &'a Config) -> Self {
-        let rules = OnceLock::new();
+        let rules = Arc::new(Rules::new(config));
         Grants { config, rules }
-    }
-
-    fn rules(&self) -> &Rules {
-        self.rules.get_or_init(|| Rules::new(self.config))
     }
 
     /// Checks that a creator can still act at all: an account can log in, and a token is not paused. An expired token counts:
@@ -179,7 +174,7 @@ impl<'a> Grants<'a> {
             Rights::Token { hosts, origin, .. } => self.check_token(origin, hosts),
             Rights::Account { jid, .. } => {
                 let is_served = self.config.host(jid.domain()).is_some();
-                let may_log_in = is_served && self.rules().may_log_in(jid);
+                let may_log_in = is_served && self.rules.may_log_in(jid);
                 may_log_in.then_some(()).ok_or(GrantProblem::LoginDenied)
             }
             Rights::Lost(problem) => Err(*problem),
@@ -199,7 +194,7 @@ impl<'a> Grants<'a> {
                 let source = self.config.host(jid.domain()).zip(*admin_by);
                 let is_source_admin =
                     source.is_some_and(|(own, by)| accepts_source_admin(own, localpart, by));
-                self.rules().administers(jid, host, is_source_admin)
+                self.rules.administers(jid, host, is_source_admin)
             }
             Rights::Lost(_) => false,
         };
@@ -261,23 +256,26 @@ impl<'a> Grants<'a> {
         let Ok(account) = BareJid::new(link.localpart.as_deref(), &link.host) else {
             return Ok(());
         };
-        let mut needed = self.rules().administered_elsewhere(&account).into_iter();
+        let mut needed = self.rules.administered_elsewhere(&account).into_iter();
         let has_all = needed.all(|host| self.check(creator, host).is_ok());
         has_all.then_some(()).ok_or(GrantProblem::Outranked)
     }
 }
 
-/// Why an API token is paused, if it is.
+/// Why an API token is paused, if it is. This runs for each API request, so it uses the rules that `policy` has compiled.
 ///
 /// # Errors
 /// If the database fails.
 pub async fn token_problem(
     storage: &dyn Storage,
     config: &Config,
+    policy: &Policy,
     token: &ApiToken,
 ) -> Result<Option<GrantProblem>, Error> {
     let origin = Origin::of(storage, token).await?;
-    Ok(Grants::new(config).check_token(&origin, &token.hosts).err())
+    let rules = policy.current.read().rules.clone();
+    let grants = Grants { config, rules };
+    Ok(grants.check_token(&origin, &token.hosts).err())
 }
 
 /// Whether a host still accepts an administrator whom the account source `by` (for example LDAP) has named. The host must still
