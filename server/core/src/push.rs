@@ -41,6 +41,7 @@ use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_base::{fault, retry, tasks};
 use eider_config::{ConfigWatch, Feature};
+use eider_net::access::Policy;
 use eider_storage::{AccountId, Position, PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::visible::{is_silent, visible};
@@ -111,6 +112,7 @@ pub struct Push {
     services: direct::Services,
     /// Knows what is unread.
     conversations: OnceLock<Conversations>,
+    policy: OnceLock<Arc<Policy>>,
     /// Cancelled when the server shuts down. The markers of waiting devices then stay in the database.
     stop: CancellationToken,
 }
@@ -171,6 +173,7 @@ impl Push {
             badges: Cache::new(BADGES_MAX),
             tallies: Tallies::new(),
             conversations: OnceLock::new(),
+            policy: OnceLock::new(),
             stop: CancellationToken::new(),
         })
     }
@@ -178,6 +181,16 @@ impl Push {
     /// Sets the source of badges, which is built later than this service.
     pub fn count_badges_with(&self, conversations: Conversations) {
         let _ = self.conversations.set(conversations);
+    }
+
+    /// Sets the access rules. A notification can contain a message's text, so an account whose login they deny gets none.
+    pub fn obey(&self, policy: Arc<Policy>) {
+        let _ = self.policy.set(policy);
+    }
+
+    fn may_log_in(&self, account: &BareJid) -> bool {
+        let policy = self.policy.get();
+        policy.is_none_or(|policy| policy.may_log_in(account))
     }
 
     /// Wakes the devices that need it, wherever the account's home is. It does not wait. `is_marked` is whether the wake's

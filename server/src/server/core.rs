@@ -287,6 +287,7 @@ fn build_presence(
         deps.metrics.clone(),
         remote_domains.clone(),
     );
+    presence.push.obey(deps.policy.clone());
     (rosters, Arc::new(presence))
 }
 

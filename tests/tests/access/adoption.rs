@@ -2,7 +2,8 @@
 //! `lost_rights.rs` does not have.
 
 use anyhow::{Result, ensure};
-use eider_tests::harness::{Cluster, Kind, Server, Slapd};
+use eider_tests::harness::{Cluster, Kind, Server, Slapd, WEBHOOK_SECRET, Webhook};
+use eider_tests::scripts::client::{Client, Transport};
 use eider_tests::scripts::component;
 use eider_tests::scripts::run::PASSWORD;
 use serde_json::{Value, json};
@@ -96,6 +97,78 @@ async fn an_adopted_token_and_link_depend_on_their_new_creator() -> Result<()> {
     eider(&server, "user disable bert@localhost").await?;
     ensure!(status(&server, &child).await? == 401);
     get(&server, &invited, "").await?.expect(404, &[]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn retries_with_a_paused_token_lock_nobody_out() -> Result<()> {
+    let server = start(&format!("login.attempts_per_address = 3\n{}", host(BOTH))).await?;
+    let paused = annas_token(&server, "name=own&hosts=localhost").await?;
+    let unused = server.token("other --scope all").await?;
+    reconfigure(&server, ONLY_BERT).await?;
+    for _ in 0..5 {
+        ensure!(status(&server, &paused).await? == 401);
+    }
+
+    ensure!(status(&server, &unused).await? == 200);
+    eider(&server, "token adopt own").await?;
+    ensure!(status(&server, &paused).await? == 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_paused_hook_does_not_hide_its_jid_from_other_hooks() -> Result<()> {
+    let server = start(&format!("hook_api.allow_jids = true\n{}", host(BOTH))).await?;
+    let form = "name=own&host=localhost&events=report&jid=anna@localhost";
+    as_anna(&server, "hook-add", form).await?;
+    let copies = "hook add copies --host localhost --events message --jid bert@localhost";
+    eider(&server, copies).await?;
+    eider(&server, "user add carl@localhost").await?;
+    reconfigure(&server, ONLY_BERT).await?;
+    until(async || {
+        ensure!(has_finding(&server, "hook-paused")?);
+        Ok(())
+    })
+    .await?;
+
+    let mut bert = Client::log_in(Transport::Direct, &server, ("bert", PASSWORD), "desk").await?;
+    bert.send(b"<presence/>").await?;
+    let mut anna = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    let message = b"<message to='carl@localhost' type='chat'><body>Hello</body></message>";
+    anna.send(message).await?;
+    bert.until(|node| node.name == "message").await.map(drop)
+}
+
+#[tokio::test]
+async fn push_notifications_pause_while_the_login_is_denied() -> Result<()> {
+    const ENABLE: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
+        <field var='service'><value>webhook</value></field><field var='device_id'><value>USER</value></field></x></enable>";
+    let mut push = Webhook::start().await?;
+    let server = start(&format!(
+        "[[push.services]]\nkind = 'webhook'\nurl = '{}'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['text']\n",
+        push.url
+    ))
+    .await?;
+    for user in ["anna", "bert"] {
+        let mut app = Client::log_in(Transport::Direct, &server, (user, PASSWORD), "phone").await?;
+        app.ask("set", "push", &ENABLE.replace("USER", user))
+            .await?;
+        app.close().await?;
+    }
+
+    let deny = "[{ actions = ['login'], accounts = ['anna@localhost'], allow = false }]";
+    server.change_config(&format!("access.rules = {deny}"))?;
+    eider(&server, "reload").await?;
+    eider(&server, "send anna@localhost secret --from bert@localhost").await?;
+    eider(&server, "send bert@localhost first --from anna@localhost").await?;
+    let first = push.call().await?.answer(200, "");
+    ensure!(first["notification"]["body"] == "first", "{first}");
+
+    server.change_config("access.rules = []")?;
+    eider(&server, "reload").await?;
+    eider(&server, "send anna@localhost second --from bert@localhost").await?;
+    let second = push.call().await?.answer(200, "");
+    ensure!(second["notification"]["body"] == "second", "{second}");
     Ok(())
 }
 
@@ -233,7 +306,7 @@ async fn a_token_pauses_with_the_admin_group_but_not_while_a_directory_is_down()
         Slapd::dn("anna")
     ))?;
     let config = format!(
-        "login.attempts_per_address = 0\n[[hosts]]\nname = 'localhost'\nconsole_login = true\n\
+        "[[hosts]]\nname = 'localhost'\nconsole_login = true\n\
          [hosts.source]\nkind = 'ldap'\ntimeout_ms = 20000\nrecheck_seconds = 2\n\
          [hosts.source.ldap]\nadmin_group = '{GROUP}'\n{}",
         slapd.options()

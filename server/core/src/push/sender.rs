@@ -136,7 +136,8 @@ impl Sender {
             .as_ref()
             .and_then(|all| all.find(self.key.device))
             .cloned();
-        let Some(device) = device.filter(|_| self.push.is_enabled(&self.account)) else {
+        let is_allowed = self.push.is_enabled(&self.account) && self.push.may_log_in(&self.account);
+        let Some(device) = device.filter(|_| is_allowed) else {
             return Step::Settled;
         };
         // A call that can still be answered is sent at once, even to a connected device. So is the end of its time, of which
