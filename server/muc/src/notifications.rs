@@ -21,6 +21,7 @@ use eider_storage::{ArchiveFilter, Direction, PageRequest};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::privacy::Traffic;
+use eider_xmpp::payload::visible::is_retraction;
 use eider_xmpp::payload::{hints, stanza_id};
 use eider_xmpp::stanza::{Child, Stanza, error_reply};
 use futures_util::future::join_all;
@@ -172,10 +173,13 @@ async fn deliver_retrying(shared: &Shared, notification: &Notification) -> Resul
 async fn post(shared: &Shared, notification: Notification) {
     let posted = deliver_retrying(shared, &notification).await;
     let Err(error) = posted else {
-        // The sender's side is skipped if it has neither rows to archive nor carbon copies to send.
-        let sender_copy = notification
-            .own
-            .filter(|own| !own.rows.is_empty() || own.carbons.sent);
+        // The sender's side is skipped if it has no rows to archive, no carbon copies to send and nothing to retract.
+        let is_local = |jid: &Jid| shared.config.borrow().host(jid.domain()).is_some();
+        let sender_copy = notification.own.filter(|own| {
+            !own.rows.is_empty()
+                || own.carbons.sent
+                || (is_retraction(&own.stanza) && is_local(&own.from))
+        });
         if let Some(own) = sender_copy {
             let stopped = async {
                 shared.closing.cancelled().await;

@@ -12,7 +12,7 @@ use eider_core::messages::cross_member::sender_copy;
 use eider_core::messages::delivery::LocalDelivery;
 use eider_core::messages::message::Message;
 use eider_core::messages::pipeline::{Next, Pipeline, Sides};
-use eider_core::messages::retraction::Retraction;
+use eider_core::messages::retraction::{Retraction, store_private_copy};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Writer};
 use eider_core::peers::{Peers, SlotGuard, Verdict, messages};
 use eider_core::roster::Rosters;
@@ -194,7 +194,7 @@ impl Post {
     pub async fn store_sender_side(&self, own: Message) {
         match self.peers.enter(&own.from) {
             Ok(_slot_guard) => {
-                let _ = self.writer.submit_private_copy(own).await;
+                store_private_copy(&self.cache, &self.writer, own).await;
             }
             Err(slot) => {
                 let peer_message = messages::Whispered {

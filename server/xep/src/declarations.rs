@@ -137,7 +137,7 @@ pub const RETRACTION: Spec = Spec {
     name: "Message Retraction",
     version: "0.4.2",
     status: Status::Partial,
-    note: "archives replace the message with a tombstone, except a private message in a room",
+    note: "archives replace the message with a tombstone, except a private message from a room without occupant ids",
     features: &[],
     switch: None,
 };

@@ -5,7 +5,7 @@ use eider_storage::{
 };
 use eider_xmpp::stanza::Stanza;
 
-use super::versions::Version;
+use super::versions::{Version, private_sender};
 
 /// The rows of each query. The wanted message is usually among the newest, and the sum limits the search.
 const PAGE_ROWS: [u32; 5] = [4, 96, 400, 750, 750];
@@ -23,6 +23,8 @@ pub struct RecentMessages<'a> {
     owner: AccountId,
     peer: &'a str,
     outgoing: bool,
+    /// If set, only the private messages with this occupant id are read.
+    occupant: Option<&'a str>,
     /// The rest of the current page, oldest first.
     rows: Vec<ArchivedRow>,
     anchor: Option<Position>,
@@ -44,6 +46,7 @@ impl<'a> RecentMessages<'a> {
             owner,
             peer,
             outgoing,
+            occupant: None,
             rows: Vec::new(),
             anchor: None,
             pages_left: &PAGE_ROWS,
@@ -54,6 +57,12 @@ impl<'a> RecentMessages<'a> {
     /// Starts below `position` instead of at the newest message.
     pub fn before(mut self, position: Position) -> Self {
         self.anchor = Some(position);
+        self
+    }
+
+    /// Reads only the private messages of one occupant, if an occupant id is given.
+    pub(super) fn of_occupant(mut self, occupant: Option<&'a str>) -> Self {
+        self.occupant = occupant;
         self
     }
 
@@ -104,6 +113,8 @@ impl<'a> RecentMessages<'a> {
                 if row.peer == self.peer
                     && row.flags.outgoing == self.outgoing
                     && let Some(version) = Version::parse(&row)
+                    && (self.occupant.is_none()
+                        || private_sender(&version.stanza).as_deref() == self.occupant)
                 {
                     return Ok(Some(version));
                 }

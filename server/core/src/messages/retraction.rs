@@ -4,6 +4,9 @@
 //! gets them in the commit that stores the retraction. They are written even if the retraction itself is not stored, because the
 //! preferences and hints that applied to the message may have been different.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use eider_config::Config;
 use eider_storage::{AccountId, Error, Storage, Tombstone};
 use eider_xmpp::jid::BareJid;
@@ -19,6 +22,10 @@ use super::versions::{self, BeyondSearch, Version};
 use super::writer::Writer;
 use crate::account::cache::AccountCache;
 
+/// How often the sender's archive is searched for a retracted private message while the database fails.
+const PRIVATE_ATTEMPTS: u32 = 30;
+const PRIVATE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The tombstones of a retraction. If they cannot be found, the retraction is refused.
 pub type Tombstones = Result<Vec<Tombstone>, BeyondSearch>;
 
@@ -29,6 +36,8 @@ pub struct Retraction {
     id: Option<String>,
     /// The id that the sender gave the retracted message.
     target: String,
+    /// The occupant id of its sender, if a room has passed it on as a private message.
+    occupant: Option<String>,
     parties: Vec<Party>,
 }
 
@@ -86,6 +95,7 @@ impl Retraction {
         (!parties.is_empty()).then(|| Retraction {
             id: message.stanza.id().map(String::from),
             target,
+            occupant: versions::private_sender(&message.stanza),
             parties,
         })
     }
@@ -134,7 +144,7 @@ impl Retraction {
         owner: AccountId,
     ) -> Result<Result<Vec<Version>, BeyondSearch>, Error> {
         let recent = RecentMessages::archived(storage, owner, &party.peer, party.is_sender);
-        let mut found = match versions::by_sender_id(recent.deep(), &self.target).await? {
+        let mut found = match self.search(recent.deep(), party).await? {
             Err(BeyondSearch) if party.row.is_some_and(|row| row.archived) => {
                 return Ok(Err(BeyondSearch));
             }
@@ -149,7 +159,7 @@ impl Retraction {
         }
 
         let waiting = RecentMessages::undelivered(storage, owner, &party.peer).await?;
-        let mut waiting = match versions::by_sender_id(waiting, &self.target).await? {
+        let mut waiting = match self.search(waiting, party).await? {
             Err(BeyondSearch) if party.row.is_some_and(|row| !row.archived) => {
                 return Ok(Err(BeyondSearch));
             }
@@ -159,4 +169,54 @@ impl Retraction {
         found.append(&mut waiting);
         Ok(Ok(found))
     }
+
+    /// Finds the versions that the retraction's own sender has written. In a recipient's archive, the private messages of all
+    /// occupants have the room's address, and only an occupant id tells their senders apart.
+    async fn search<'a>(
+        &'a self,
+        recent: RecentMessages<'a>,
+        party: &Party,
+    ) -> Result<Result<Vec<Version>, BeyondSearch>, Error> {
+        let occupant = self.occupant.as_deref().filter(|_| !party.is_sender);
+        let mut found = versions::by_sender_id(recent.of_occupant(occupant), &self.target).await?;
+        if let Ok(found) = &mut found
+            && !party.is_sender
+            && occupant.is_none()
+            && found.first().is_some_and(Version::is_marked_private)
+        {
+            found.clear();
+        }
+        Ok(found)
+    }
+}
+
+/// Stores the sender's copy of a private message that a local room has passed on, with its tombstones if it is a retraction. The
+/// recipient already has it, so it cannot be refused. This must run on the sender's member.
+pub fn store_private_copy(
+    cache: &Arc<AccountCache>,
+    writer: &Writer,
+    mut own: Message,
+) -> BoxFuture<'static, ()> {
+    let config = cache.config().borrow().clone();
+    let Some(retraction) = Retraction::of(&config, &own, Sides::Sender) else {
+        let stored = writer.submit_private_copy(own);
+        return Box::pin(async move { drop(stored.await) });
+    };
+
+    let (cache, writer) = (cache.clone(), writer.clone());
+    Box::pin(async move {
+        for attempt in 1..=PRIVATE_ATTEMPTS {
+            match retraction.tombstones(&cache, &writer).await {
+                Ok(found) => {
+                    own.tombstones = found.unwrap_or_default();
+                    break;
+                }
+                Err(error) if attempt == PRIVATE_ATTEMPTS => {
+                    tracing::warn!(%error, sender = %own.from, "cannot remove a retracted private message from its sender's archive");
+                }
+                Err(_) => tokio::time::sleep(PRIVATE_RETRY_INTERVAL).await,
+            }
+        }
+        let _ = writer.submit_private_copy(own).await;
+    })
 }

@@ -48,7 +48,7 @@ impl Version {
 
     /// Private messages from a room share its bare JID, and a nickname does not prove who has sent one.
     /// Any sender can add this mark, so it counts only if the original has it.
-    fn is_marked_private(&self) -> bool {
+    pub(super) fn is_marked_private(&self) -> bool {
         self.stanza.has("x", ns::MUC_USER)
     }
 
@@ -84,6 +84,17 @@ pub(crate) fn sender_ids(message: &Stanza) -> Vec<String> {
         .collect()
 }
 
+/// The occupant id (XEP-0421) of a private message in a room, which proves its sender. A room that adds these ids removes forged
+/// ones. In any other room, a message has one only if its own sender has added it.
+pub(super) fn private_sender(message: &Stanza) -> Option<String> {
+    let is_private =
+        message.has("x", ns::MUC_USER) && message.message_type() != MessageType::Groupchat;
+    let id = message
+        .find("occupant-id", ns::OCCUPANT_ID)
+        .filter(|_| is_private)?;
+    id.attr("id").map(Cow::into_owned)
+}
+
 /// The id of the version that this one corrects.
 pub(crate) fn corrected_id(message: &Stanza) -> Option<String> {
     let replace = message.find("replace", ns::CORRECTION)?;
@@ -116,9 +127,6 @@ pub async fn by_sender_id(
     if !has_original && !recent.is_complete() {
         return Ok(Err(BeyondSearch));
     }
-    if found.first().is_some_and(Version::is_marked_private) {
-        return Ok(Ok(Vec::new()));
-    }
     Ok(Ok(found))
 }
 
@@ -142,7 +150,12 @@ pub fn retracted_in_queue<'a>(
     };
     let same_chat = queue.enumerate().filter(|(_, other)| is_same_chat(other));
     let mut older = Vec::from_iter(same_chat.map(version));
-    older.retain(|one| one.can_be_linked() && !one.is_marked_private());
+    let occupant = private_sender(stanza);
+    let is_same_sender = |one: &Version| match occupant {
+        Some(_) => private_sender(&one.stanza) == occupant,
+        None => !one.is_marked_private(),
+    };
+    older.retain(|one| one.can_be_linked() && is_same_sender(one));
 
     let mut later = Vec::new();
     let found = loop {

@@ -9,6 +9,7 @@ use eider_admin::operations::{components, federation};
 use eider_base::{retry, tasks};
 use eider_core::account::clients::Clients;
 use eider_core::messages::cross_member::own_side;
+use eider_core::messages::retraction::store_private_copy;
 use eider_core::peers::payload::ChangeError;
 use eider_core::peers::{Handle, Receipt, ReplyKind, Source, messages};
 use eider_core::sessions::federation::OutboundRoute as _;
@@ -77,9 +78,9 @@ impl Handle<Dispatcher> for messages::Whispered {
             return;
         };
 
-        let stored = dispatcher.parts.writer.submit_private_copy(own);
+        let stored = store_private_copy(&dispatcher.cache, &dispatcher.parts.writer, own);
         tasks::spawn(async move {
-            let _ = stored.await;
+            stored.await;
             receipt.done();
         });
     }

@@ -103,10 +103,15 @@ pub fn is_room_only(child: &Child<'_>) -> bool {
 /// Whether a message is a tombstone. In a chat, a sender can also put `<retracted/>` beside its content.
 pub fn is_tombstone(message: &Stanza) -> bool {
     message.has("retracted", ns::RETRACTION)
-        && message.children().all(|child| {
-            is_room_only(&child)
-                || matches!(&*child.ns, ns::STANZA_ID | ns::OCCUPANT_ID | ns::DELAY)
-        })
+        && message
+            .children()
+            .all(|child| is_room_only(&child) || stays_in_tombstone(&child))
+}
+
+/// Whether an element identifies a message instead of being its content. An empty `<x/>` marks a private message in a room.
+pub fn stays_in_tombstone(child: &Child<'_>) -> bool {
+    matches!(&*child.ns, ns::STANZA_ID | ns::OCCUPANT_ID | ns::DELAY)
+        || (child.is("x", ns::MUC_USER) && child.element().children().next().is_none())
 }
 
 /// XEP-0424 §4: the `<retracted/>` tombstone that replaces a message. `id` is that of the retraction.
