@@ -4,16 +4,21 @@
 //! database can lose only its oldest rows. If the host keeps deleted texts for its administrators, they are first copied to a table
 //! that no query for a user reads.
 
+use std::collections::BTreeSet;
+
+use aws_lc_rs::digest::{SHA256, digest};
 use eider_config::{Config, Host};
 use eider_storage::{
-    AccountId, ArchiveFilter, Commit, CommitError, DeletedChat, Direction, Error, NewMessage,
-    PageRequest, Position, Storage, Tombstone,
+    AccountId, ArchiveFilter, ArchivedRow, Commit, CommitError, DeletedChat, Direction, Error,
+    NewMessage, PageRequest, Position, Storage, Tombstone,
 };
+use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::{hints, retraction};
 use eider_xmpp::stanza::{Child, Fragment, Stanza};
 use futures_util::future::BoxFuture;
 
+use super::file_use::{FILES_MAX, is_file_id};
 use super::versions::Version;
 use crate::conversations::States;
 
@@ -29,13 +34,20 @@ const STEP: PageRequest = PageRequest {
 const REQUEST_STEPS_MAX: u32 = 10;
 /// The most deleted chats that are searched for messages which may have had a file.
 const CHATS_MAX: usize = 1_000;
+/// The most pages of tombstones that this search reads, besides the last page of each chat.
+const PAGES_MAX: u32 = 200;
 
 /// A message without its content, which names the retraction if there is one. It keeps the ids and the delay: duplicate detection
-/// needs the origin-id, and an imported message needs the others.
+/// needs the origin-id, and an imported message needs the others. A private message in a room also keeps its mark and its
+/// occupant id.
 pub fn emptied(message: &Stanza, retraction_id: Option<&str>) -> Stanza {
     let now = eider_base::clock::timestamp();
-    let retracted = Fragment::new(&retraction::retracted(retraction_id, now.0, None));
-    let is_content = |child: &Child<'_>| !matches!(child.ns.as_ref(), ns::STANZA_ID | ns::DELAY);
+    with_only(message, &retraction::retracted(retraction_id, now.0, None))
+}
+
+fn with_only(message: &Stanza, retracted: &Element) -> Stanza {
+    let retracted = Fragment::new(retracted);
+    let is_content = |child: &Child<'_>| !retraction::stays_in_tombstone(child);
     message
         .rewrite()
         .strip(&is_content)
@@ -52,6 +64,37 @@ pub(super) fn tombstone(
         owner,
         pos: message.position,
         bytes: emptied(&message.stanza, retraction_id).into_bytes(),
+    }
+}
+
+/// Identifies a file without allowing its download, which the id itself would.
+fn file_hash(id: &str) -> String {
+    let hash = digest(&SHA256, id.to_ascii_lowercase().as_bytes());
+    hex::encode(&hash.as_ref()[..8])
+}
+
+/// A `<file/>` for each upload that a message may have. If there are too many, one without a hash stands for any file.
+fn file_marks(message: &Stanza) -> Vec<Element> {
+    let text = hints::readable_text(message).unwrap_or_default();
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+    let ids = BTreeSet::from_iter(words.filter(|word| is_file_id(word)));
+    let mark = || Element::new("file", ns::EIDER_UPLOAD);
+    if ids.len() > FILES_MAX {
+        return vec![mark()];
+    }
+    Vec::from_iter(ids.iter().map(|id| mark().with_attr("hash", file_hash(id))))
+}
+
+/// The tombstone of a message in a deleted chat. That of a sent message records its files, because the contact still has them.
+fn deleted_tombstone(owner: AccountId, message: &Version, is_sent: bool) -> Tombstone {
+    let mut retracted = retraction::retracted(None, eider_base::clock::timestamp().0, None);
+    if is_sent {
+        retracted = retracted.with_children(file_marks(&message.stanza));
+    }
+    Tombstone {
+        owner,
+        pos: message.position,
+        bytes: with_only(&message.stanza, &retracted).into_bytes(),
     }
 }
 
@@ -123,9 +166,11 @@ pub fn empty_next<'a>(
             keep_for_administrators(storage, chat.account, &messages).await?;
         }
 
+        let sent = page.rows.iter().filter(|row| row.flags.outgoing);
+        let sent = BTreeSet::from_iter(sent.map(|row| row.pos));
         let tombstones = messages
             .iter()
-            .map(|one| tombstone(chat.account, one, None));
+            .map(|one| deleted_tombstone(chat.account, one, sent.contains(&one.position)));
         let commit = Commit {
             tombstones: tombstones.collect(),
             ..Commit::default()
@@ -151,8 +196,20 @@ pub fn empty_next<'a>(
     })
 }
 
-/// Whether an account has deleted a chat with messages that are newer than its file. The contact's copy may still have that file,
-/// and the tombstones cannot tell.
+/// Whether a row is the tombstone of a sent message that had the file with this hash.
+fn records_file(row: &ArchivedRow, hash: &str) -> bool {
+    let message = Version::parse(row).filter(|_| row.flags.outgoing);
+    let retracted = message.and_then(|one| one.stanza.child("retracted", ns::RETRACTION));
+    retracted.is_some_and(|retracted| {
+        let mut marks = retracted
+            .children()
+            .filter(|mark| mark.ns() == ns::EIDER_UPLOAD);
+        marks.any(|mark| mark.attr("hash").is_none_or(|other| other == hash))
+    })
+}
+
+/// Whether an account has sent its file in a chat that it has since deleted, so that the contact's copy still has it. Also true if
+/// the search is incomplete.
 pub(super) async fn may_have_had_file(
     storage: &dyn Storage,
     account: AccountId,
@@ -165,21 +222,28 @@ pub(super) async fn may_have_had_file(
     }
 
     let start = storage.upload_get(file).await?.map(|upload| upload.made_at);
-    let names_no_retraction = |one: Version| {
-        let mark = one.stanza.find("retracted", ns::RETRACTION);
-        mark.is_some_and(|mark| mark.attr("id").is_none())
-    };
+    let (hash, mut pages) = (file_hash(file), 0);
     for (peer, _) in chats {
-        let filter = ArchiveFilter {
+        let mut filter = ArchiveFilter {
             with: Some((peer.to_owned(), None)),
             start,
             ..ArchiveFilter::default()
         };
-        // The deleted messages are the oldest of a chat, so one page is enough.
-        let page = storage.archive_query(account, &filter, &STEP).await?;
-        let mut messages = page.rows.iter().filter_map(Version::parse);
-        if messages.any(names_no_retraction) {
-            return Ok(true);
+        loop {
+            let page = storage.archive_query(account, &filter, &STEP).await?;
+            if page.is_cut_short || page.rows.iter().any(|row| records_file(row, &hash)) {
+                return Ok(true);
+            }
+            // A chat is emptied from its oldest message on, so no such tombstone follows an intact message.
+            let mut messages = page.rows.iter().filter_map(Version::parse);
+            if page.complete || messages.any(|one| !one.is_retracted()) {
+                break;
+            }
+            pages += 1;
+            match page.rows.last() {
+                Some(last) if pages <= PAGES_MAX => filter.after = Some(last.pos),
+                _ => return Ok(true),
+            }
         }
     }
     Ok(false)

@@ -28,21 +28,24 @@ const PAGE: PageRequest = PageRequest {
 };
 
 /// The most files of one message that are considered.
-const FILES_MAX: usize = 20;
+pub(super) const FILES_MAX: usize = 20;
 /// The length of a file's id, in hexadecimal digits.
 const ID_LENGTH: usize = 32;
 
 /// Limits the concurrent searches, because a command can retract thousands of messages.
 static SEARCHES: Semaphore = Semaphore::const_new(2);
 
+/// Whether a word has the form of a file's id.
+pub(super) fn is_file_id(word: &str) -> bool {
+    word.len() == ID_LENGTH && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
 /// The parts of a message's links that could be the ids of uploaded files.
 pub fn ids_in(message: &Stanza) -> Vec<String> {
     let text = hints::readable_text(message).unwrap_or_default();
-    let is_id =
-        |part: &&str| part.len() == ID_LENGTH && part.bytes().all(|byte| byte.is_ascii_hexdigit());
     let mut ids = Vec::from_iter(
         text.split('/')
-            .filter(is_id)
+            .filter(|part| is_file_id(part))
             .take(FILES_MAX)
             .map(str::to_owned),
     );
