@@ -124,6 +124,33 @@ async fn an_import_keeps_the_private_past() -> Result<()> {
 }
 
 #[tokio::test]
+async fn an_import_keeps_earlier_data_from_subscribers() -> Result<()> {
+    let old = with_room(r#"--data {"item":"alpha"}"#).await?;
+    set(&old, "membersonly=0").await?;
+    let config = "hosts = [{ name = 'localhost', rooms = { subscriptions = true } }]";
+    let new = Server::start(Kind::Eider, config)?;
+    transfer(&old, &new, "export").await?;
+
+    for (user, gets_data) in [("anna", true), ("cleo", false)] {
+        let mut client = Client::log_in(Transport::Direct, &new, (user, PASSWORD), "desk").await?;
+        let subscribe = format!(
+            "<iq type='set' id='s' to='{ROOM}'><subscribe xmlns='urn:xmpp:mucsub:0' nick='{user}'>\
+             <event node='urn:xmpp:mucsub:nodes:messages'/></subscribe></iq>"
+        );
+        client.send(subscribe.as_bytes()).await?;
+        client.until(|one| one.attr("id") == Some("s")).await?;
+        let list = "<iq type='get' id='i'><inbox xmlns='urn:xmpp:inbox:1'>\
+                    <select xmlns='urn:eider:conversations:0' groups='all'/></inbox></iq>";
+        client.send(list.as_bytes()).await?;
+        let entry = client
+            .until(|one| one.to_string().contains("<group "))
+            .await?;
+        assert_eq!(entry.to_string().contains("alpha"), gets_data, "{entry}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn the_check_lists_open_rooms_that_have_members() -> Result<()> {
     let server = with_room("membersonly=0 --member bert@localhost").await?;
     for room in [

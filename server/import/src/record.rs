@@ -225,6 +225,7 @@ pub struct PrivatePast {
     /// The time of the last message before its public log was turned on.
     pub unlogged_until: Option<i64>,
     pub has_private_subject: bool,
+    pub has_private_data: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -307,12 +307,15 @@ pub fn readable_after<'a>(
             };
             let is_in_effect = is_subscribed && may_subscribe && host.rooms.subscriptions;
             let senders_after = Position(room_config.anonymous_up_to);
+            let shows_data = !room_config.past.has_private_data
+                || access.affiliations.of(user) >= Affiliation::Member;
+            let data = shows_data.then(|| room_config.data.clone());
             let group = Group {
                 subscribed_as: membership.entry.nick.clone().filter(|_| is_in_effect),
                 added_by: AddedBy::of(&membership.entry),
                 has_archive: host.archives() && room_config.archived,
                 senders_after: room_config.shows_jids.then_some(senders_after),
-                data: room_config.data.clone(),
+                data: data.unwrap_or_default(),
             };
             positions.push(after.map(|after| ReadableRoom {
                 after,

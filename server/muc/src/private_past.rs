@@ -16,6 +16,8 @@ pub struct PrivatePast {
     pub unlogged_up_to: Option<i64>,
     /// Whether the subject was set before outsiders could enter.
     pub has_private_subject: bool,
+    /// The same for the data that a backend has attached.
+    pub has_private_data: bool,
 }
 
 impl PrivatePast {
@@ -57,7 +59,9 @@ impl RoomConfig {
         if self.opens(before) {
             self.past.private_up_to = Some(last.0);
             self.past.has_private_subject |= self.admits_more_than(before);
+            self.past.has_private_data |= self.admits_more_than(before);
         }
+        self.past.has_private_data &= !self.data.is_empty() && self.data == before.data;
         if before.is_open && self.public_log && !before.public_log {
             self.past.unlogged_up_to = Some(last.0);
         }

@@ -1,4 +1,4 @@
-//! Reports what Eider leaves to the operator: the next owner of a room, who may enter one, and the accounts of a removed account source.
+//! Reports what Eider leaves to the operator: the next owner of a room, who may enter one, and the accounts of a removed source.
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;

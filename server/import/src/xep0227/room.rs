@@ -27,6 +27,7 @@ impl Reader<'_> {
                 private_until: boundary(tag, "private-until"),
                 unlogged_until: boundary(tag, "unlogged-until"),
                 has_private_subject: tag.attr("private-subject") == Some("true"),
+                has_private_data: tag.attr("private-data") == Some("true"),
             },
             ..Room::default()
         };

@@ -80,6 +80,9 @@ async fn private_past(
     if config.past.has_private_subject {
         attributes.push(("private-subject", "true".to_owned()));
     }
+    if config.past.has_private_data {
+        attributes.push(("private-data", "true".to_owned()));
+    }
     Ok(attributes)
 }
 

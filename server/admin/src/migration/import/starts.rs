@@ -56,6 +56,7 @@ pub(super) async fn hold(owner: &mut Owner<'_>, records: &[Record]) -> Result<()
                 past.unlogged_up_to =
                     held(&mut boundaries, past.unlogged_up_to, given.unlogged_until).await?;
                 past.has_private_subject |= given.has_private_subject;
+                past.has_private_data |= given.has_private_data;
                 room.set_past(past);
             }
             Record::Affiliation(given) if given.hidden_until.is_some() => {
