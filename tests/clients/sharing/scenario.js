@@ -319,6 +319,7 @@ await step(
     await romeo.control("Show history to new members");
     await romeo.press("Make group public", "Make group public");
     await romeo.sees("h3", "Anybody with the address can join");
+    await romeo.lacks("button", "Show history to new members");
     await juliet.press("Join");
 
     await (await romeo.sees(`${items("Members")} button`)).evaluate((menu) => menu.click());

@@ -160,7 +160,7 @@ function Details({ group }) {
             <div class="section">
                 <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>
                 ${mayEdit && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
-                ${mayEdit && isLocal(group) && html`<${HistoryRow} group=${group} />`}
+                ${mayEdit && !summary.isPublic && isLocal(group) && html`<${HistoryRow} group=${group} />`}
                 <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
                 <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
                 ${
