@@ -89,8 +89,8 @@ impl Room {
 }
 
 impl Shared {
-    /// Keeps the members whom a change removes from returning by an earlier link. One who leaves by herself may return. This
-    /// precedes the change, so that a crash cannot leave a removed member with a usable link.
+    /// Keeps the members whom a change removes from returning by an earlier link. One who leaves by herself may return. After a
+    /// new ban, the earlier links admit nobody. This precedes the change, so that a crash cannot leave such a link usable.
     pub(crate) async fn exclude_from_links(
         &self,
         room: &Room,
@@ -101,18 +101,23 @@ impl Shared {
         };
         let requester = ranks.by.as_ref().map(|by| by.from.bare.as_str());
         let mut removed = Vec::new();
+        let mut has_ban = false;
         for new in &ranks.affiliations {
-            let was_member = room.affiliations.own(&new.jid) >= Affiliation::Member;
+            let old = room.affiliations.own(&new.jid);
+            has_ban |= new.is_banned() && old != Affiliation::Outcast;
+            let was_member = old >= Affiliation::Member;
             if was_member && !new.is_member() && requester != Some(new.jid.as_str()) {
                 removed.push(new.jid.as_str());
             }
         }
-        if removed.is_empty() {
+        if removed.is_empty() && !has_ban {
             return Ok(());
         }
 
-        let excluded = self.storage.invitation_exclude(room.id(), &removed).await;
-        excluded.map_err(|error| storage_error(&error))
+        let excluded = self
+            .storage
+            .invitation_exclude(room.id(), &removed, has_ban);
+        excluded.await.map_err(|error| storage_error(&error))
     }
 }
 

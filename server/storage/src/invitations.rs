@@ -9,7 +9,7 @@
 //! person. It is pending by itself, and still counts against the inviter's limit after the link has been revoked.
 //!
 //! The removal of a room's member adds a finished use row to each of the room's links, so that she cannot use them. Such a row has
-//! no account, and counts against nobody's limit.
+//! no account, and counts against nobody's limit. A ban also clears the column `room` of those links.
 
 use async_trait::async_trait;
 
@@ -350,9 +350,17 @@ pub trait Invitations: Sql {
 
     /// Makes the existing links into a room unusable for these bare JIDs, who are being removed from it. That includes a use
     /// that is still pending. Later links are not affected.
-    async fn invitation_exclude(&self, room: AccountId, removed: &[&str]) -> Result<(), Error> {
+    ///
+    /// If the change bans somebody, the links also lose their room, because she could use them with a new account.
+    async fn invitation_exclude(
+        &self,
+        room: AccountId,
+        removed: &[&str],
+        has_ban: bool,
+    ) -> Result<(), Error> {
         let sql = "SELECT 1 FROM invitation WHERE room = $1 AND (state = 0 OR contact IS NOT NULL) LIMIT 1";
-        if removed.is_empty() || self.select(statement!(sql, room)).await?.is_empty() {
+        if (removed.is_empty() && !has_ban) || self.select(statement!(sql, room)).await?.is_empty()
+        {
             return Ok(());
         }
 
@@ -365,6 +373,10 @@ pub trait Invitations: Sql {
             let suffix = use_row_id("", jid);
             statements.push(statement!(add_rows, room, suffix));
             statements.push(statement!(end_pending, room, jid));
+        }
+        if has_ban {
+            let drop_room = "UPDATE invitation SET room = NULL WHERE room = $1";
+            statements.push(statement!(drop_room, room));
         }
         self.transact(Transaction::of(statements)).await.map(drop)
     }

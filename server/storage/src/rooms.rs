@@ -61,6 +61,11 @@ impl RoomAffiliation {
         matches!(self.affiliation.as_str(), "owner" | "admin" | "member")
     }
 
+    /// Whether the JID is an outcast.
+    pub fn is_banned(&self) -> bool {
+        self.affiliation == "outcast"
+    }
+
     /// Whether the JID is an owner, admin, member or subscriber.
     pub fn takes_part(&self) -> bool {
         self.is_member() || self.subscription.is_some()

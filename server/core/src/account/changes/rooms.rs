@@ -73,6 +73,7 @@ impl AccountChanges {
         let now = eider_base::clock::timestamp();
         let mut is_applied = false;
         let mut removed = Vec::new();
+        let mut has_ban = false;
         if let Some(RoomFound::Room(found, known, _)) =
             storage.room_find(room.domain(), name, now).await?
         {
@@ -84,6 +85,7 @@ impl AccountChanges {
                 // New members and subscribers start at the end of the room's archive. Existing ones keep their positions.
                 new.set_positions(old, last);
                 is_applied &= old.map_or(new.is_none(), |old| *old == *new);
+                has_ban |= new.is_banned() && !old.is_some_and(RoomAffiliation::is_banned);
                 if old.is_some_and(RoomAffiliation::is_member) && !new.is_member() {
                     removed.push(new.jid.clone());
                 }
@@ -91,7 +93,7 @@ impl AccountChanges {
         }
         if !is_applied {
             let removed: Vec<&str> = removed.iter().map(String::as_str).collect();
-            storage.invitation_exclude(id, &removed).await?;
+            storage.invitation_exclude(id, &removed, has_ban).await?;
             let events = room_members::changed(&**storage, config, room, &affiliations).await?;
             storage
                 .room_change(id, Some(&settings), &affiliations, &events)

@@ -204,7 +204,7 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
         .await
         .unwrap();
 
-    s.invitation_exclude(AccountId(1), &["b@far"])
+    s.invitation_exclude(AccountId(1), &["b@far"], false)
         .await
         .unwrap();
     let left = s
@@ -223,6 +223,16 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
         let is_used = s.invitation_subscribe(id, alice, invitee).await.unwrap();
         assert_eq!(is_used, is_usable, "{id} {invitee}");
     }
+
+    // A ban takes the room out of its links, and out of their pending uses.
+    s.invitation_exclude(AccountId(1), &[], true).await.unwrap();
+    for (id, room) in [("later", None), ("other", Some(AccountId(2)))] {
+        let found = s.invitation_get(id).await.unwrap().unwrap();
+        assert_eq!(found.terms.room, room, "{id}");
+    }
+    let pending = s.invitation_pending(9).await.unwrap();
+    let rooms = Vec::from_iter(pending.iter().filter_map(|one| one.room));
+    assert_eq!(rooms, [AccountId(2)]);
 }
 
 pub async fn each_use_of_a_link_is_pending_by_itself(bench: &mut Bench) {
