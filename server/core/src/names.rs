@@ -125,7 +125,8 @@ async fn in_vcard(
     };
     let is_reachable = viewer.allows(&address.to_jid(), PrivacyList::Skip)
         && person.allows(&viewer.bare().to_jid(), PrivacyList::Default(Traffic::Iq));
-    if !is_reachable {
+    // While a name is assigned, the vCard's name is only for the readers of the profile, who have already got the assigned one.
+    if !is_reachable || person.assigned_name.is_some() {
         return Ok(None);
     }
 

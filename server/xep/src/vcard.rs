@@ -91,9 +91,8 @@ impl VCards {
         {
             remove_other_names(card, assigned, &request.to);
         }
-        let visible = self.visible_profile(request, &cached).await;
-        let read = profile::add_to_vcard(read, &visible.map_err(|error| storage_error(&error))?);
-        match read {
+        let read = self.apply_profile(request, &cached, read).await;
+        match read.map_err(|error| storage_error(&error))? {
             Some(card) => Ok(Some(card)),
             // §3.1 also allows an error, but Psi+ shows that to its user.
             None if request.is_own() => Ok(Some(vcard::empty())),
@@ -134,19 +133,20 @@ impl VCards {
         pep.follow_name(&request.to, old, new.as_deref()).await
     }
 
-    /// The account's profile if the requester may see it, and otherwise an empty one.
-    async fn visible_profile(
+    /// Adds the account's profile to its vCard if the requester may see it, and otherwise hides the fields that it sets.
+    async fn apply_profile(
         &self,
         request: &Request,
         account: &CachedAccount,
-    ) -> Result<Profile, eider_storage::Error> {
+        card: Option<Element>,
+    ) -> Result<Option<Element>, eider_storage::Error> {
         let stored = self.storage.profile_get(account.id).await?;
         let is_visible = stored == Profile::default()
             || profile::is_shown_to(&self.cache, account, &request.from.bare()).await?;
         Ok(if is_visible {
-            stored
+            profile::add_to_vcard(card, &stored)
         } else {
-            Profile::default()
+            card.map(|card| profile::vcard_for_strangers(card, &stored))
         })
     }
 

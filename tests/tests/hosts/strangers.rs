@@ -164,3 +164,33 @@ async fn a_restricted_photo_is_for_the_host_for_contacts_and_for_fellow_members(
     );
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_outdated_vcard_shows_strangers_no_earlier_profile() -> Result<()> {
+    let server = start(&[ANNA, BOSS]).await?;
+    let profile = "--name Newname --email new@example.org --phone 222";
+    eider(&server, &format!("user profile {ANNA} {profile}")).await?;
+    let mut anna = log_in(&server, ANNA, "desk").await?;
+    let mut boss = log_in(&server, BOSS, "desk").await?;
+    let outdated = "<vCard xmlns='vcard-temp'><FN>Earlier</FN><N><FAMILY>Earlier</FAMILY></N><NICKNAME>Earlier</NICKNAME>\
+        <EMAIL><USERID>Earlier@example.org</USERID></EMAIL><TEL><NUMBER>+49 111</NUMBER></TEL><DESC>Gardener</DESC></vCard>";
+    request(&mut anna, "set", ANNA, outdated).await?;
+
+    let get = "<vCard xmlns='vcard-temp'/>";
+    let card = request(&mut boss, "get", ANNA, get).await?;
+    ensure!(card.contains("Gardener"), "{card}");
+    for hidden in ["Earlier", "+49 111", "Newname"] {
+        ensure!(!card.contains(hidden), "{card}");
+    }
+    let query = format!("<names xmlns='urn:eider:names:0'><item jid='{ANNA}'/></names>");
+    let names = request(&mut boss, "get", BOSS, &query).await?;
+    ensure!(!names.contains("error"), "{names}");
+    ensure!(!names.contains("Earlier"), "{names}");
+
+    befriend([&mut anna, &mut boss]).await?;
+    let card = request(&mut boss, "get", ANNA, get).await?;
+    for shown in ["Earlier@example.org", "+49 111", "Newname"] {
+        ensure!(card.contains(shown), "{card}");
+    }
+    Ok(())
+}

@@ -190,6 +190,18 @@ pub fn remove_from_vcard(mut card: Element, profile: &Profile) -> Element {
     card
 }
 
+/// A stored vCard for somebody who may not see the profile. It lacks the fields that the profile sets, because a client that saves
+/// an outdated copy stores their earlier values. A name that the user has chosen keeps the audience that she gave it.
+pub fn vcard_for_strangers(mut card: Element, profile: &Profile) -> Element {
+    card.retain_children(|child| match child.name() {
+        "FN" | "N" | "NICKNAME" => assigned_names::assigned_in(profile).is_none(),
+        "EMAIL" => profile.email.is_none(),
+        "TEL" => profile.phone.is_none(),
+        _ => true,
+    });
+    card
+}
+
 impl AccountChanges {
     /// Replaces an account's profile. Rosters, the nickname and the user search follow in the background.
     ///
