@@ -277,6 +277,9 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
 /// same for the SASL mechanisms that each host does not offer, the list of erased accounts and the revocations. The last
 /// two have copies in the data directory, so that the access which a restored backup brings back ends before anybody can log in.
 pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> Result<(), Error> {
+    // This comes first, because it can take administrators out of the stored hosts.
+    let directory = setup.reloader.current().data_directory.clone();
+    lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, &directory)).await?;
     eider_admin::hosts::load(&**storage, &setup.reloader).await?;
     let polling = eider_admin::hosts::poll(storage.clone(), setup.reloader.clone());
     let stop = setup.lifecycle.soft_stop().clone();
@@ -286,9 +289,7 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
         .await?;
     let copying = erasure::sync_list(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
-    let directory = &config.data_directory;
-    lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, directory)).await?;
-    let copying = revocations::follow(storage.clone(), directory.clone());
+    let copying = revocations::follow(storage.clone(), directory);
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = setup.withheld.clone();
     let polling = withheld.follow(storage.clone(), setup.reloader.watch());

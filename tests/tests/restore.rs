@@ -1,7 +1,7 @@
 //! A restore gives back no access that was taken away after its backup.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use base64::Engine as _;
@@ -9,6 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::load::scram::Hash;
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
+use serde_json::json;
 use tokio::task::block_in_place;
 
 use crate::commands::{refused, run};
@@ -16,7 +17,8 @@ use crate::device_passwords::{by_token, create, outcome, revoke, scram, with_tok
 use crate::fast::one_round_trip;
 
 const PASSWORD: &str = "first-password";
-const CONFIG: &str = "login = { attempts_per_account = 0, attempts_per_address = 0 }";
+const CONFIG: &str = "login = { attempts_per_account = 0, attempts_per_address = 0 }
+hook_api.allow_jids = true";
 const USERS: [&str; 5] = ["anna", "disabled", "removed", "phished", "pardoned"];
 /// The warning of a restore that knows nothing.
 const NOT_KNOWN: &str = "it is not known what was revoked";
@@ -31,17 +33,43 @@ async fn back_up(server: &Server, name: &str) -> Result<PathBuf> {
     Ok(backup)
 }
 
-/// Creates the accounts and two API tokens.
+/// Creates the accounts, and API tokens, links, hooks and administrators to keep and to revoke.
 async fn fill(server: &Server) -> Result<()> {
     let users = USERS.map(str::to_owned);
     server.add_accounts(&users, PASSWORD).await?;
-    run(server, "token add kept --scope accounts:read", "").await?;
-    run(server, "token add leaked --scope accounts:read", "").await?;
+    for command in [
+        "token add kept --scope accounts:read",
+        "token add leaked --scope accounts:read",
+        "invite --note kept",
+        "invite --note revoked",
+        "invite --from anna@localhost --note kept",
+        "invite --from anna@localhost --note revoked",
+        "user reset pardoned@localhost",
+        "hook add kept --events report --jid anna@localhost",
+        "hook add spy --events report --jid anna@localhost",
+        "host add shop.test --no-dns admins=anna@localhost,pardoned@localhost,former@localhost",
+    ] {
+        run(server, command, "").await?;
+    }
     Ok(())
 }
 
 async fn take_away(server: &Server) -> Result<()> {
+    run(server, "hook remove spy", "").await?;
+    take_away_offline(server).await
+}
+
+/// The part of [`take_away`] that needs no running server.
+async fn take_away_offline(server: &Server) -> Result<()> {
+    for link in server.json_rows(&["invite", "list"])? {
+        if link["note"] != "kept" {
+            let id = link["id"].as_str().unwrap_or_default();
+            run(server, &format!("invite revoke -- {id}"), "").await?;
+        }
+    }
     for command in [
+        "host set shop.test admins=anna@localhost",
+        "host set shop.test admins=anna@localhost,pardoned@localhost",
         "user disable pardoned@localhost",
         "user enable pardoned@localhost",
         "user disable disabled@localhost",
@@ -79,7 +107,24 @@ async fn check_taken_away(server: &Server) -> Result<()> {
         tokens.len() == 1 && tokens[0]["name"] == "kept",
         "{tokens:?}"
     );
+    let links = server.json_rows(&["invite", "list"])?;
+    let notes = Vec::from_iter(links.iter().map(|link| &link["note"]));
+    assert_eq!(notes, ["kept", "kept"]);
+    assert_eq!(running_hooks(server)?, ["kept"]);
+    let expected = json!(["anna@localhost", "pardoned@localhost"]);
+    assert_eq!(admins(server)?, expected);
     Ok(())
+}
+
+fn running_hooks(server: &Server) -> Result<Vec<serde_json::Value>> {
+    let hooks = server.json_rows(&["hook", "list"])?;
+    let running = hooks.iter().filter(|hook| hook["paused"].is_null());
+    Ok(running.map(|hook| hook["name"].clone()).collect())
+}
+
+fn admins(server: &Server) -> Result<serde_json::Value> {
+    let shown = server.json_rows(&["host", "show", "shop.test"])?;
+    Ok(shown[0]["options"]["admins"].clone())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -92,9 +137,9 @@ async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
     let (_, token) = with_token(&server, &phone).await?;
     let backup = back_up(&server, "backup").await?;
     revoke(&server, "Phone")?;
+    run(&server, "hook remove spy", "").await?;
     server.terminate()?;
-    // These commands run without a server.
-    take_away(&server).await?;
+    take_away_offline(&server).await?;
 
     // As on a new machine, only the file is left.
     let kept = server.directory.join("kept");
@@ -108,7 +153,14 @@ async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
         &backup,
         &["--revocations", &kept.to_string_lossy()],
     )?;
-    for text in ["leaked", "removed@localhost", "phished@localhost"] {
+    for text in [
+        "leaked",
+        "removed@localhost",
+        "phished@localhost",
+        "of pardoned@localhost",
+        "hook adopt spy",
+        "former@localhost",
+    ] {
         ensure!(said.contains(text), "{said}");
     }
     ensure!(!said.contains(NOT_KNOWN), "{said}");
@@ -122,8 +174,12 @@ async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
     // A later start does not undo what an administrator has decided since.
     run(&server, "user enable removed@localhost", "").await?;
     run(&server, "user passwd phished@localhost", PASSWORD).await?;
+    run(&server, "hook adopt spy", "").await?;
+    run(&server, "host set shop.test admins=former@localhost", "").await?;
     server.kill();
     server.run()?;
+    assert_eq!(running_hooks(&server)?.len(), 2);
+    assert_eq!(admins(&server)?, json!(["former@localhost"]));
     let expected = ["anna", "removed", "phished", "pardoned"];
     assert_eq!(admitted(&server).await, expected);
     Ok(())
@@ -196,7 +252,7 @@ async fn a_second_upgrade_disables_nobody_if_the_restored_database_was_used() ->
 
     // This time, 0.6.0 has recorded a login.
     roll_back()?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_micros() as i64;
+    let now = eider_base::clock::timestamp().0;
     rusqlite::Connection::open(&database)?.execute("UPDATE account SET last_login = ?1", [now])?;
     ensure!(admits_bert().await?);
 
@@ -215,11 +271,14 @@ async fn a_database_without_records_counts_only_if_it_is_newer_than_the_backup()
     let older = server.directory.join("older");
     run(&server, "user add first@localhost", PASSWORD).await?;
     std::fs::copy(&database, &older)?;
+    server.run()?;
     fill(&server).await?;
     let backup = back_up(&server, "backup").await?;
     take_away(&server).await?;
+    server.terminate()?;
     for path in [&database, &older, &backup] {
-        rusqlite::Connection::open(path)?.execute_batch("DROP TABLE revocation")?;
+        let sql = "DROP TRIGGER revocation_of_list; DROP TABLE revocation";
+        rusqlite::Connection::open(path)?.execute_batch(sql)?;
     }
     std::fs::remove_file(file(&server))?;
     restore(&server, &backup, &["--replace"])?;

@@ -129,9 +129,9 @@ pub async fn apply(storage: &dyn Storage, directory: &Path) -> Result<Applied, E
         }
         let new = entry.revocation;
         applied.newest = applied.newest.max(Some(new.at));
-        // After a rollback to a backup of 0.6.0, an account may have been enabled or given a password without a record.
-        let is_outdated =
-            matches!(new.access, Access::Account(_)) && Some(&new.at) < times.get(UNRECORDED);
+        // After a rollback to a backup of 0.6.0, a password or a role may have been given without a record.
+        let is_outdated = matches!(new.access, Access::Account(_) | Access::Only(_))
+            && Some(&new.at) < times.get(UNRECORDED);
         let is_lost = Some(new.at) >= forgotten_before && Some(&new.at) > times.get(&new.subject);
         if is_lost && !is_outdated {
             let revoked = storage.revocation_apply(&new, Cause::Consequence).await?;
@@ -156,6 +156,17 @@ fn describe(revoked: Revoked) -> String {
         Revoked::Devices(account) => {
             format!("devices of {account} were logged out after the backup, and stay logged out")
         }
+        Revoked::Link { id, of } => format!(
+            "the invitation or reset link {id} of {of} was revoked after the backup, and stays revoked"
+        ),
+        Revoked::Hook(name) => format!(
+            "the hook {name} was removed after the backup, so it is paused, and any filters of it follow on_failure; \
+             run `eider hook remove {name}`, or resume it with `eider hook adopt {name}`"
+        ),
+        Revoked::Admin { account, host } => format!(
+            "{account} was taken out of the admins of {host} after the backup, and stays out; \
+             `eider host set {host} admins=...` gives the role back"
+        ),
     }
 }
 

@@ -194,20 +194,24 @@ async fn keep_revocations(
 
     let unknown = match applied.newest {
         _ if !is_known => format!(
-            "it is not known what was revoked since this backup, so revoked tokens, replaced passwords, and disabled or \
-             removed accounts work again; to prevent that, copy the previous data directory's file to {} before the start",
+            "it is not known what was revoked since this backup, so revoked tokens and links, replaced passwords, removed hooks \
+             and administrators, and disabled or removed accounts work again; to prevent that, copy the previous data \
+             directory's file to {} before the start",
             file.display()
         ),
         Some(at) => format!(
-            "the last known revocation is from {}; if a token, a password or an account was revoked later, revoke it again",
+            "the last known revocation is from {}; if anything was revoked later, revoke it again",
             datetime::format(at.0)
         ),
-        None => "no revocation is known; if a token, a password or an account was revoked since this backup, revoke it again"
-            .to_owned(),
+        None => {
+            "no revocation is known; if anything was revoked since this backup, revoke it again"
+                .to_owned()
+        }
     };
     output::warn(unknown);
     output::warn(
-        "hosts, hooks, links, roles and memberships that were removed since this backup are not known, and are back",
+        "rooms and groups have the members and bans of the backup, because removals and bans are not recorded; repeat those \
+         since the backup, and any removal of a host or a component",
     );
     Ok(())
 }

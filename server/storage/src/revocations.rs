@@ -1,10 +1,12 @@
-//! Revocations: the accounts and tokens whose access was reduced, so that a restore does not give it back.
+//! Revocations: the access that was taken away, so that a restore does not give it back.
 //!
 //! Triggers record in the table `revocation` when a *subject* last changed, whichever code or version changed it. A subject is
-//! `account ID CREATED`, `token ID`, or `meta KEY` for the time up to which an account's JWTs are revoked. An account's id alone
+//! `account ID CREATED`, `token ID`, `meta KEY` for the time up to which an account's JWTs are revoked, `links ID CREATED` for an
+//! account's links, `link ID` for a link without an account, `list hooks` or `list hosts_version`. An account's id alone
 //! would not do, because a restored database assigns ids again. The table does not say what changed. That is read from the
 //! subject's own rows, and a restored database is cut down to it.
 
+mod lists;
 mod replaced;
 
 use std::time::Duration;
@@ -13,18 +15,22 @@ use async_trait::async_trait;
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
+use self::lists::List;
 pub use self::replaced::{Replaced, read_replaced};
 use crate::codec::{decode_credentials, encode_credentials};
 use crate::postgres::NOW_US;
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
 use crate::{
-    AccountId, Cause, Credentials, DevicePassword, DisabledBy, Error, Timestamp, device_passwords,
+    AccountId, Cause, Credentials, DevicePassword, DisabledBy, Error, HOSTS_VERSION_KEY, Timestamp,
+    device_passwords,
 };
 
 /// The key of `meta` with the salt for the keys that stand for names.
 pub const NAME_SALT_KEY: &str = "name_salt";
 /// The subject whose time is the last login before the database had the triggers.
 pub const UNRECORDED: &str = "unrecorded";
+/// The key of `meta` with the hooks that were added at run time.
+const HOOKS_KEY: &str = "hooks";
 const PAGE: u32 = 1_000;
 /// Limits the size of a revocation, which a user can cause as often as she likes.
 const LOGOUTS_MAX: u32 = 20;
@@ -42,8 +48,10 @@ pub struct Revocation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
-    /// The API token is revoked.
+    /// The API token or the link is revoked.
     Nothing,
+    /// A digest of each entry that a list still has.
+    Only(Vec<i64>),
     Account(AccountAccess),
     /// The values in `meta` of the subject's key, and of [`NAME_SALT_KEY`].
     Jwts {
@@ -84,29 +92,48 @@ pub struct Logout {
     pub at: Timestamp,
 }
 
-/// What [`Revocations::revocation_apply`] has taken away. Each variant has an account's address or a token's name.
+/// What [`Revocations::revocation_apply`] has taken away. A text is an account's address, or a token's or hook's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Revoked {
     ApiToken(String),
     Account(String),
     Password(String),
     Devices(String),
+    /// `of` is the account or the host that it is for.
+    Link {
+        id: String,
+        of: String,
+    },
+    Hook(String),
+    Admin {
+        account: String,
+        host: String,
+    },
 }
 
 enum Subject<'a> {
     Account(AccountId, Timestamp),
     Token(&'a str),
     Meta(&'a str),
+    Link(&'a str),
+    List(List),
 }
 
 impl Subject<'_> {
     fn parse(text: &str) -> Option<Subject<'_>> {
+        let account = |rest: &str| {
+            let (id, created_at) = rest.split_once(' ')?;
+            Some((
+                AccountId(id.parse().ok()?),
+                Timestamp(created_at.parse().ok()?),
+            ))
+        };
         match text.split_once(' ')? {
-            ("account", rest) => {
-                let (id, created_at) = rest.split_once(' ')?;
-                let (id, created_at) = (id.parse().ok()?, created_at.parse().ok()?);
-                Some(Subject::Account(AccountId(id), Timestamp(created_at)))
-            }
+            ("account", rest) => account(rest).map(|(id, at)| Subject::Account(id, at)),
+            ("links", rest) => account(rest).map(|(id, at)| Subject::List(List::Links(id, at))),
+            ("link", id) => Some(Subject::Link(id)),
+            ("list", HOOKS_KEY) => Some(Subject::List(List::Hooks)),
+            ("list", HOSTS_VERSION_KEY) => Some(Subject::List(List::Admins)),
             ("token", id) => Some(Subject::Token(id)),
             ("meta", key) => Some(Subject::Meta(key)),
             _ => None,
@@ -180,12 +207,16 @@ pub trait Revocations: Sql {
                 let both = until.zip(salt);
                 both.map(|(until, salt)| Access::Jwts { until, salt })
             }
+            Some(Subject::Link(id)) => {
+                (!lists::has_link(self, id).await?).then_some(Access::Nothing)
+            }
+            Some(Subject::List(list)) => list.read(self).await?.map(Access::Only),
             None => None,
         })
     }
 
     /// Takes away the access that the subject has beyond that of a newer revocation, and records the revocation's time. It
-    /// grants nothing, and does nothing if the subject does not exist.
+    /// grants nothing, and does nothing for an account or a token that does not exist.
     async fn revocation_apply(
         &self,
         revocation: &Revocation,
@@ -213,6 +244,12 @@ pub trait Revocations: Sql {
                 let sql = "INSERT INTO meta (key, value) VALUES ($1, $2)
                            ON CONFLICT (key) DO UPDATE SET value = $2 WHERE meta.value < $2";
                 plan.add(statement!(sql, key, until));
+            }
+            (Some(Subject::Link(id)), Access::Nothing) => {
+                lists::revoke_link(self, id, &mut plan).await?;
+            }
+            (Some(Subject::List(list)), Access::Only(kept)) => {
+                list.reduce(self, (kept, revocation.at), &mut plan).await?;
             }
             _ => return Ok(Vec::new()),
         }

@@ -1,7 +1,7 @@
 -- first: LOCK TABLE account IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room_affiliation, metric_history IN ACCESS EXCLUSIVE MODE;
--- first: LOCK TABLE api_token, client, push_registration IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE api_token, client, push_registration, invitation, meta IN SHARE ROW EXCLUSIVE MODE;
 
 INSERT INTO meta (key, value) VALUES ('schema/49/usable_from', '47') ON CONFLICT DO NOTHING;
 
@@ -60,7 +60,7 @@ CREATE TABLE deleted_chat (
 
 CREATE INDEX deleted_chat_due ON deleted_chat (account, peer) WHERE done_up_to < up_to;
 
--- When the access of an account or an API token last changed. Triggers maintain it, so it stays complete while 0.6.0 runs.
+-- When an account, a token, a link or a list of rights changed. Triggers maintain it, so it stays complete while 0.6.0 runs.
 CREATE TABLE revocation (
     subject text COLLATE "C" PRIMARY KEY,
     at bigint NOT NULL
@@ -81,6 +81,16 @@ BEGIN
         changed := 'token ' || old.id;
     ELSIF TG_TABLE_NAME = 'account' THEN
         changed := 'account ' || old.id || ' ' || old.created_at;
+    ELSIF TG_TABLE_NAME = 'meta' THEN
+        changed := 'list ' || old.key;
+    ELSIF TG_TABLE_NAME = 'invitation' THEN
+        IF old.creator_account IS NOT NULL AND NOT EXISTS (SELECT 1 FROM account WHERE id = old.creator_account) THEN
+            RETURN NULL;
+        ELSIF old.account IS NULL THEN
+            changed := 'link ' || old.id;
+        ELSE
+            SELECT 'links ' || id || ' ' || created_at INTO changed FROM account WHERE id = old.account;
+        END IF;
     ELSE
         SELECT 'account ' || id || ' ' || created_at INTO changed FROM account WHERE id = old.account;
     END IF;
@@ -99,6 +109,12 @@ CREATE TRIGGER revocation_of_login_token AFTER UPDATE OF token_expiry ON client 
     WHEN (old.token_expiry IS NOT NULL AND new.token_expiry IS NULL) EXECUTE FUNCTION record_revocation();
 CREATE TRIGGER revocation_of_push AFTER DELETE ON push_registration FOR EACH ROW EXECUTE FUNCTION record_revocation();
 CREATE TRIGGER revocation_of_token AFTER DELETE ON api_token FOR EACH ROW EXECUTE FUNCTION record_revocation();
+-- Links that expire, or go with their creator's account, are not revoked.
+CREATE TRIGGER revocation_of_link AFTER DELETE ON invitation FOR EACH ROW
+    WHEN (old.state = 0 AND old.expires_at > extract(epoch FROM now()) * 1000000) EXECUTE FUNCTION record_revocation();
+-- Additions count too, so that an older record cannot take away what was given back.
+CREATE TRIGGER revocation_of_list AFTER UPDATE ON meta FOR EACH ROW
+    WHEN (old.key IN ('hooks', 'hosts_version')) EXECUTE FUNCTION record_revocation();
 
 -- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.
 CREATE TABLE upload_withdrawn (

@@ -54,7 +54,7 @@ CREATE TABLE deleted_chat (
 
 CREATE INDEX deleted_chat_due ON deleted_chat (account, peer) WHERE done_up_to < up_to;
 
--- When the access of an account or an API token last changed. Triggers maintain it, so it stays complete while 0.6.0 runs.
+-- When an account, a token, a link or a list of rights changed. Triggers maintain it, so it stays complete while 0.6.0 runs.
 CREATE TABLE revocation (
     subject TEXT PRIMARY KEY,
     at INTEGER NOT NULL
@@ -102,6 +102,24 @@ END;
 CREATE TRIGGER revocation_of_token AFTER DELETE ON api_token BEGIN
     INSERT INTO revocation (subject, at)
         SELECT 'token ' || old.id, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- Links that expire, or go with their creator's account, are not revoked.
+CREATE TRIGGER revocation_of_link AFTER DELETE ON invitation
+WHEN old.state = 0 AND old.expires_at > unixepoch() * 1000000
+    AND (old.creator_account IS NULL OR EXISTS (SELECT 1 FROM account WHERE id = old.creator_account)) BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM (SELECT 'link ' || old.id AS changed WHERE old.account IS NULL
+              UNION ALL SELECT 'links ' || id || ' ' || created_at FROM account WHERE id = old.account)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- Additions count too, so that an older record cannot take away what was given back.
+CREATE TRIGGER revocation_of_list AFTER UPDATE ON meta WHEN old.key IN ('hooks', 'hosts_version') BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'list ' || old.key, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
         WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 

@@ -16,7 +16,11 @@ use crate::{Error, Timestamp, identity};
 
 /// The subjects of a database, in the form of the triggers.
 const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM account
-                        UNION ALL SELECT 'token ' || id FROM api_token";
+                        UNION ALL SELECT 'token ' || id FROM api_token
+                        UNION ALL SELECT 'link ' || id FROM invitation WHERE account IS NULL AND state = 0
+                        UNION ALL SELECT 'links ' || id || ' ' || created_at FROM account
+                            WHERE id IN (SELECT account FROM invitation WHERE state = 0)
+                        UNION ALL SELECT 'list ' || key FROM meta WHERE key IN ('hooks', 'hosts_version')";
 const JWT_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'";
 /// Stands in for a table that 0.6.0 lacks.
 const NO_LOGOUTS: &str = "CREATE TEMP VIEW client_logout (id, account, keys_fingerprint, logged_out_at, refuses_password)

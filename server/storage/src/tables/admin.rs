@@ -38,7 +38,7 @@ pub(super) const API_TOKEN: Table = Table {
     ],
 };
 
-/// When the access of an account or an API token last changed. Subjects are ids and salted hashes.
+/// When an account, a token, a link or a list of rights last changed. Subjects are ids and salted hashes.
 pub(super) const REVOCATION: Table = Table {
     name: "revocation",
     key: 1,
