@@ -12,8 +12,10 @@ use eider_tests::load::scram::{Exchange, Hash, KeyCache};
 use eider_tests::scripts::client::{Client, Received, SASL, SM, TIMEOUT, Transport};
 use eider_tests::scripts::xml::{self, Node};
 
+use crate::commands::run;
 use crate::fast::one_round_trip;
 use crate::pages::{act, log_in};
+use crate::waiting::until;
 
 const PASSWORD: &str = "first-password";
 const BINDING: &str = "p=tls-exporter,,";
@@ -178,6 +180,32 @@ async fn a_device_that_was_logged_out_cannot_return_with_what_it_has_saved() -> 
     );
     assert_eq!(by_password("second-password").await?, "success");
     Ok(())
+}
+
+#[tokio::test]
+async fn an_erasure_leaves_only_the_devices_with_a_token_and_only_for_a_year() -> Result<()> {
+    let (server, _) = with_anna().await?;
+    let database = || rusqlite::Connection::open(server.directory.join("data/eider.sqlite"));
+    let count = || -> Result<i64> {
+        Ok(database()?.query_row("SELECT count(*) FROM client_logout", [], |row| row.get(0))?)
+    };
+    let plain = BASE64_STANDARD.encode(format!("\0anna\0{PASSWORD}"));
+    one_round_trip(&server, "PLAIN", &plain, "").await?;
+    only_device(&server)?;
+    run(&server, "user erase anna@localhost", "").await?;
+    assert_eq!(count()?, 0);
+
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    with_token(&server, PASSWORD).await?;
+    run(&server, "user erase anna@localhost", "").await?;
+    assert_eq!(count()?, 1);
+    server.terminate()?;
+    let sql = "UPDATE client_logout SET logged_out_at = logged_out_at - 366 * 86400000000";
+    assert_eq!(database()?.execute(sql, [])?, 1);
+    server.run()?;
+    // Otherwise the clock is trusted only after an hour.
+    run(&server, "storage confirm-deletions", "").await?;
+    until("the logout is forgotten", async || Ok(count()? == 0)).await
 }
 
 #[tokio::test]

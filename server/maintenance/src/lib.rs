@@ -38,6 +38,8 @@ const ITEMS_PER_STEP: u32 = 500;
 const SUBSCRIPTIONS_PER_STEP: u32 = 500;
 /// Archived messages removed in one step.
 const ROWS_PER_STEP: u32 = 500;
+/// How long the logout of a device is remembered, also after its account was erased.
+const LOGOUT_SECONDS: u64 = 365 * 24 * 3_600;
 /// Pause between two steps that changed something.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often delivered messages are deleted.
@@ -177,6 +179,9 @@ async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut
         let before = now.minus_seconds(IDEMPOTENCY_KEY_SECONDS);
         let swept = until_done(|| storage.idempotency_sweep(before, ROWS_PER_STEP)).await;
         rows += rows_or_warn("deleting expired idempotency keys", swept);
+        let before = now.minus_seconds(LOGOUT_SECONDS);
+        let swept = until_done(|| storage.client_logouts_sweep(before, ROWS_PER_STEP)).await;
+        rows += rows_or_warn("deleting the records of old logouts", swept);
         rows += rows_or_warn("deleting old metrics", expire_metrics(storage, now).await);
     }
     deleted.retain(|_, count| *count > 0);

@@ -29,8 +29,7 @@ pub struct ClientRecord {
     pub previous_expiry: Option<Timestamp>,
 }
 
-/// How long a logout is remembered, and how many are for one account.
-const LOGOUT_SECONDS: u64 = 365 * 24 * 3_600;
+/// How many logouts are remembered for one account.
 const LOGOUTS_MAX: u32 = 100;
 
 /// A client that was logged out on purpose, or whose account was erased.
@@ -141,7 +140,7 @@ pub trait Clients: Sql {
         rows.first(|row| row.get(0))
     }
 
-    /// Remembers a logout instead of an earlier one of that client, and forgets those that are too old or too many.
+    /// Remembers a logout instead of an earlier one of that client, and forgets the account's oldest if it has too many.
     async fn client_logout_add(&self, logout: &ClientLogout) -> Result<(), Error> {
         let (account, client) = (logout.account, &logout.client);
         let sql = "INSERT INTO client_logout
@@ -166,15 +165,20 @@ pub trait Clients: Sql {
              (SELECT id FROM client_logout WHERE account = $1 ORDER BY logged_out_at DESC {offset} $2)"
         );
         let trim = statement!(sql, account, LOGOUTS_MAX);
-        let sql = "DELETE FROM client_logout WHERE id IN (SELECT id FROM client_logout WHERE logged_out_at < $1 LIMIT $2)";
-        let expire = statement!(sql, logout.at.minus_seconds(LOGOUT_SECONDS), LOGOUTS_MAX);
         // A server may have copied the revocation that the client's deletion recorded. A new time makes it read this row too.
         let sql = "UPDATE revocation SET at = at + 1
                    WHERE subject = (SELECT 'account ' || id || ' ' || created_at FROM account WHERE id = $1)";
         let touch = statement!(sql, account);
-        self.transact(Transaction::of([insert, trim, expire, touch]))
+        self.transact(Transaction::of([insert, trim, touch]))
             .await
             .map(drop)
+    }
+
+    /// Deletes at most `limit` logouts from before this time. Returns their number.
+    async fn client_logouts_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+        let sql = "DELETE FROM client_logout WHERE logged_out_at < $1
+                   AND id IN (SELECT id FROM client_logout WHERE logged_out_at < $1 LIMIT $2)";
+        self.execute(statement!(sql, before, limit)).await
     }
 
     /// The last logout of the client with this id. Its account may no longer exist.

@@ -92,7 +92,10 @@ pub async fn log_out_for_erasure(
         .await?
     {
         for client in storage.client_list(id).await? {
-            log_out(storage, id, client, false).await?;
+            // The record outlasts the account, and is of use only to a client that can prove a token.
+            if client.token_expiry.is_some() {
+                log_out(storage, id, client, false).await?;
+            }
         }
     }
     Ok(())

@@ -186,11 +186,11 @@ pub async fn logouts_outlast_their_account_within_limits(bench: &mut Bench) {
         Some(logout(alice, "1", 1))
     );
 
-    let bob = account(s, "bob").await;
-    s.client_logout_add(&logout(bob, "b", 366 * 86_400))
-        .await
-        .unwrap();
-    assert_eq!(s.client_logout_get("100").await.unwrap(), None);
+    for expected in [90, 9, 0] {
+        let swept = s.client_logouts_sweep(at_second(100), 90).await;
+        assert_eq!(swept.unwrap(), expected);
+    }
+    assert!(s.client_logout_get("100").await.unwrap().is_some());
 }
 
 /// Makes each call for one account, and returns its name and whether another account's status is unchanged.

@@ -161,6 +161,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("pubsub_event_progress", "internal, by its number"),
     ("captcha_attempt", "internal"),
     ("clients_forget", "internal"),
+    ("client_logouts_sweep", "maintenance"),
     ("push_accounts", "internal"),
     ("metric_rows_put", "internal"),
     ("metric_rows", "internal"),
