@@ -8,14 +8,18 @@
 //! A failing life is *shrunk*: it is replayed with fewer steps for as long as it fails in the same way, and is then printed as a
 //! story. Two failures count as the same if they have the same *sort*, which is the description of what is wrong, without names.
 //!
-//! `model.rs`, `rules.rs` and `list.rs` are the specification, and share no code with the server. `steps.rs` lists what people
-//! can do, and `routes.rs` how they can read. Lives share their servers, and use fresh names.
+//! `model.rs`, `rules.rs`, `past.rs`, `grants.rs` and `list.rs` are the specification, and share no code with the server.
+//! `steps.rs` lists what people can do, and `routes.rs` how they can read. Lives share their servers, and use fresh names.
 
+mod answers;
 mod cast;
 mod checks;
+mod grants;
 mod life;
 mod list;
+mod logins;
 mod model;
+mod past;
 mod receivers;
 mod routes;
 mod rules;
@@ -37,9 +41,10 @@ use serde_json::{Value, json};
 // The modules share one vocabulary, and import it from here.
 use self::model::Verdict::{May, Must, MustNot};
 use self::{
-    cast::*, checks::*, life::*, list::*, model::*, receivers::*, routes::*, site::*, steps::*,
-    tally::*, themes::*,
+    cast::*, checks::*, grants::*, life::*, list::*, logins::*, model::*, past::*, receivers::*,
+    routes::*, site::*, steps::*, tally::*, themes::*,
 };
+use crate::harness::Answer;
 use crate::scripts::{client::Client, xml::Node};
 
 /// How long a value that must appear may take. Only a failing life waits this long.
@@ -74,7 +79,7 @@ pub struct Options {
     /// Leave out these kinds of step, so that a known fault does not hide others.
     #[arg(long, value_delimiter = ',', value_parser = kind_names(), hide_possible_values = true)]
     without: Vec<String>,
-    /// Ignore leaks on these routes, for example ApiConversations or Export.
+    /// Ignore faults on these routes or of these kinds of grant, for example Export or ApiToken.
     #[arg(long, value_delimiter = ',')]
     without_routes: Vec<String>,
     /// Read by every route after each step, not only by those that the step can affect.
@@ -226,10 +231,10 @@ async fn try_kind(
             step.room = room;
         }
 
-        // Refused joins must not fill the life.
+        // Preparations that lead nowhere must not fill the life.
         if life.steps.len() < start + 4 {
-            let joins = preparations(step, &life.model, random);
-            take_allowed(life, joins, options).await?;
+            let steps = preparations(step, &life.model, random);
+            take_allowed(life, steps, options).await?;
         }
         if life.take(step).await? {
             return take_allowed(life, follow_ups(step, random), options).await;
@@ -258,9 +263,11 @@ async fn shrink(site: &Site, mut best: Failure) -> Result<Failure> {
     let began = Instant::now();
     let mut length = best.steps.len().div_ceil(2);
     let sort = best.sort.clone().unwrap_or_default();
-    // A sort ends with the name of its route, if it has one. These three routes are slow, so a replay runs `check_end`, which
+    // A sort ends with the name of its route, if it has one. These routes are slow, so a replay runs `check_end`, which
     // reads them completely, only if the failure was on one of them.
-    let needs_end = ["Push", "Hook", "Export"].iter().any(|r| sort.ends_with(r));
+    let needs_end = ["Push", "Hook", "Export", "Download"]
+        .iter()
+        .any(|route| sort.ends_with(route));
     while length > 0 {
         let mut end = best.steps.len();
         let before = best.steps.len();

@@ -11,6 +11,15 @@ use eider_tests::visibility::{Options, run};
 #[tokio::test(flavor = "multi_thread")]
 async fn everybody_sees_what_the_model_allows() -> Result<()> {
     let lives = if is_long() { "--lives=30" } else { "--lives=3" };
-    let arguments = ["visibility", "--seed=9", "--steps=39", lives];
+    let arguments = ["visibility", "--seed=27", "--steps=39", lives];
+    run(Options::try_parse_from(arguments)?).await
+}
+
+/// Three lives meet few of the combinations of a grant and a lost right. These two have no messages, and so take only seconds.
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_keeps_a_lost_right() -> Result<()> {
+    let kinds = "--only=equip,delegate,promote,inviting,password,revoke,disable,remove,reuse,login";
+    let lives = if is_long() { "--lives=20" } else { "--lives=2" };
+    let arguments = ["visibility", "--seed=1", "--steps=24", kinds, lives];
     run(Options::try_parse_from(arguments)?).await
 }

@@ -12,9 +12,9 @@ pub type ValueId = usize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Host {
-    /// Has a ban list and a shared group.
+    /// Has a ban list and a shared group, and keeps deleted chat messages for its administrators.
     A,
-    /// Erases retracted messages, has a hook, and can be isolated.
+    /// Erases deleted chat messages, has a hook, and can be isolated.
     B,
     Remote,
 }

@@ -58,6 +58,8 @@ impl Sighting {
             Route::RoomArchive(id)
             | Route::RoomSearch(id)
             | Route::RoomChanges(id)
+            | Route::RoomFiles(id)
+            | Route::RoomReaders(id)
             | Route::ApiRoom(id) => ROOM_NAME[id],
             Route::Card(owner) | Route::Pep(owner, _) => NAME[owner],
             _ => reader,
@@ -97,6 +99,7 @@ impl Life<'_> {
         self.model.settle();
         let topic = self.reads_everything.then_some(Topic::All);
         self.read(topic.unwrap_or(self.step.topic)).await?;
+        self.check_grants().await?;
         // Push notifications and hook events are only checked for leaks here. `check_end` waits for the required ones.
         self.check_receivers(&mut Vec::new(), &mut Vec::new())
     }
@@ -115,7 +118,8 @@ impl Life<'_> {
 
     /// Repeats each request until everything that must appear has done so. Returns the number of routes.
     async fn read_as(&self, who: Person, clients: &mut [Client], topic: Topic) -> Result<usize> {
-        let routes = requests(&self.model, who, topic, self.step);
+        let mut routes = requests(&self.model, who, topic, self.step);
+        routes.retain(|route| !self.site.unchecked_routes.contains(&route.name()));
         for &route in &routes {
             self.count(who, route);
             let wait = Wait::new(self.timeout);
@@ -127,11 +131,10 @@ impl Life<'_> {
                 }
                 let missing = self.required(who, route).find(|one| !found.contains(one));
                 let mut fault = missing.map(|missing| missing.fault(MISSING, &parts.concat()));
-                // The entries of the conversation list also have unread counts and flags, which must match the model.
-                if fault.is_none() && route == Route::ApiConversations {
-                    let sort = "an entry of the list is wrong".to_owned();
+                if fault.is_none() {
+                    let sort = format!("an answer is wrong on the route {}", route.name());
                     fault = self
-                        .wrong_entry(who, &parts)
+                        .wrong_answer(who, route, &parts)
                         .map(|wrong| Violation::error(sort, &wrong));
                 }
                 let Some(fault) = fault else {
@@ -266,6 +269,14 @@ impl Life<'_> {
                 continue;
             };
             let found = self.allowed_in(&text, person, Route::Push)?;
+            // A phone that has registered with an earlier password gets nothing that was written after the change.
+            let since = self.model.accounts[person].password_since;
+            if let Some(late) = found.iter().find(|one| one.2 > since) {
+                ensure!(
+                    push["device_id"] == self.phone_id(person),
+                    late.fault(LEAK, &text)
+                );
+            }
             self.received.extend(found);
             if text.contains(SENTINEL) {
                 badge_due.push(person);
@@ -290,7 +301,7 @@ impl Life<'_> {
         Ok(())
     }
 
-    /// Reads by every route, including the slow ones: exports, push notifications and the hook.
+    /// Reads by every route, including the slow ones: exports, downloads, push notifications and the hook.
     pub async fn check_end(&mut self) -> Result<()> {
         let mut waiting = Vec::from_iter(LOCALS.filter(|one| self.model.is_enabled(*one)));
         let mut required = Vec::from_iter(self.required(FIRST[1], Route::Hook));

@@ -11,6 +11,7 @@
 use std::sync::atomic::Ordering;
 
 use super::*;
+use crate::scripts::run::PASSWORD;
 
 pub struct Life<'a> {
     pub site: &'a Site,
@@ -35,7 +36,7 @@ pub struct Life<'a> {
     /// Whether the checks after a step read everything, instead of only what the step can affect.
     pub reads_everything: bool,
     /// The answer to the last request, for the report of an unexpected outcome.
-    answer: String,
+    pub answer: String,
 }
 
 impl<'a> Life<'a> {
@@ -62,14 +63,32 @@ impl<'a> Life<'a> {
         Ok(life)
     }
 
-    /// Creates an account whose phone has registered for push notifications, and is asleep.
+    pub fn password(&self, person: Person) -> String {
+        format!("{PASSWORD}-{}", self.model.accounts[person].password_since)
+    }
+
+    /// The id with which a person's phone has registered for push notifications under the current password.
+    pub fn phone_id(&self, person: Person) -> String {
+        let since = self.model.accounts[person].password_since;
+        format!("{}-{since}", self.names.jid(person))
+    }
+
     pub async fn add_account(&self, person: Person) -> Result<()> {
         let jid = self.names.jid(person);
+        let password = self.password(person);
+        self.site.add_account(HOST[person], &jid, &password).await?;
+        self.register_phone(person).await
+    }
+
+    /// Registers a local person's phone for push notifications, and lets it sleep.
+    pub async fn register_phone(&self, person: Person) -> Result<()> {
+        let jid = self.names.jid(person);
         let host = HOST[person].domain();
-        self.site.add_account(HOST[person], &jid).await?;
         if is_local(person) {
-            let mut phone = self.site.connect(&jid, "phone", person).await?;
-            let fields = [("service", "webhook"), ("device_id", &jid)];
+            let password = self.password(person);
+            let mut phone = self.site.connect(&jid, &password, "phone", person).await?;
+            let id = self.phone_id(person);
+            let fields = [("service", "webhook"), ("device_id", &id)];
             let x = form(&format!("{PUBSUB}#publish-options"), &fields);
             let xml = format!("<enable xmlns='urn:xmpp:push:0' jid='{host}' node='n'>{x}</enable>");
             request(&mut phone, "set", &jid, &xml).await?;
@@ -82,12 +101,16 @@ impl<'a> Life<'a> {
     /// priority. All sessions enable carbons.
     async fn open_sessions(&self, person: Person) -> Result<Vec<Client>> {
         let jid = self.names.jid(person);
+        let password = self.password(person);
         let mut sessions = Vec::new();
         let carbons = "<enable xmlns='urn:xmpp:carbons:2'/>";
         for at in 0..=usize::from(FIRST.contains(&person)) {
             let resource = ["desk", "tablet"][at];
             // `person + at` selects the cluster member, so that the sessions are spread over the members.
-            let mut client = self.site.connect(&jid, resource, person + at).await?;
+            let mut client = self
+                .site
+                .connect(&jid, &password, resource, person + at)
+                .await?;
             request(&mut client, "set", &jid, carbons).await?;
             let presence = format!("<presence><priority>{}</priority></presence>", 1 - at);
             client.send(presence.as_bytes()).await?;
@@ -113,6 +136,18 @@ impl<'a> Life<'a> {
             client.close().await?;
         }
         self.model.log_out(person, Status::Offline);
+        Ok(())
+    }
+
+    /// Waits until the server has closed the sessions of a person who has lost the right to them.
+    pub async fn await_closed_sessions(&mut self, person: Person) -> Result<()> {
+        let wait = Wait::new(self.timeout);
+        for mut client in std::mem::take(&mut self.sessions[person]) {
+            while client.barrier().await.is_ok() {
+                let sort = "a session outlasts its right".to_owned();
+                ensure!(wait.retry().await, Violation::error(sort, &client.jid));
+            }
+        }
         Ok(())
     }
 
@@ -243,14 +278,24 @@ impl<'a> Life<'a> {
     /// Leaves the servers as the next life expects them. The group and the accounts may be gone already.
     pub async fn clean_up(mut self) -> Result<()> {
         let site = self.site;
-        let options = json!({ "isolated": false, "features_off": [] });
+        let options = json!({ "isolated": false, "features_off": [], "admins": [], "invitations": "accounts" });
         self.sessions = Default::default();
         // The hosts' options are reset only if a step has left them changed.
-        if self.model.is_isolated || self.model.without_blocking.contains(&true) {
+        let model = &self.model;
+        let changes = [
+            &model.without_blocking[..],
+            &model.only_admins_invite,
+            &model.is_admin,
+        ];
+        if model.is_isolated || changes.concat().contains(&true) {
             for host in [Host::A, Host::B] {
                 let arguments = json!({ "host": host.domain(), "options": options });
                 site.call(host, "host-set", arguments).await?;
             }
+        }
+        for hook in model.grants.iter().filter(|one| one.thing == Thing::Hook) {
+            let hook = json!({ "name": hook.secret, "host": HOST[hook.maker].domain() });
+            site.call(Host::A, "hook-remove", hook).await?;
         }
         let group = json!({ "group": self.names.group() });
         site.api(Host::A, "group-remove", group).await?;

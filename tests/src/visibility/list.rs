@@ -129,6 +129,28 @@ impl Model {
 }
 
 impl Life<'_> {
+    /// Compares the answer of `user-unread` with the model. A host's token learns nothing of the rooms of other hosts.
+    pub fn wrong_unread(&self, reader: Person, answer: &str) -> Option<String> {
+        let model = &self.model;
+        let parsed = serde_json::from_str::<Value>(answer).unwrap_or_default();
+        let result = &parsed["result"];
+        let is_right = |id: RoomId| {
+            let mut entries = result["rooms"].as_array().into_iter().flatten();
+            let entry = entries.find(|entry| entry["room"] == self.names.room(id));
+            let chat = Address::Room(id);
+            if ROOM_HOST[id] != HOST[reader] || model.settings_of(reader, chat).is_muted {
+                return entry.is_none();
+            }
+            let count = entry.and_then(|entry| entry["unread"].as_u64());
+            model.unread(reader, chat).contains(&count.unwrap_or(0))
+        };
+
+        let most = *model.badge(reader).end();
+        let is_total_right = result["unread"].as_u64().is_some_and(|all| all <= most);
+        let is_wrong = !is_total_right || !(0..ROOMS).all(is_right);
+        is_wrong.then(|| format!("{} has other counts: {answer}", NAME[reader]))
+    }
+
     /// Compares the reader's list, as the HTTP API returns it to a token for the reader's host, with the model. Each of `rows` is
     /// one entry as JSON. Rooms of other hosts are not compared. Describes the first difference.
     pub fn wrong_entry(&self, reader: Person, rows: &[String]) -> Option<String> {

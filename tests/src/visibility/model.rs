@@ -73,6 +73,8 @@ pub struct Account {
     pub status: Status,
     /// The step in which the name was given to this account, or 0 for the first account with this name.
     pub created: ValueId,
+    /// The step in which it got its password, or 0. Each password has this number in it.
+    pub password_since: ValueId,
     /// The contact policy, if it is `host` or `server`.
     pub policy: Option<&'static str>,
     pub blocked: BTreeSet<Address>,
@@ -118,6 +120,10 @@ pub struct Standing {
     pub subscribed: Option<ValueId>,
     /// When the membership or the subscription began.
     pub since: Option<ValueId>,
+    /// Whether the administrator of another host has begun the membership.
+    pub is_recruited: bool,
+    /// Whether the person was a member, admin or owner after the previous step.
+    was_member: bool,
 }
 
 impl Standing {
@@ -128,6 +134,7 @@ impl Standing {
         self.is_muted = self.is_muted & May;
         self.has_nickname = self.has_nickname & May;
         self.subscribed.take_if(|_| rank < Rank::Member);
+        self.is_recruited &= rank >= Rank::Member;
     }
 
     /// `rank` includes the affiliation of the person's domain.
@@ -145,6 +152,14 @@ impl Standing {
     }
 }
 
+/// The latest invitation link into a room.
+pub struct RoomLink {
+    pub inviter: Person,
+    pub token: String,
+    /// Whether it admits each person, as long as the inviter may invite.
+    pub admits: [Verdict; PEOPLE],
+}
+
 #[derive(Default)]
 pub struct Room {
     pub exists: bool,
@@ -153,7 +168,11 @@ pub struct Room {
     pub is_moderated: bool,
     /// Whether `enablelogging` is off, so that only members, occupants and subscribers may read the room.
     pub has_no_public_log: bool,
+    pub has_no_archive: bool,
     pub hides_history: bool,
+    /// When `openhistory` was set, as it is in the groups of `/chat`.
+    pub opens_history_since: Option<ValueId>,
+    pub link: Option<RoomLink>,
     pub password: Option<String>,
     pub people: [Standing; PEOPLE],
     /// The affiliations of whole domains, one for each host.
@@ -179,6 +198,20 @@ impl Room {
     pub fn is_inside(&self, person: Person) -> Verdict {
         self.people[person].occupancy | self.people[person].subscribed.is_some()
     }
+
+    /// A removed member cannot return by an earlier link. Whether a link still admits the others is left open once the room has
+    /// a ban, because only a ban from after the link's creation ends it.
+    fn settle_link(&mut self) {
+        let mut standings = self.people.iter().chain(&self.domains);
+        let has_ban = standings.any(|standing| standing.rank == Rank::Outcast);
+        for (person, standing) in self.people.iter_mut().enumerate() {
+            let is_removed = standing.was_member && standing.rank < Rank::Member;
+            standing.was_member = standing.rank >= Rank::Member;
+            if let Some(link) = &mut self.link {
+                link.admits[person] = link.admits[person] & must_if(!has_ban) & !is_removed;
+            }
+        }
+    }
 }
 
 /// How one person must or may receive one message. Most of this is decided when it is sent.
@@ -186,6 +219,8 @@ impl Room {
 pub struct Receipt {
     /// A copy in the person's own archive or offline messages: of a chat message, or of a mention notification.
     pub copy: Verdict,
+    /// A copy that is deleted for the person, but stays for the administrators.
+    pub kept: Verdict,
     /// Delivery as an occupant.
     pub live: Verdict,
     pub push: Verdict,
@@ -198,6 +233,15 @@ impl Receipt {
     /// Records that the person's copy has been deleted, so that it can no longer be read or delivered.
     pub fn lose(&mut self) {
         self.copy = MustNot;
+        self.kept = MustNot;
+        self.due_by = None;
+    }
+
+    /// Records that a user has deleted the copy of a chat message on this host. The test reads archives with
+    /// `archive.admin_access`, so host A keeps the text for its administrators. Host B has `erase_retracted`.
+    pub fn delete(&mut self, host: Host, is_certain: bool) {
+        self.kept = (self.kept | self.copy) & (host == Host::A);
+        self.copy = self.copy & May & !is_certain;
         self.due_by = None;
     }
 }
@@ -210,8 +254,14 @@ pub struct Message {
     /// The message that this one corrects.
     pub original: Option<ValueId>,
     pub mentions_everybody: bool,
-    /// Whether it has been retracted. Some archives keep it all the same.
+    pub has_file: bool,
+    /// Its stanza-id in its room, if its author has sent a read marker for it.
+    pub marked_as: Option<String>,
+    /// Whether it is a chat message for which its author has got an error.
+    pub has_failed: bool,
+    /// Whether it has been retracted. An archive that the retraction has not reached keeps it all the same.
     pub is_retracted: bool,
+    pub past: Past,
     /// Whether the archive of its room has it.
     pub is_in_room: bool,
     /// Whether the webhook of host B gets an event for it.
@@ -255,6 +305,12 @@ pub struct Model {
     pub rooms: [Room; ROOMS],
     pub messages: BTreeMap<ValueId, Message>,
     pub profiles: BTreeMap<ValueId, Profile>,
+    pub room_values: BTreeMap<ValueId, RoomValue>,
+    pub grants: Vec<Grant>,
+    /// Who is in the `admins` of their host. The name stays there if its account is removed.
+    pub is_admin: [bool; PEOPLE],
+    /// For each host, whether `invitations` is `admins` instead of `accounts`.
+    pub only_admins_invite: [bool; 3],
     /// Whether host B is isolated from the other local host.
     pub is_isolated: bool,
     /// The person whose messages go to a hook instead of offline delivery.
@@ -329,9 +385,15 @@ impl Model {
         for room in &mut self.rooms {
             // Reset the whole standing, except for the occupancy that `log_out` has just set.
             room.people[person].occupancy = std::mem::take(&mut room.people[person]).occupancy;
+            room.link.take_if(|link| link.inviter == person);
+            if let Some(link) = &mut room.link {
+                link.admits[person] = May;
+            }
         }
+        self.end_grants(person, MustNot, |_| true);
         for message in self.messages.values_mut() {
             message.receipts[person].lose();
+            message.past.readers.remove(&person);
         }
         for profile in self.profiles.values_mut() {
             profile.is_current &= profile.owner != person;
@@ -350,6 +412,9 @@ impl Model {
 
     pub fn destroy(&mut self, room: RoomId) {
         self.lose_in_rooms(|_, message| message.to == Address::Room(room));
+        for value in self.room_values.values_mut() {
+            value.is_current &= value.room != room;
+        }
         self.rooms[room] = Room::default();
         self.rooms[room].was_destroyed = true;
     }
@@ -376,10 +441,13 @@ impl Model {
                 let takes_part = standing.rank >= Rank::Member || standing.subscribed.is_some();
                 standing.since = takes_part.then(|| standing.since.unwrap_or(self.now));
             }
+            room.settle_link();
         }
+        self.settle_grants();
         // A push notification can show the newest unread message instead of its own, so older messages may now appear in one.
         self.allow_late_pushes();
         self.record_readers();
+        self.record_room_readers();
     }
 
     fn record_readers(&mut self) {

@@ -48,8 +48,19 @@ pub enum Route {
     Conversations,
     /// The list as a client without a copy reads it: `<compare/>`, and then `<select/>` with the addresses of the result.
     Selection,
+    /// The list with `groups='all'`, which also has empty rooms, and the rooms' data.
+    Groups,
     RoomArchive(RoomId),
     RoomSearch(RoomId),
+    /// A search that asks only for the number of results.
+    RoomCount(RoomId),
+    /// A query with `<readers/>`. A reader's marker counts as the value of the message that it names.
+    RoomReaders(RoomId),
+    /// A query of the reader's archive with `only-files`.
+    Files,
+    RoomFiles(RoomId),
+    /// The reader's archive, as a device reads it to learn which of the reader's messages have failed.
+    Failures,
     /// A query of the reader's archive for the later changes of all messages.
     Changes,
     RoomChanges(RoomId),
@@ -64,7 +75,13 @@ pub enum Route {
     ApiArchive,
     ApiConversations,
     ApiRoom(RoomId),
+    /// `user-unread`, which has only counts.
+    ApiUnread,
+    /// `message-status` for the newest message. Any state but `unknown` counts as its value.
+    ApiStatus,
     Export,
+    /// "Download my data" on the account page.
+    Download,
 }
 
 impl Route {
@@ -111,8 +128,13 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
     // `All` and `AllAndExports` are the last two topics.
     let is_all = topic >= Topic::All;
     let is_party = reader == step.who || reader == step.whom;
+    // Most steps write a message. To save time, the variants of a query are read only after the others.
+    let reads_variants = is_all || !["say", "chat", "login", "leave"].contains(&step.kind.name);
     for message in model.messages.values() {
         if is_all || (topic == Topic::Chat && is_party) {
+            routes.extend((message.has_file && reads_variants).then_some(Files));
+            routes.extend((message.has_failed && message.author == reader).then_some(Failures));
+            routes.insert(ApiStatus);
             routes.extend([Archive, Search, ApiArchive, Conversations, ApiConversations]);
             routes.extend(message.original.map(|_| Changes));
         }
@@ -122,6 +144,11 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
             routes.extend([RoomArchive(room), RoomSearch(room)]);
             routes.extend(message.original.map(|_| RoomChanges(room)));
             routes.extend([Conversations, ApiConversations]);
+            if reads_variants {
+                routes.insert(RoomCount(room));
+                routes.extend(message.has_file.then_some(RoomFiles(room)));
+                routes.extend(message.marked_as.is_some().then_some(RoomReaders(room)));
+            }
             // All people of a host share its API token, so one of them is enough to read a room with it.
             routes.extend(FIRST.contains(&reader).then_some(ApiRoom(room)));
         }
@@ -139,13 +166,24 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
         });
     }
     if is_all && routes.contains(&Conversations) {
-        routes.insert(Selection);
+        routes.extend([Selection, Groups]);
+        // At the end of a life, the total includes a message that the model does not have.
+        routes.extend((topic == Topic::All).then_some(ApiUnread));
     }
-    routes.extend((topic == Topic::AllAndExports).then_some(Export));
+    let has_data = |one: &RoomValue| !one.is_subject && (is_all || one.room == step.room);
+    let is_recruited = model.rooms[step.room].people[reader].is_recruited;
+    let concerns_rooms = reads_variants && (is_all || topic == Topic::Room);
+    if concerns_rooms && (is_recruited || model.room_values.values().any(has_data)) {
+        routes.insert(Groups);
+    }
+    if topic == Topic::AllAndExports {
+        routes.extend([Export, Download]);
+    }
     // The API and exports need an account on a local host, but no session. All other requests are sent by the reader's client.
     let is_administered = is_local(reader) && model.exists(reader);
     routes.retain(|route| match route {
-        ApiArchive | ApiConversations | ApiRoom(_) | Export => is_administered,
+        ApiArchive | ApiConversations | ApiRoom(_) | ApiStatus | Export => is_administered,
+        ApiUnread | Download => is_administered && model.is_enabled(reader),
         _ => model.is_online(reader),
     });
     routes
@@ -161,10 +199,12 @@ impl Life<'_> {
     ) -> Result<Vec<String>> {
         let names = self.names;
         let own = self.names.jid(person);
-        let page = "<set xmlns='http://jabber.org/protocol/rsm'><max>200</max></set>";
-        let query = |fields| format!("<query xmlns='{MAM}'>{}{page}</query>", form(MAM, fields));
+        let query = |fields| archive_query(fields, 200, "");
         let all = &[][..];
         let search = [("{urn:xmpp:fulltext:0}fulltext", COMMON_WORD)];
+        let files = [("{urn:eider:mam:0}only-files", "true")];
+        let readers = "<readers xmlns='urn:eider:mam:0'/>";
+        let groups = format!("<select xmlns='{CONVERSATIONS}' groups='all'/>");
         let ids = Vec::from_iter(
             self.model
                 .messages
@@ -174,12 +214,20 @@ impl Life<'_> {
         let ids = ids.join("</value><value>");
         let changes = [("{urn:eider:mam:0}changes-of", ids.as_str())];
         let items = |node| format!("<pubsub xmlns='{PUBSUB}'><items node='{node}'/></pubsub>");
-        let api = |operation, of| self.site.read_archive(HOST[person], operation, of);
         let (kind, to, payload) = match route {
-            Archive => ("set", own, query(all)),
+            Archive | Failures => ("set", own, query(all)),
             Search => ("set", own, query(&search)),
             RoomArchive(room) => ("set", names.room(room), query(all)),
             RoomSearch(room) => ("set", names.room(room), query(&search)),
+            RoomCount(room) => ("set", names.room(room), archive_query(&search, 0, "")),
+            RoomReaders(room) => ("set", names.room(room), archive_query(all, 200, readers)),
+            Files => ("set", own, query(&files)),
+            RoomFiles(room) => ("set", names.room(room), query(&files)),
+            Groups => (
+                "get",
+                own,
+                format!("<inbox xmlns='{INBOX}'>{groups}</inbox>"),
+            ),
             Changes => ("set", own, query(&changes)),
             RoomChanges(room) => ("set", names.room(room), query(&changes)),
             NameList => ("get", own, name_request(names)),
@@ -188,11 +236,7 @@ impl Life<'_> {
             Card(of) => ("get", names.jid(of), "<vCard xmlns='vcard-temp'/>".into()),
             Pep(of, field) => ("get", names.jid(of), items(pep_node(field))),
             Nodes(host) => ("get", format!("pubsub.{}", host.domain()), ITEMS.into()),
-            ApiArchive => return api("archive-messages", own).await,
-            ApiConversations => return api("conversation-list", own).await,
-            ApiRoom(room) => return api("archive-messages", names.room(room)).await,
-            Export => return export(self.site, &own).await,
-            _ => anyhow::bail!("{route:?} is not read by request"),
+            _ => return self.fetch_without_client(person, route).await,
         };
         let desk = desk.context("the reader is not online")?;
         let answer = request(desk, kind, &to, &payload).await?;
@@ -200,6 +244,10 @@ impl Life<'_> {
         if route == Selection {
             let selected = request(desk, kind, &to, &select_request(&answer)).await?;
             parts.push(selected.to_string());
+        }
+        if matches!(route, RoomReaders(_)) {
+            let marked = self.marked_in(&parts[0]);
+            parts.extend(marked);
         }
         // The results of archive and inbox queries arrive as separate messages before the reply. Move them out of the queue.
         desk.queue.retain(|stanza| {
@@ -209,6 +257,72 @@ impl Life<'_> {
         });
         Ok(parts)
     }
+
+    async fn fetch_without_client(&self, person: Person, route: Route) -> Result<Vec<String>> {
+        let own = self.names.jid(person);
+        let api = |operation, of| self.site.read_archive(HOST[person], operation, of);
+        match route {
+            ApiArchive => api("archive-messages", own).await,
+            ApiConversations => api("conversation-list", own).await,
+            ApiRoom(room) => api("archive-messages", self.names.room(room)).await,
+            ApiUnread => Ok(vec![self.ask_tenants(person, "user-unread?").await?.body]),
+            ApiStatus => self.status(person).await,
+            Download => self.download(person).await,
+            Export => export(self.site, &own).await,
+            _ => anyhow::bail!("{route:?} is not read by request"),
+        }
+    }
+
+    /// The values of the messages that the readers in an answer have marked. A marker outlasts a retraction of its message.
+    fn marked_in(&self, answer: &str) -> Vec<String> {
+        let is_named = |id: &String| answer.contains(&format!("id='{id}'"));
+        let mut messages = Vec::from_iter(&self.model.messages);
+        messages.retain(|(_, one)| one.is_in_room && one.marked_as.as_ref().is_some_and(is_named));
+        let texts = messages.iter().map(|(value, _)| self.names.value(**value));
+        texts.collect()
+    }
+
+    /// Asks about an account with the token of its host, after that of the other host has been refused.
+    async fn ask_tenants(&self, person: Person, query: &str) -> Result<Answer> {
+        let query = format!("{query}account={}", self.names.jid(person));
+        let ask = |host| self.site.tenant_api(host, &query, Value::Null);
+        let other = HOST[FIRST[usize::from(HOST[person] == Host::A)]];
+        let refusal = ask(other).await?;
+        let sort = "a token reads an account of another host".to_owned();
+        ensure!(refusal.status == 403, Violation::error(sort, &refusal.body));
+
+        let answer = ask(HOST[person]).await?;
+        ensure!(answer.status == 200, "{query}: {}", answer.body);
+        Ok(answer)
+    }
+
+    async fn status(&self, person: Person) -> Result<Vec<String>> {
+        let (&value, _) = self.model.messages.last_key_value().context("no message")?;
+        let query = format!("message-status?id={}&", self.message_id(value));
+        let answer = self.ask_tenants(person, &query).await?;
+        let sort = "a message's status has a text".to_owned();
+        let has_text = !self.names.values_in(&answer.body).is_empty();
+        ensure!(!has_text, Violation::error(sort, &answer.body));
+
+        let is_known = answer.json()["result"]["state"] != "unknown";
+        let text = is_known.then(|| self.names.value(value));
+        Ok(vec![answer.body + &text.unwrap_or_default()])
+    }
+
+    async fn download(&self, person: Person) -> Result<Vec<String>> {
+        let jid = self.names.jid(person);
+        let ticket = self.site.page_login(&jid, &self.password(person)).await?;
+        let form = format!("ticket={ticket}&action=download");
+        Ok(vec![self.site.account_page(&form).await?])
+    }
+}
+
+fn archive_query(fields: &[(&str, &str)], max: usize, extra: &str) -> String {
+    let page = format!("<set xmlns='http://jabber.org/protocol/rsm'><max>{max}</max></set>");
+    format!(
+        "<query xmlns='{MAM}'>{}{extra}{page}</query>",
+        form(MAM, fields)
+    )
 }
 
 /// The request for the conversations that the answer to a `<compare/>` names.

@@ -2,7 +2,7 @@
 //!
 //! A test plays random steps by six people, and after each step asks these rules what each person may see. Five people are on the
 //! local hosts A and B, and one is on a remote server. Host A has a ban list and a shared group. Host B has a hook, erases
-//! retracted messages, and can be isolated from A. The first person of each local host (`FIRST`) has a second session.
+//! deleted messages, and can be isolated from A. The first person of each local host (`FIRST`) has a second session.
 //!
 //! Each rule yields a `Verdict`. `May` means that the manual leaves the outcome open, or that it depends on timing. Verdicts are
 //! ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false` as `MustNot`. So
@@ -167,7 +167,7 @@ impl Model {
     }
 
     /// Whether a person can read a message in the room's archive.
-    fn may_read_archived(&self, person: Person, id: RoomId, value: ValueId) -> Verdict {
+    pub fn may_read_archived(&self, person: Person, id: RoomId, value: ValueId) -> Verdict {
         let room = &self.rooms[id];
         // A room that hides its history shows only the messages since the person, or their domain, began to take part. If both
         // have a start, a message between the two may be shown or not.
@@ -176,7 +176,14 @@ impl Model {
         let is_later = |start| value > start;
         let shown =
             (must_if(starts().all(is_later)) & starts().any(is_later)) | !room.hides_history;
-        self.may_read(person, id) & shown & self.messages[&value].is_in_room
+        let message = &self.messages[&value];
+        let shown = shown | room.shows_as_public(value, &message.past);
+        let shown = shown & room.shows_past(person, &message.past);
+        // A room without an archive has only a short history, for those who take part.
+        let takes_part = room.is_inside(person) | (room.rank(person) >= Rank::Member);
+        let is_archived = !message.past.written_behind.contains(&Barrier::NoArchive);
+        let stored = must_if(is_archived) & ((May & takes_part) | !room.has_no_archive);
+        self.may_read(person, id) & shown & stored & message.is_in_room
     }
 }
 
@@ -204,6 +211,7 @@ impl Model {
                 message.hook = (arrives | (May & is_from_b)) & (is_from_b || HOST[to] == Host::B);
             }
             Address::Room(room) if message.is_in_room => {
+                message.past = self.rooms[room].present();
                 // The hook must get the messages of B's rooms. It may get those that B's people write or are mentioned in.
                 message.hook = (May & is_from_b) | (ROOM_HOST[room] == Host::B);
                 for person in EVERYBODY {
@@ -247,9 +255,10 @@ impl Model {
         let push = push & (is_exempt | !self.excludes(person, HOST[author]));
         Receipt {
             copy: mention & May,
+            kept: MustNot,
             bot_hook: mention & May & self.is_bot(person),
             live: standing.occupancy & self.reaches_room(person, id) & by_policy,
-            push: push & must_if(message.original.is_none()),
+            push: push & must_if(message.original.is_none() && !room.has_no_archive),
             due_by: (is_required && standing.occupancy == MustNot).then_some(due_by),
         }
     }
@@ -291,8 +300,8 @@ impl Model {
         }
     }
 
-    /// Records the retraction of a chat message and its corrections. Only the archives on host B erase them. They must do so if
-    /// they certainly had the named version and the retraction arrives. Otherwise they may keep it or not.
+    /// Records the retraction of a chat message and its corrections. Both people must lose them if their archive certainly had
+    /// the named version and the retraction arrives. Otherwise they may keep it or not.
     pub fn retract_chat(&mut self, version: ValueId, to: Person) {
         let target = self.messages[&version].original.unwrap_or(version);
         let author = self.messages[&target].author;
@@ -303,13 +312,18 @@ impl Model {
             all.filter(|(value, message)| **value == target || message.original == Some(target))
         {
             message.is_retracted = true;
-            for person in [author, to].into_iter().filter(|one| HOST[*one] == Host::B) {
-                let receipt = &mut message.receipts[person];
-                receipt.copy = receipt.copy & May;
-                receipt.due_by = None;
-                if arrives && before[person].copy == Must {
-                    receipt.lose();
-                }
+            for person in [author, to] {
+                let is_certain = arrives && before[person].copy == Must;
+                message.receipts[person].delete(HOST[person], is_certain);
+            }
+        }
+    }
+
+    /// Records that a person has deleted their own copy of a chat.
+    pub fn delete_chat(&mut self, person: Person, other: Person) {
+        for message in self.messages.values_mut() {
+            if message.conversation(person) == Some(Address::Person(other)) {
+                message.receipts[person].delete(HOST[person], true);
             }
         }
     }
@@ -320,6 +334,7 @@ impl Model {
     /// Every value, as this person would see it by this route.
     pub fn sightings(&self, reader: Person, route: Route) -> impl Iterator<Item = Sighting> {
         let values = self.messages.keys().chain(self.profiles.keys());
+        let values = values.chain(self.room_values.keys());
         values.map(move |value| Sighting(reader, route, *value))
     }
 
@@ -328,18 +343,27 @@ impl Model {
         if route == Selection {
             return self.expect(Sighting(reader, Conversations, value));
         }
+        if let Some(value) = self.room_values.get(&value) {
+            return self.expect_room_value(reader, route, value);
+        }
+        if route == Groups {
+            return self.expect(Sighting(reader, Conversations, value));
+        }
         let Some(message) = self.messages.get(&value) else {
             return self.expect_profile(reader, route, value);
         };
         let receipt = message.receipts[reader];
         let is_latest = || self.is_latest(value, reader);
         let is_open = |to| self.reaches(message.author, to);
-        let as_change = |archive| {
-            self.expect(Sighting(reader, archive, value)) & must_if(message.original.is_some())
-        };
+        let by = |archive| self.expect(Sighting(reader, archive, value));
         let verdict = match (route, message.to) {
-            (Changes, _) => as_change(Archive),
-            (RoomChanges(room), _) => as_change(RoomArchive(room)),
+            (Changes, _) => by(Archive) & must_if(message.original.is_some()),
+            (RoomChanges(room), _) => by(RoomArchive(room)) & must_if(message.original.is_some()),
+            (Files, _) => by(Archive) & must_if(message.has_file),
+            (RoomFiles(room), _) => by(RoomArchive(room)) & must_if(message.has_file),
+            (RoomReaders(room), _) => by(RoomArchive(room)),
+            (Failures, _) => by(Archive),
+            (ApiStatus, _) => self.expect_status(reader, value),
             (Hook, _) => message.hook,
             (BotHook, _) => receipt.bot_hook,
             // A waiting notification can still show a text that the archives have lost. It is required only for the latest
@@ -347,7 +371,8 @@ impl Model {
             (Push, _) => receipt.push & must_if(value > self.push_replaced_at && is_latest()),
             // An error can quote the stanza that caused it.
             (OtherStanza, _) => May & (reader == message.author && value == self.now),
-            (Archive | Search | ApiArchive | Export, _) => receipt.copy,
+            (Archive | Search | Export | Download, _) => receipt.copy,
+            (ApiArchive, _) => receipt.copy | receipt.kept,
             (_, Address::Room(room)) => self.expect_in_room(reader, route, value, room),
             (_, Address::Person(to)) => match route {
                 Delivery => receipt.copy & must_if(receipt.due_by == Some(route) && is_open(to)),
@@ -361,7 +386,21 @@ impl Model {
         verdict & self.survives_deletion(reader, route, value)
     }
 
-    /// Whether a message is still shown by this route if the reader has deleted its conversation.
+    /// Whether the token of the reader's host learns of a message if it asks for its status in the reader's name. It asks only
+    /// for the newest one.
+    fn expect_status(&self, reader: Person, value: ValueId) -> Verdict {
+        let message = &self.messages[&value];
+        let is_asked = self.messages.range(value + 1..).next().is_none();
+        match message.to {
+            _ if !is_asked => MustNot,
+            Address::Room(id) => May & (reader == message.author || HOST[reader] == ROOM_HOST[id]),
+            Address::Person(to) => {
+                (message.receipts[reader].copy | May) & (reader == message.author || reader == to)
+            }
+        }
+    }
+
+    /// Whether a message is still shown by this route if the reader has deleted its conversation. That only hides a room.
     fn survives_deletion(&self, reader: Person, route: Route, value: ValueId) -> Verdict {
         let message = &self.messages[&value];
         let chat = message.conversation(reader);
@@ -369,9 +408,7 @@ impl Model {
         let deleted = chat.map_or(0, |chat| self.settings_of(reader, chat).deleted);
         match (route, message.to) {
             _ if value > deleted => Must,
-            (Conversations | ApiConversations, _) | (Archive | Search, Address::Person(_)) => {
-                MustNot
-            }
+            (Conversations | ApiConversations, _) => MustNot,
             // In a cluster, the member that serves the room learns of the deletion a moment later.
             (RoomArchive(_) | RoomSearch(_), _) => May & (deleted == self.now),
             _ => Must,
@@ -408,8 +445,10 @@ impl Model {
             Subscription => {
                 archived & standing.subscribed.is_some_and(|at| value > at) & must_if(is_due)
             }
-            RoomArchive(read) | RoomSearch(read) => archived & (read == id),
-            ApiRoom(read) => Must & (read == id) & message.is_in_room & is_own_host,
+            RoomArchive(read) | RoomSearch(read) => archived & (read == id) & !room.has_no_archive,
+            ApiRoom(read) => {
+                must_if(self.is_archived(value)) & (read == id) & message.is_in_room & is_own_host
+            }
             ApiConversations if !is_own_host => MustNot,
             // To a remote server, a mention notification is a message like any other.
             Conversations if !is_local(reader) => receipt.copy,
@@ -420,8 +459,20 @@ impl Model {
         }
     }
 
+    /// Whether a room's message was written with the archive on, and that is on now.
+    pub fn is_archived(&self, value: ValueId) -> bool {
+        let message = &self.messages[&value];
+        let is_off = matches!(message.to, Address::Room(id) if self.rooms[id].has_no_archive);
+        !is_off && !message.past.written_behind.contains(&Barrier::NoArchive)
+    }
+
     /// Whether a room is in the reader's conversation list, and this message is considered there.
     pub fn is_in_list(&self, reader: Person, id: RoomId, value: ValueId) -> Verdict {
+        self.lists_room(reader, id) & self.may_read_archived(reader, id, value)
+    }
+
+    /// Whether a room is among the reader's groups.
+    pub fn lists_room(&self, reader: Person, id: RoomId) -> Verdict {
         let room = &self.rooms[id];
         let standing = room.people[reader];
         // A member through their domain may have the room in the list. Their own membership or subscription requires it.
@@ -431,7 +482,7 @@ impl Model {
         let needs_occupancy = room.password.is_some()
             && standing.subscribed.is_none()
             && standing.rank != Rank::Owner;
-        self.may_read_archived(reader, id, value) & listed & !needs_occupancy
+        self.may_read(reader, id) & listed & !needs_occupancy
     }
 
     /// Whether a value of a profile appears. `stored` says that the server has it, `served` that the reader can also reach its
@@ -469,16 +520,18 @@ impl Model {
             }
             (Push, Field::Name) => May & profile.past_readers.contains(&reader),
             // The roster names the members of a shared group, even blocked ones. Contacts can get the name as a nickname event.
-            (OtherStanza | Export, Field::Name) => {
+            (OtherStanza | Export | Download, Field::Name) => {
                 May & (is_contact | (HOST[reader] == HOST[owner]))
             }
             (Pep(of, node), _) => published & (of == owner && node == field),
             (OtherStanza, Field::Avatar | Field::Diary) => published & May,
             (Nodes(host), _) if host != HOST[owner] => MustNot,
             (Nodes(host), Field::OpenNode) => stored & self.reaches_host(reader, host),
-            (Nodes(_), Field::PrivateNode) => stored & is_own,
-            (Export, Field::Note | Field::Avatar | Field::Diary) => stored & is_own,
-            (Export, _) => stored & is_own & May,
+            (Nodes(host), Field::PrivateNode) => {
+                stored & ((May & (self.is_admin[reader] && HOST[reader] == host)) | is_own)
+            }
+            (Export | Download, Field::Note | Field::Avatar | Field::Diary) => stored & is_own,
+            (Export | Download, _) => stored & is_own & May,
             _ => MustNot,
         }
     }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use aws_lc_rs::digest::{Algorithm, SHA256, digest};
 
 use super::*;
-use crate::harness::{Answer, Cluster, Kind::Eider, Server, WEBHOOK_SECRET, Webhook};
+use crate::harness::{Cluster, Kind::Eider, Server, WEBHOOK_SECRET, Webhook};
 use crate::scripts::client::{Endpoint, Transport};
 use crate::scripts::run::PASSWORD;
 
@@ -24,13 +24,14 @@ pub struct Site {
     remote_token: String,
     /// For each local host, a token that is limited to it.
     tenant_tokens: Vec<String>,
+    pub hook_url: String,
     /// The `[[hooks]]` sections of the filter and the bot. The last one lacks its `account`.
     hook_sections: String,
     /// The push notifications and hook events that have arrived, and the addresses that the filter must refuse.
     pub records: SharedRecords,
     /// The number of the next life, which keeps its names apart from those of other lives.
     pub lives: AtomicUsize,
-    /// The names of the routes on which leaks do not fail the test.
+    /// The names of the routes and the kinds of grant whose faults do not fail the test.
     pub unchecked_routes: Vec<String>,
     pub tally: parking_lot::Mutex<Tally>,
     /// Holds the task that runs `serve`, so that it stops when the site is dropped.
@@ -62,8 +63,10 @@ impl Site {
         let far = Host::Remote.domain();
         // Each side's configuration needs the other's port. The remote server is therefore only planned here, and started below.
         let remote = Server::plan(Eider, &format!("[[hosts]]\nname = '{far}'\n[federation]"))?;
+        // The test tries logins that must fail, and they must not be refused for their number.
         let config = format!(
-            "archive.admin_access = true\nhook_api.networks = ['127.0.0.1/32']\n{}{gate}\
+            "login = {{ attempts_per_account = 0, attempts_per_address = 0 }}\n\
+             archive.admin_access = true\nhook_api.networks = ['127.0.0.1/32']\n{}{gate}\
              [[push.services]]\nkind = 'webhook'\nurl = '{}'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['sender', 'text', 'badge']",
             federation(&[Host::Remote], &remote)?,
             hooks.url
@@ -79,6 +82,7 @@ impl Site {
             token: members[0].token("root --scope all").await?,
             remote_token: remote.token("root --scope all").await?,
             tenant_tokens: Vec::new(),
+            hook_url: hooks.url.clone(),
             hook_sections: gate + &bot.section("bot", "events = ['message']"),
             records: Arc::default(),
             lives: AtomicUsize::new(1),
@@ -89,7 +93,7 @@ impl Site {
             cluster,
             remote,
         };
-        site.add_hosts(&hooks.url).await?;
+        site.add_hosts().await?;
         site.receivers.spawn(serve(hooks, site.records.clone()));
         site.receivers.spawn(serve_bot(bot, site.records.clone()));
         Ok(site)
@@ -106,9 +110,9 @@ impl Site {
 
     /// Creates the ban list, and adds the hosts A and B. They are stored in the database instead of the configuration file, so
     /// that steps can change their options.
-    async fn add_hosts(&mut self, hook_url: &str) -> Result<()> {
-        self.add_account(Host::A, BAN_LIST_OWNER).await?;
-        let mut owner = self.connect(BAN_LIST_OWNER, "desk", 0).await?;
+    async fn add_hosts(&mut self) -> Result<()> {
+        self.add_account(Host::A, BAN_LIST_OWNER, PASSWORD).await?;
+        let mut owner = self.connect(BAN_LIST_OWNER, PASSWORD, "desk", 0).await?;
         change_ban_list(&mut owner, "<create node='bans'/>").await?;
         let a = Host::A.domain();
         let b = Host::B.domain();
@@ -116,14 +120,16 @@ impl Site {
         for (host, mut options) in [(a, ban_list), (b, json!({ "erase_retracted": true }))] {
             options["rooms.subscriptions"] = true.into();
             options["rooms.history"] = 200.into();
+            options["console_login"] = true.into();
+            options["invitations"] = "accounts".into();
             let arguments = json!({ "host": host, "no_dns": true, "options": options });
             self.call(Host::A, "host-add", arguments).await?;
-            let rights = format!("{host} --scope archive:read,messages:write --host {host}");
+            let rights = format!("{host} --scope all,archive:read --host {host}");
             self.tenant_tokens
                 .push(self.members[0].token(&rights).await?);
         }
         let events = ["message", "room_message"];
-        let hook = json!({ "name": "copies", "host": b, "events": events, "url": hook_url });
+        let hook = json!({ "name": "copies", "host": b, "events": events, "url": self.hook_url });
         self.call(Host::B, "hook-add", hook).await
     }
 
@@ -167,13 +173,32 @@ impl Site {
         })
     }
 
-    pub async fn add_account(&self, host: Host, jid: &str) -> Result<()> {
-        let account = json!({ "account": jid, "password": PASSWORD });
+    pub async fn add_account(&self, host: Host, jid: &str, password: &str) -> Result<()> {
+        let account = json!({ "account": jid, "password": password });
         self.call(host, "user-add", account).await
     }
 
     /// Logs in. In a cluster, `member_index` selects the member.
-    pub async fn connect(&self, jid: &str, resource: &str, member_index: usize) -> Result<Client> {
+    pub async fn connect(
+        &self,
+        jid: &str,
+        password: &str,
+        resource: &str,
+        member_index: usize,
+    ) -> Result<Client> {
+        let mut client = self.open_stream(jid, member_index, false).await?;
+        client.authenticate(password).await?;
+        client.bind(resource).await?;
+        Ok(client)
+    }
+
+    /// Opens a stream for an account. A login token needs the account's address in the header (`sends_from`).
+    pub async fn open_stream(
+        &self,
+        jid: &str,
+        member_index: usize,
+        sends_from: bool,
+    ) -> Result<Client> {
         let (user, domain) = jid.split_once('@').context("no user name")?;
         let server = match domain == Host::Remote.domain() {
             true => &self.remote,
@@ -186,9 +211,8 @@ impl Site {
             tls: server.tls_config()?,
         };
         let mut client = Client::connect_to(Transport::Direct, &endpoint, user).await?;
+        client.sends_from = sends_from;
         client.open().await?;
-        client.authenticate(PASSWORD).await?;
-        client.bind(resource).await?;
         Ok(client)
     }
 
@@ -204,12 +228,32 @@ impl Site {
         Ok(())
     }
 
+    /// Writes a backup, and returns its path.
+    pub async fn back_up(&self, name: &str) -> Result<String> {
+        let server = &self.members[0];
+        let file = server.directory.join(name).to_string_lossy().into_owned();
+        server
+            .command(&["backup".to_owned(), file.clone()], "")
+            .await?;
+        Ok(file)
+    }
+
+    /// Replaces the database of a single server with a backup.
+    pub async fn restore(&self, file: &str) -> Result<()> {
+        let server = &self.members[0];
+        ensure!(server.terminate()? == Some(0), "the shutdown has failed");
+        let words = ["restore", "--replace", file].map(str::to_owned);
+        server.command(&words, "").await?;
+        std::fs::remove_file(file)?;
+        server.run()
+    }
+
     /// Applies a change to the ban list of host A, and waits until these rooms have it.
     ///
     /// The list's notifications arrive in order. Its owner therefore bans and unbans itself after the change, and polls until
     /// each room first refuses it and then answers again.
     pub async fn update_ban_list(&self, change: Option<String>, rooms: &[String]) -> Result<()> {
-        let mut owner = self.connect(BAN_LIST_OWNER, "desk", 0).await?;
+        let mut owner = self.connect(BAN_LIST_OWNER, PASSWORD, "desk", 0).await?;
         let wait = Wait::new(TIMEOUT);
         if let Some(change) = change {
             change_ban_list(&mut owner, &change).await?;

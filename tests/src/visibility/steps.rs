@@ -20,9 +20,11 @@ macro_rules! require {
 }
 
 mod accounts;
+mod audiences;
 mod conversations;
 mod messages;
 mod profiles;
+mod rights;
 mod roles;
 mod rooms;
 
@@ -62,6 +64,11 @@ pub static KINDS: &[Kind] = kinds![
     messages::clear 2 Room, messages::forget 2 Chat, conversations::arrange 6 All,
     profiles::card 3 Profile, profiles::publish 4 Profile, profiles::restrict 2 Profile, profiles::assign 4 Profile,
     profiles::node 2 Profile, accounts::upload 3 Nothing, accounts::bot 4 Nothing,
+    audiences::reveal 24 Room, audiences::chatgroup 2 Room, audiences::subject 2 Nothing, audiences::data 3 Room,
+    audiences::pseudonym 3 Room, audiences::squat 1 Nothing, audiences::recruit 4 Room, audiences::link 8 Nothing,
+    audiences::redeem 4 Room,
+    rights::equip 6 Nothing, rights::delegate 8 Nothing, rights::promote 2 Profile, rights::inviting 2 Nothing,
+    rights::password 2 Nothing, rights::revoke 3 Nothing, accounts::restore 2 All,
 ];
 
 /// The kinds after which a queued push notification must still be sent. Any other kind may replace or cancel it.
@@ -129,6 +136,18 @@ impl Step {
         Step { who, room, ..step }
     }
 
+    /// A step that an administrator takes through the API, with the same `whom`.
+    fn by_api(self, name: &str, who: Person, on: bool, pick: usize, random: &Seeded) -> Step {
+        Step {
+            whom: self.whom,
+            via: Via::Api,
+            on,
+            pick,
+            tries_forbidden: false,
+            ..Step::named(name, who, self.room, random)
+        }
+    }
+
     fn choose<T: Copy>(self, options: &[T]) -> T {
         options[self.pick % options.len()]
     }
@@ -139,23 +158,69 @@ impl Step {
     }
 }
 
-/// The joins that a step needs, because a moderator and another occupant rarely meet by chance.
-pub fn preparations(step: Step, model: &Model, random: &Seeded) -> Vec<Step> {
-    if !["kick", "voice"].contains(&step.kind.name) {
-        return Vec::new();
-    }
+/// The `pick` with which `affiliate` makes a person a member, and that with which it removes her.
+const ADD_MEMBER: usize = 1;
+const REMOVE_MEMBER: usize = 4;
 
-    let join = |who| Step {
-        // Give the password, and use one's own nickname.
-        on: true,
-        pick: 1,
-        ..Step::named("join", who, step.room, random)
-    };
-    vec![join(rooms::manager(model, step)), join(step.whom)]
+/// The steps that a step needs, if they rarely meet by chance: for example, the joins of a moderator and another occupant.
+pub fn preparations(step: Step, model: &Model, random: &Seeded) -> Vec<Step> {
+    let manager = rooms::manager(model, step);
+    let turn_on = |name, who, pick| step.by_api(name, who, true, pick, random);
+    // With these arguments, a join gives the password, and uses one's own nickname.
+    let join = |who| turn_on("join", who, 1);
+    match step.kind.name {
+        "kick" | "voice" => vec![join(manager), join(step.whom)],
+        "reveal" => vec![
+            turn_on("configure", manager, audiences::barrier_of(step).0),
+            turn_on("subject", manager, 0),
+            turn_on("say", manager, 0),
+        ],
+        "subject" => vec![join(manager)],
+        "link" if !model.rooms[step.room].is_members_only => vec![turn_on("configure", manager, 0)],
+        "pseudonym" if model.profile(step.who, Field::Name).is_none() => {
+            vec![turn_on("assign", step.who, 0)]
+        }
+        "delegate" => vec![turn_on("promote", step.who, 0)],
+        _ => Vec::new(),
+    }
 }
 
 /// The steps that put a step's effect to the test, if chance would rarely draw them.
 pub fn follow_ups(step: Step, random: &Seeded) -> Vec<Step> {
+    let by_api = |name, who, on, pick| step.by_api(name, who, on, pick, random);
+    // Takes a right away and, if that is possible, returns it. `on` is the value of the flag that takes it away.
+    let lose = |(name, on): (&'static str, bool)| {
+        let undo = match name {
+            "remove" => "reuse",
+            "password" => "login",
+            _ => name,
+        };
+        vec![
+            by_api(name, step.who, on, 0),
+            by_api(undo, step.who, !on, 0),
+        ]
+    };
+    let for_all = [
+        ("password", true),
+        ("disable", true),
+        ("remove", true),
+        ("revoke", true),
+    ];
+    match step.kind.name {
+        "reveal" => vec![by_api("join", step.whom, true, 1)],
+        "link" => vec![
+            by_api("affiliate", step.who, true, ADD_MEMBER),
+            by_api("affiliate", step.who, true, REMOVE_MEMBER),
+            by_api("redeem", step.whom, true, 0),
+        ],
+        "equip" => lose(step.choose(&[&for_all[..], &[("inviting", true); 2]].concat())),
+        "delegate" => lose(step.choose(&[&for_all[..], &[("promote", false); 3]].concat())),
+        _ => replies(step, random),
+    }
+}
+
+/// The follow-ups that `whom` takes with a client.
+fn replies(step: Step, random: &Seeded) -> Vec<Step> {
     let names: &[&str] = match step.kind.name {
         "voice" => &["say", "leave", "join", "say"],
         "kick" => &["say"],

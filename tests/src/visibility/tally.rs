@@ -4,7 +4,7 @@ use super::*;
 
 #[derive(Default)]
 pub struct Tally {
-    /// By the route's name, and indexed by `Verdict`.
+    /// By the name of the route or the kind of grant, and indexed by `Verdict`.
     verdicts: BTreeMap<String, [usize; 3]>,
     pub kinds_taken: BTreeSet<&'static str>,
 }
@@ -18,8 +18,12 @@ impl Tally {
         }
     }
 
+    pub fn count_verdict(&mut self, name: &str, verdict: Verdict) {
+        self.verdicts.entry(name.to_owned()).or_default()[verdict as usize] += 1;
+    }
+
     pub fn print(&self) {
-        println!("route                   must       may  must not");
+        println!("route or grant          must       may  must not");
         for (route, [must_not, may, must]) in &self.verdicts {
             println!("{route:<18}{must:>10}{may:>10}{must_not:>10}");
         }

@@ -4,7 +4,7 @@
 use super::*;
 
 /// Kinds of step that affect each other.
-const THEMES: [&str; 9] = [
+const THEMES: [&str; 12] = [
     "say join leave affiliate voice kick",
     "say join leave affiliate policy subscribe",
     "say join configure subscribe register affiliate",
@@ -14,10 +14,13 @@ const THEMES: [&str; 9] = [
     "say chat affiliate remove destroy restart logout isolate",
     "chat block blocking logout forget arrange disable assign bot upload",
     "card publish restrict assign node contact block",
+    "say join reveal subject chatgroup subscribe",
+    "say affiliate link redeem recruit data pseudonym squat",
+    "equip delegate promote inviting password revoke restore",
 ];
 /// Every phase has these, so that a life does not run out of people and rooms.
 const RESTORING: [&str; 3] = ["login", "reuse", "create"];
-pub const PHASES: usize = 3;
+pub const PHASES: usize = 4;
 
 /// A part of a life with one theme.
 pub struct Phase {

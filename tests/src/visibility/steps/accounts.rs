@@ -123,8 +123,7 @@ pub async fn disable(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.administer("user-enable", fields, &command).await?;
     let status = step.or(Status::Disabled, Status::Offline);
     life.model.log_out(who, status);
-    life.sessions[who].clear();
-    Ok(())
+    life.await_closed_sessions(who).await
 }
 
 /// Removes the account. With `on`, it is erased instead, together with its messages in rooms, which nobody may then read there.
@@ -142,7 +141,7 @@ pub async fn remove(life: &mut Life<'_>, step: Step) -> Result<()> {
     let command = format!("user {verb} {jid} {}", step.or("--room-messages", ""));
     life.administer(&format!("user-{verb}"), fields, &command)
         .await?;
-    life.sessions[who].clear();
+    life.await_closed_sessions(who).await?;
     for id in 0..ROOMS {
         note_successor(life, who, id).await?;
     }
@@ -184,7 +183,12 @@ pub async fn reuse(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(!life.model.exists(step.who));
     life.narrate("somebody else gets the name $who, and logs in");
     life.model.accounts[step.who].created = life.model.now;
+    life.model.accounts[step.who].password_since = life.model.now;
     life.add_account(step.who).await?;
+    // The new holder administers the host too, and still must not revive what the old one has made.
+    if life.model.is_admin[step.who] {
+        rights::set_admins(life, HOST[step.who]).await?;
+    }
     life.log_in(&[step.who]).await
 }
 
@@ -220,18 +224,59 @@ pub async fn blocking(life: &mut Life<'_>, step: Step) -> Result<()> {
 /// Restarts the server or, in a cluster, one of its members. All local people log out before, and log in again afterwards.
 pub async fn restart(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.narrate("the server restarts, and its clients log in again");
+    let online = log_everybody_out(life).await?;
+    life.site.restart(step.pick)?;
+    note_restart(life).await?;
+    life.log_in(&online).await
+}
+
+/// Takes a right away after a backup, and then restores that backup. The right must not return.
+pub async fn restore(life: &mut Life<'_>, mut step: Step) -> Result<()> {
+    let who = step.who;
+    let has_grants = life.model.grants.iter().any(|one| one.maker == who);
+    require!(life.site.members.len() == 1 && has_grants && life.model.is_enabled(who));
+    life.narrate("the local people log out, and a backup is made");
+    let mut online = log_everybody_out(life).await?;
+    let file = life.site.back_up(&life.message_id(life.model.now)).await?;
+
+    step.on = true;
+    life.step = step;
+    let loss = step.choose(&["password", "revoke", "disable"]);
+    match loss {
+        "password" => rights::password(life, step).await?,
+        "revoke" => rights::revoke(life, step).await?,
+        _ => disable(life, step).await?,
+    }
+    life.narrate("the backup is restored, and the clients log in again");
+    life.site.restore(&file).await?;
+    note_restart(life).await?;
+
+    // The new password is not in the backup. Setting it again would end whatever the restore has revived, so that is tried first.
+    if loss == "password" {
+        life.check_grants().await?;
+        rights::password(life, step).await?;
+    }
+    online.retain(|one| life.model.is_enabled(*one));
+    life.log_in(&online).await
+}
+
+/// Logs out the local people, and returns those who were online.
+async fn log_everybody_out(life: &mut Life<'_>) -> Result<Vec<Person>> {
     let online = Vec::from_iter(LOCALS.filter(|one| life.model.is_online(*one)));
     for person in &online {
         life.log_out(*person).await?;
     }
-    life.site.restart(step.pick)?;
+    Ok(online)
+}
+
+async fn note_restart(life: &mut Life<'_>) -> Result<()> {
+    LOCALS.for_each(|person| life.model.end_grants(person, May, Thing::is_session));
     // Only remote occupants are left. They may or may not still be in their rooms after the restart.
     for one in life.model.rooms.iter_mut().flat_map(|all| &mut all.people) {
         one.occupancy = one.occupancy & May;
     }
     // This changes nothing. It only waits until the rooms of host A apply the ban list again.
-    rooms::update_ban_list(life, None).await?;
-    life.log_in(&online).await
+    rooms::update_ban_list(life, None).await
 }
 
 /// A backend requests an upload slot for `who`, with the token of `whom`'s host.

@@ -41,6 +41,9 @@ pub async fn arrange(life: &mut Life<'_>, step: Step) -> Result<()> {
         let is_accepted = life.try_administer("conversation-set", fields, "").await?;
         require!(life.judge(verdict, is_accepted)?);
     }
+    if let ("deleted", Address::Person(other)) = (flag, chat) {
+        life.model.delete_chat(who, other);
+    }
     let now = life.model.now;
     let settings = life.model.accounts[who]
         .chat_settings

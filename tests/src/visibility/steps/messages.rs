@@ -104,22 +104,58 @@ async fn write(
             &format!("<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:{jid}'/>");
     }
     action += ["", " and mentions everybody"][usize::from(mentions_everybody)];
+    let is_client = step.via == Via::Client;
+    let has_file = is_client && target.is_none() && step.pick.is_multiple_of(3);
+    if has_file {
+        let name = life.names.value(life.model.now);
+        xml += &format!("<x xmlns='jabber:x:oob'><url>https://files.example/{name}</url></x>");
+        action += ", with a file";
+    }
     life.narrate(&format!("{} {action}", author(step)));
+    let is_accepted = transmit(life, to, &body, &xml).await?;
+    let marked_as = match is_client && is_room && step.pick.is_multiple_of(2) {
+        true => mark_as_read(life).await?,
+        false => None,
+    };
     // `is_in_room` means that the room's archive has the message. `hook` and `receipts` say whether the webhook and each person
     // get it, and are filled in by `model.send`.
     let message = Message {
-        is_in_room: transmit(life, to, &body, &xml).await? && is_room,
+        is_in_room: is_accepted && is_room,
         author: step.who,
-        is_by_admin: step.via != Via::Client,
+        is_by_admin: !is_client,
         to,
         original: target,
         mentions_everybody,
+        has_file,
+        marked_as,
+        has_failed: is_client && !is_room && !is_accepted,
         is_retracted: false,
+        past: Past::default(),
         hook: MustNot,
         receipts: Default::default(),
     };
     life.model.send(message);
     Ok(())
+}
+
+/// Sends a read marker for the message that an occupant has just written, and returns that message's stanza-id. The marker
+/// changes no unread count, because the message has already marked the room as read.
+async fn mark_as_read(life: &mut Life<'_>) -> Result<Option<String>> {
+    let room = life.names.room(life.step.room);
+    let id = life.message_id(life.model.now);
+    let desk = &mut life.sessions[life.step.who][0];
+    let echo = desk.queue.iter().find(|one| one.attr("id") == Some(&id));
+    let stanza_id = echo.and_then(|echo| echo.child("stanza-id", "urn:xmpp:sid:0"));
+    let Some(id) = stanza_id.and_then(|one| one.attr("id")).map(str::to_owned) else {
+        return Ok(None);
+    };
+
+    let marker = format!("<displayed xmlns='urn:xmpp:chat-markers:0' id='{id}'/>");
+    let stanza = format!("<message type='groupchat' to='{room}'>{marker}</message>");
+    desk.send(stanza.as_bytes()).await?;
+    request(desk, "get", &room, "<ping xmlns='urn:xmpp:ping'/>").await?;
+    life.story += ", and marks it as read";
+    Ok(Some(id))
 }
 
 /// Sends a chat message. If anybody has blocked a person, two out of three chats are between two such people, in either
@@ -208,6 +244,7 @@ pub async fn retract(life: &mut Life<'_>, step: Step) -> Result<()> {
     };
     require!(step.via != Via::Command && set_target(life, to));
     let version = choose_version(&life.model, step, target);
+    require!(life.model.is_archived(version));
     let has_origin_id = !life.model.messages[&version].is_by_admin;
     // The division makes this choice independent of that of the version.
     let (kind, id) = match (step.pick / 12 % 3, to) {
@@ -241,6 +278,7 @@ pub async fn moderate(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(step.via != Via::Client || life.model.is_online(who));
     let author = life.model.messages[&target].author;
     let version = choose_version(&life.model, step, target);
+    require!(life.model.is_archived(version));
     let id = stanza_id(life, step.room, version).await?;
     if step.via == Via::Command {
         life.narrate(&format!("$admin retracts all posts of {}", NAME[author]));

@@ -45,9 +45,12 @@ pub fn requires_rank(life: &Life<'_>, least: Rank) -> Verdict {
     life.model.admits(who, room) & (life.model.rooms[room].rank(who) >= least)
 }
 
-/// Whether the room would give `$who` her assigned name if she asked for a nickname other than her user name.
+/// Whether the room would give `$who` her assigned name if she asked for a nickname other than her user name. Only the room of
+/// the shared group shows addresses.
 fn has_assigned_name(life: &Life<'_>, step: Step) -> bool {
-    HOST[step.who] == ROOM_HOST[step.room] && life.model.profile(step.who, Field::Name).is_some()
+    step.room == GROUP_ROOM
+        && HOST[step.who] == ROOM_HOST[step.room]
+        && life.model.profile(step.who, Field::Name).is_some()
 }
 
 /// In one step out of three, the display name that an administrator has assigned to another member, if there is one. Using it as
@@ -77,7 +80,12 @@ fn narrate_entry(life: &mut Life<'_>, step: Step, verb: &str) -> (String, String
 }
 
 /// Joins the room, and judges the outcome by `v`. Success requires the room's presence for the new occupant.
-async fn send_join(life: &mut Life<'_>, nick: &str, password: &str, v: Verdict) -> Result<bool> {
+pub async fn send_join(
+    life: &mut Life<'_>,
+    nick: &str,
+    password: &str,
+    v: Verdict,
+) -> Result<bool> {
     let to = format!("{}/{nick}", life.names.room(life.step.room));
     let x = format!("<x xmlns='{MUC}'><password>{password}</password></x>");
     let has_no_error = life.send("presence", &to, &x).await?;
@@ -108,24 +116,29 @@ pub async fn create(life: &mut Life<'_>, step: Step) -> Result<()> {
     let is_allowed = model.reaches_room(who, id) && !model.is_listed(who, id);
     let verdict = Must & is_allowed & !model.filtered[who];
     let flag = step.or("0", "1");
-    life.narrate("$actor creates the [open|members-only] room $room, owned by $who");
-    let fields = [
-        ("persistentroom", "1"),
-        ("membersonly", flag),
-        ("enablelogging", "1"),
-    ];
+    // Without settings, an administrator's room is members-only. No room has a public log unless it is asked for.
+    let has_log = step.pick.is_multiple_of(2);
+    let mut fields = vec![("persistentroom", "1")];
+    fields.extend((step.on || is_client || has_log).then_some(("membersonly", flag)));
+    fields.extend(has_log.then_some(("enablelogging", "1")));
+    let words = String::from_iter(
+        fields
+            .iter()
+            .map(|(name, value)| format!(" {name}={value}")),
+    );
+    life.narrate(&format!("$actor creates $room for $who with{words}"));
     if is_client {
         require!(send_join(life, &life.names.user(who), "", verdict).await?);
         life.set(&jid, &configuration(&fields), Must).await?;
     } else {
         let fields = json!({ "room": jid, "owner": owner, "fields": fields });
-        let command =
-            format!("room create {jid} membersonly={flag} enablelogging=1 --owner {owner}");
+        let command = format!("room create {jid}{words} --owner {owner}");
         life.administer("room-create", fields, &command).await?;
     }
     let room = &mut life.model.rooms[id];
     room.exists = true;
     room.is_members_only = !step.on;
+    room.has_no_public_log = !has_log;
     let owner = &mut room.people[who];
     owner.rank = Rank::Owner;
     // A client has created the room by joining it. An administrator's command puts nobody in the room.
@@ -151,12 +164,23 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
     let who = choose_manager(life, step);
     let flag = step.or("1", "0");
     let secret = format!("secret{}", life.model.now);
-    let field = step.choose(&[
-        ("membersonly", flag),
-        ("moderatedroom", flag),
-        ("enablelogging", step.or("0", "1")),
-        ("hidehistory", flag),
-        step.or(("roomsecret", &secret), ("passwordprotectedroom", "0")),
+    let password = step.or(
+        ("roomsecret", secret.as_str()),
+        ("passwordprotectedroom", "0"),
+    );
+    let (field, barrier) = step.choose(&[
+        (("membersonly", flag), Some(Barrier::MembersOnly)),
+        (("moderatedroom", flag), None),
+        (
+            ("enablelogging", step.or("0", "1")),
+            Some(Barrier::NoPublicLog),
+        ),
+        (("hidehistory", flag), Some(Barrier::HiddenHistory)),
+        (password, Some(Barrier::Password)),
+        (
+            ("enablearchiving", step.or("0", "1")),
+            Some(Barrier::NoArchive),
+        ),
     ]);
     let (name, value) = field;
     require!(life.model.rooms[id].exists && (id != GROUP_ROOM || name != "membersonly"));
@@ -170,6 +194,12 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
         let command = format!("room set {jid} {name}={value}");
         life.administer("room-set", fields, &command).await?;
     }
+    if let Some(barrier) = barrier
+        && !step.on
+        && life.model.rooms[id].has(barrier)
+    {
+        life.model.lift(id, barrier);
+    }
     let room = &mut life.model.rooms[id];
     match name {
         "membersonly" => room.is_members_only = step.on,
@@ -180,6 +210,7 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
             }
         }
         "enablelogging" => room.has_no_public_log = step.on,
+        "enablearchiving" => room.has_no_archive = step.on,
         "hidehistory" => room.hides_history = step.on,
         _ => room.password = step.on.then(|| secret.clone()),
     }
@@ -240,6 +271,10 @@ pub async fn affiliate(life: &mut Life<'_>, step: Step) -> Result<()> {
         let command = format!("room set {jid} --{word} {target}{option}");
         life.administer("room-set", fields, &command).await?;
     }
+    // Somebody who gives up her own affiliation has not been removed, and it is left open whether a link admits her again.
+    life.model.rooms[id]
+        .link
+        .take_if(|_| is_client && who == whom);
     let standing = match is_domain {
         true => &mut life.model.rooms[id].domains[host as usize],
         false => &mut life.model.rooms[id].people[whom],
