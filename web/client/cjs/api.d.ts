@@ -237,6 +237,8 @@ export interface SendOptions {
      * The text waits for the file, and fails, is retried and is discarded with it.
      */
     separateCaption?: boolean;
+    /** Sends a photo or a video unchanged. By default, it loses the metadata that can tell where it was taken. */
+    keepsMetadata?: boolean;
 }
 
 /** What the sender has stated about a file. */
@@ -316,7 +318,7 @@ export interface Conversation {
      * A message that arrives before the server has the change ends `archived` and `markedUnread`, and stays unread.
      */
     setFlags(flags: Partial<Flags>): Promise<void>;
-    /** Hides the history from this user, permanently. */
+    /** Deletes this user's copy of a chat, or hides a group's history from her, permanently. */
     delete(): Promise<void>;
 
     readonly draft: Live<string>;
@@ -559,7 +561,7 @@ export interface MemberRights {
 export interface GroupRights {
     role: Role;
     mayInvite: boolean;
-    /** For `setProfile` and `setPublic`. */
+    /** For `setProfile`, `setPublic` and `setHistoryHidden`. */
     mayEdit: boolean;
     mayModerate: boolean;
     mayDelete: boolean;
@@ -584,8 +586,12 @@ export interface Groups {
     delete(group: string): Promise<void>;
     invite(group: string, address: string): Promise<void>;
     setProfile(group: string, changes: Profile): Promise<void>;
-    /** Decides, as an owner, whether people can join without an invitation. */
+    /** Decides, as an owner, whether people can join without an invitation. They read only what is written from then on. */
     setPublic(group: string, isPublic: boolean): Promise<void>;
+    /** Whether members read only the messages since they were added. It is true for a new group. */
+    isHistoryHidden(group: string): Promise<boolean>;
+    /** Changes that, as an owner of a group on Eider. With `false`, all members can read the whole history. */
+    setHistoryHidden(group: string, isHidden: boolean): Promise<void>;
     /** One entry for each person. */
     members(group: string): Promise<(Member & MemberRights)[]>;
     rights(group: string): Promise<GroupRights>;

@@ -18,31 +18,31 @@ var __copyProps = (to, from, except, desc) => {
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
 var index_exports = {};
 __export(index_exports, {
-  ChatError: () => import_chunk_4JXAEQIX.ChatError,
-  createChat: () => import_chunk_KSL7WOWU.createChat,
+  ChatError: () => import_chunk_2VTDUUMR.ChatError,
+  createChat: () => import_chunk_3ECAEWRM.createChat,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_KSL7WOWU.memoryStore,
+  memoryStore: () => import_chunk_3ECAEWRM.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_KSL7WOWU = require("./chunk-KSL7WOWU.js");
-var import_chunk_TZF3CBJ6 = require("./chunk-TZF3CBJ6.js");
-var import_chunk_DMBYOKEI = require("./chunk-DMBYOKEI.js");
-var import_chunk_2NTHFFUS = require("./chunk-2NTHFFUS.js");
-var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
+var import_chunk_3ECAEWRM = require("./chunk-3ECAEWRM.js");
+var import_chunk_KOKP23JM = require("./chunk-KOKP23JM.js");
+var import_chunk_PC22J2H4 = require("./chunk-PC22J2H4.js");
+var import_chunk_XNDPLOEN = require("./chunk-XNDPLOEN.js");
+var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_KSL7WOWU.Connection((0, import_chunk_KSL7WOWU.checkOptions)(options));
-  const host = (0, import_chunk_2NTHFFUS.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_2NTHFFUS.export_xml)("query", { xmlns: import_chunk_4JXAEQIX.REGISTER }, content), host);
+  const connection = new import_chunk_3ECAEWRM.Connection((0, import_chunk_3ECAEWRM.checkOptions)(options));
+  const host = (0, import_chunk_XNDPLOEN.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_2NTHFFUS.form)({
-        FORM_TYPE: import_chunk_4JXAEQIX.REGISTER,
-        username: (0, import_chunk_2NTHFFUS.userOf)(connection.account),
+      (0, import_chunk_XNDPLOEN.form)({
+        FORM_TYPE: import_chunk_2VTDUUMR.REGISTER,
+        username: (0, import_chunk_XNDPLOEN.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -52,19 +52,19 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_2NTHFFUS.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_XNDPLOEN.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
-    throw new import_chunk_4JXAEQIX.ChatError(
+    throw new import_chunk_2VTDUUMR.ChatError(
       "unsupported",
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_2NTHFFUS.export_xml)("ping", { xmlns: import_chunk_4JXAEQIX.PING }), (0, import_chunk_2NTHFFUS.domainOf)(connection.account)).catch(import_chunk_4JXAEQIX.logUnexpected);
+    connection.request("get", (0, import_chunk_XNDPLOEN.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), (0, import_chunk_XNDPLOEN.domainOf)(connection.account)).catch(import_chunk_2VTDUUMR.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_2NTHFFUS.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_XNDPLOEN.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };
@@ -90,7 +90,7 @@ function indexedDbStore(name = "eider-client") {
     lock: (key, work) => navigator.locks.request(`${name} ${key}`, work),
     async share(account, onChange) {
       if (!globalThis.indexedDB || !globalThis.navigator?.locks) {
-        throw new import_chunk_4JXAEQIX.ChatError(
+        throw new import_chunk_2VTDUUMR.ChatError(
           "unsupported",
           "indexedDbStore needs a browser, and a page from HTTPS or localhost."
         );

@@ -25,11 +25,11 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_KSL7WOWU = require("./chunk-KSL7WOWU.js");
-var import_chunk_TZF3CBJ6 = require("./chunk-TZF3CBJ6.js");
-var import_chunk_DMBYOKEI = require("./chunk-DMBYOKEI.js");
-var import_chunk_2NTHFFUS = require("./chunk-2NTHFFUS.js");
-var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
+var import_chunk_3ECAEWRM = require("./chunk-3ECAEWRM.js");
+var import_chunk_KOKP23JM = require("./chunk-KOKP23JM.js");
+var import_chunk_PC22J2H4 = require("./chunk-PC22J2H4.js");
+var import_chunk_XNDPLOEN = require("./chunk-XNDPLOEN.js");
+var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
 var import_react = require("react");
 var NO_VALUE = { get: () => void 0, subscribe: () => () => {
 } };
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_KSL7WOWU.createChat)(
+      chat = (0, import_chunk_3ECAEWRM.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });
@@ -69,7 +69,7 @@ function useChat(options) {
       isWanted = false;
       setResult(void 0);
       if (chat)
-        closing = Promise.all([closing, chat.close().catch(import_chunk_4JXAEQIX.logUnexpected)]).then(doNothing);
+        closing = Promise.all([closing, chat.close().catch(import_chunk_2VTDUUMR.logUnexpected)]).then(doNothing);
     };
   }, [login]);
   if (result?.error) throw result.error;
@@ -125,7 +125,7 @@ function usePeople(chat, addresses, lookUp) {
     const load = async () => {
       const attempt = ++newest;
       const loaded = await lookUp(chat, wanted).catch((error) => {
-        if (!(error instanceof import_chunk_4JXAEQIX.ChatError)) (0, import_chunk_4JXAEQIX.logUnexpected)(error);
+        if (!(error instanceof import_chunk_2VTDUUMR.ChatError)) (0, import_chunk_2VTDUUMR.logUnexpected)(error);
       });
       if (!loaded || attempt !== newest) return;
       const content = JSON.stringify([...loaded]);

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_4JXAEQIX_exports = {};
-__export(chunk_4JXAEQIX_exports, {
+var chunk_2VTDUUMR_exports = {};
+__export(chunk_2VTDUUMR_exports, {
   ATTACH: () => ATTACH,
   BIND: () => BIND,
   BLOCKING: () => BLOCKING,
@@ -41,12 +41,14 @@ __export(chunk_4JXAEQIX_exports, {
   EIDER_CARBONS: () => EIDER_CARBONS,
   EIDER_CLIENT: () => EIDER_CLIENT,
   EIDER_INVITATION: () => EIDER_INVITATION,
+  EIDER_LOGIN: () => EIDER_LOGIN,
   EIDER_MAM: () => EIDER_MAM,
   EIDER_MEMBERSHIP: () => EIDER_MEMBERSHIP,
   EIDER_MUCSUB: () => EIDER_MUCSUB,
   EIDER_NAMES: () => EIDER_NAMES,
   EIDER_NOTIFY: () => EIDER_NOTIFY,
   EIDER_OFFLINE: () => EIDER_OFFLINE,
+  EIDER_PHOTO: () => EIDER_PHOTO,
   EIDER_PUSH: () => EIDER_PUSH,
   EIDER_REPORT: () => EIDER_REPORT,
   EIDER_RESEND: () => EIDER_RESEND,
@@ -122,7 +124,7 @@ __export(chunk_4JXAEQIX_exports, {
   serial: () => serial,
   skipFailure: () => skipFailure
 });
-module.exports = __toCommonJS(chunk_4JXAEQIX_exports);
+module.exports = __toCommonJS(chunk_2VTDUUMR_exports);
 var ATTACH = "urn:xmpp:message-attaching:1";
 var BIND = "urn:xmpp:bind:0";
 var BLOCKING = "urn:xmpp:blocking";
@@ -145,6 +147,7 @@ var DISPLAYED = "urn:xmpp:mds:displayed:0";
 var DTLS = "urn:xmpp:jingle:apps:dtls:0";
 var EIDER_CARBONS = "urn:eider:carbons:0";
 var EIDER_CLIENT = "urn:eider:client:0";
+var EIDER_LOGIN = "urn:eider:login:0";
 var EIDER_MAM = "urn:eider:mam:0";
 var EIDER_MEMBERSHIP = "urn:eider:membership:0";
 var EIDER_INVITATION = "urn:eider:invitation:0";
@@ -152,6 +155,7 @@ var EIDER_MUCSUB = "urn:eider:mucsub:0";
 var EIDER_NAMES = "urn:eider:names:0";
 var EIDER_NOTIFY = "urn:eider:notify:0";
 var EIDER_OFFLINE = "urn:eider:offline:0";
+var EIDER_PHOTO = "urn:eider:photo:0";
 var EIDER_PUSH = "urn:eider:push:0";
 var EIDER_REPORT = "urn:eider:report:0";
 var EIDER_RESEND = "urn:eider:resend:0";

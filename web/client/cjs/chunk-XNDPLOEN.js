@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_2NTHFFUS_exports = {};
-__export(chunk_2NTHFFUS_exports, {
+var chunk_XNDPLOEN_exports = {};
+__export(chunk_XNDPLOEN_exports, {
   NUMBERS: () => NUMBERS,
   OWN: () => OWN,
   ROOM: () => ROOM,
@@ -70,8 +70,8 @@ __export(chunk_2NTHFFUS_exports, {
   withOutcome: () => withOutcome,
   withSources: () => withSources
 });
-module.exports = __toCommonJS(chunk_2NTHFFUS_exports);
-var import_chunk_4JXAEQIX = require("./chunk-4JXAEQIX.js");
+module.exports = __toCommonJS(chunk_XNDPLOEN_exports);
+var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
 var __create = Object.create;
 var __defProp2 = Object.defineProperty;
 var __getOwnPropDesc2 = Object.getOwnPropertyDescriptor;
@@ -859,7 +859,7 @@ var domainOf = (address) => bare(address).replace(/.*@/, "");
 var resourceOf = (address) => address.slice(bare(address).length + 1) || void 0;
 function normalise(address) {
   if (!/^([^\s"&'/:<>@]+@)?[^\s"&'/<>@]+(\/.+)?$/.test(address))
-    throw (0, import_chunk_4JXAEQIX.invalid)(`"${address}" is not an address.`);
+    throw (0, import_chunk_2VTDUUMR.invalid)(`"${address}" is not an address.`);
   return bare(address).normalize("NFKC").toLowerCase().replace(/\.$/, "") + address.slice(bare(address).length);
 }
 var NEEDS = {
@@ -874,7 +874,7 @@ var NEEDS = {
 };
 function checkPlatform(Socket) {
   if (!Socket && !globalThis.WebSocket) {
-    throw new import_chunk_4JXAEQIX.ChatError(
+    throw new import_chunk_2VTDUUMR.ChatError(
       "invalid",
       "Pass the option WebSocket, for example from the package ws."
     );
@@ -887,7 +887,7 @@ function checkPlatform(Socket) {
   const missing = Object.entries(NEEDS).filter(([path]) => typeof find(path) !== "function");
   if (missing.length === 0) return;
   const advice = new Set(missing.map(([, text]) => text).filter(Boolean));
-  throw new import_chunk_4JXAEQIX.ChatError(
+  throw new import_chunk_2VTDUUMR.ChatError(
     "unsupported",
     [`This platform lacks ${missing.map(([path]) => path).join(", ")}.`, ...advice].join(" ")
   );
@@ -899,7 +899,12 @@ function randomId() {
   const digits = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
-var binary = (bytes) => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
+function binary(bytes) {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += 8192)
+    text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  return text;
+}
 function fromBinary(text) {
   const bytes = new Uint8Array(text.length);
   for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
@@ -995,11 +1000,11 @@ var ROLES = (
   /** @type {const} */
   ["owner", "admin", "member"]
 );
-var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_4JXAEQIX.MUC_ADMIN }, export_xml("item", item));
+var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_2VTDUUMR.MUC_ADMIN }, export_xml("item", item));
 async function readMembers(connection, group) {
   const lists = await Promise.all(
     ROLES.map(
-      (affiliation) => connection.request("get", adminQuery({ affiliation }), group.address).catch(import_chunk_4JXAEQIX.ignoreRefusal)
+      (affiliation) => connection.request("get", adminQuery({ affiliation }), group.address).catch(import_chunk_2VTDUUMR.ignoreRefusal)
     )
   );
   const members = /* @__PURE__ */ new Map();
@@ -1028,7 +1033,7 @@ async function readMembers(connection, group) {
   return [...members.values()];
 }
 async function readMutedOthers(connection, group) {
-  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_4JXAEQIX.ignoreRefusal);
+  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_2VTDUUMR.ignoreRefusal);
   const muted = list?.getChildren("item").filter(({ attrs }) => attrs.role === "visitor") ?? [];
   return muted.map(({ attrs }) => ({
     address: attrs.jid,
@@ -1056,35 +1061,35 @@ function infoOf(file) {
   };
 }
 function writeFile(url, file) {
-  const link = export_xml("x", { xmlns: import_chunk_4JXAEQIX.OOB }, export_xml("url", {}, url));
+  const link = export_xml("x", { xmlns: import_chunk_2VTDUUMR.OOB }, export_xml("url", {}, url));
   if (!file) return link;
   const fields = Object.entries(infoOf(file)).map(([name, value]) => {
-    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_4JXAEQIX.FILE_METADATA } : {};
+    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_2VTDUUMR.FILE_METADATA } : {};
     return export_xml(name === "type" ? "media-type" : name, namespace, `${value}`);
   });
-  const data = { xmlns: import_chunk_4JXAEQIX.REFERENCE, type: "data" };
+  const data = { xmlns: import_chunk_2VTDUUMR.REFERENCE, type: "data" };
   const sources = export_xml("sources", {}, export_xml("reference", { ...data, uri: url }));
   const share = export_xml(
     "media-sharing",
-    { xmlns: import_chunk_4JXAEQIX.MEDIA_SHARING },
-    export_xml("file", { xmlns: import_chunk_4JXAEQIX.JINGLE_FILE }, fields),
+    { xmlns: import_chunk_2VTDUUMR.MEDIA_SHARING },
+    export_xml("file", { xmlns: import_chunk_2VTDUUMR.JINGLE_FILE }, fields),
     sources
   );
   return [link, export_xml("reference", data, share)];
 }
 function readFiles(stanza) {
-  const references = stanza.getChildren("reference", import_chunk_4JXAEQIX.REFERENCE);
+  const references = stanza.getChildren("reference", import_chunk_2VTDUUMR.REFERENCE);
   const shares = [
-    ...stanza.getChildren("file-sharing", import_chunk_4JXAEQIX.FILE_SHARING),
+    ...stanza.getChildren("file-sharing", import_chunk_2VTDUUMR.FILE_SHARING),
     ...references.flatMap(
-      (reference) => reference.getChildren("media-sharing", import_chunk_4JXAEQIX.MEDIA_SHARING)
+      (reference) => reference.getChildren("media-sharing", import_chunk_2VTDUUMR.MEDIA_SHARING)
     )
   ].map((share) => ({
     id: share.attrs.id,
     metadata: share.getChild("file"),
     url: urlIn(share.getChild("sources"))
   }));
-  const links = stanza.getChildren("x", import_chunk_4JXAEQIX.OOB).map((link) => link.getChildText("url"));
+  const links = stanza.getChildren("x", import_chunk_2VTDUUMR.OOB).map((link) => link.getChildText("url"));
   const attached = readSources(stanza)?.urls.map(({ url }) => url) ?? [];
   for (const url of [...links, ...attached].filter(isWebUrl).slice(0, FILES_MAX)) {
     if (shares.some((share) => share.url === url)) continue;
@@ -1101,8 +1106,8 @@ function readFiles(stanza) {
   };
 }
 function readSources(stanza) {
-  const id = stanza.getChild("attach-to", import_chunk_4JXAEQIX.ATTACH)?.attrs.id;
-  const all = stanza.getChildren("sources", import_chunk_4JXAEQIX.FILE_SHARING).slice(0, FILES_MAX);
+  const id = stanza.getChild("attach-to", import_chunk_2VTDUUMR.ATTACH)?.attrs.id;
+  const all = stanza.getChildren("sources", import_chunk_2VTDUUMR.FILE_SHARING).slice(0, FILES_MAX);
   const urls = all.flatMap((sources) => {
     const url = urlIn(sources);
     return url ? { file: sources.attrs.id, url } : [];
@@ -1120,8 +1125,8 @@ function withSources({ file: first, moreFiles = [], fileIds = [] }, { urls }) {
 }
 function withoutLinks(stanza, text, { file, moreFiles = [] }) {
   if (!file?.url) return text;
-  const fallback = stanza.getChildren("fallback", import_chunk_4JXAEQIX.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_4JXAEQIX.FILE_SHARING);
-  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_4JXAEQIX.STICKERS))
+  const fallback = stanza.getChildren("fallback", import_chunk_2VTDUUMR.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_2VTDUUMR.FILE_SHARING);
+  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_2VTDUUMR.STICKERS))
     return "";
   return [file, ...moreFiles].reduceRight(
     (rest, { url }) => url && rest.endsWith(url) ? rest.slice(0, -url.length).trimEnd() : rest,
@@ -1160,14 +1165,14 @@ var serialise = (element) => String(element).replace(FORBIDDEN_CHARACTERS, " ");
 var isTrue = (value) => value === "true" || value === "1";
 var fromBase64 = (text) => fromBinary(atob(text));
 function fieldOf(parent, name) {
-  const fields = parent?.getChildren("x", import_chunk_4JXAEQIX.FORMS).flatMap((one) => one.getChildren("field"));
+  const fields = parent?.getChildren("x", import_chunk_2VTDUUMR.FORMS).flatMap((one) => one.getChildren("field"));
   return fields?.find(({ attrs }) => attrs.var === name)?.getChildText("value");
 }
 var valuesOf = (values) => [values].flat().map((value) => export_xml("value", {}, value));
 function form(fields) {
   return export_xml(
     "x",
-    { xmlns: import_chunk_4JXAEQIX.FORMS, type: "submit" },
+    { xmlns: import_chunk_2VTDUUMR.FORMS, type: "submit" },
     Object.entries(fields).map(
       ([name, value]) => value !== void 0 && export_xml("field", { var: name }, valuesOf(value))
     )
@@ -1176,9 +1181,9 @@ function form(fields) {
 function fromPlain({ name, attrs = {}, children = [] }, depth = 0) {
   const names = [name, ...Object.keys(attrs).filter((key) => key !== "xml:lang")];
   if (!names.every((one) => NAME.test(one)))
-    throw (0, import_chunk_4JXAEQIX.invalid)(`<${name}> has an invalid name or attribute name.`);
-  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_4JXAEQIX.invalid)(`<${name}> needs an xmlns attribute.`);
-  if (depth > DEPTH_MAX) throw (0, import_chunk_4JXAEQIX.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
+    throw (0, import_chunk_2VTDUUMR.invalid)(`<${name}> has an invalid name or attribute name.`);
+  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_2VTDUUMR.invalid)(`<${name}> needs an xmlns attribute.`);
+  if (depth > DEPTH_MAX) throw (0, import_chunk_2VTDUUMR.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
   return export_xml(
     name,
     { ...attrs },
@@ -1196,14 +1201,14 @@ var UNANSWERED_MS = 29e3;
 var STEPS = ["proceed", "reject", "retract", "finish"];
 var REASONS_AFTER_TALK = [void 0, "success", "expired", "gone", "connectivity-error"];
 function readProposal(stanza) {
-  const proposal = stanza.getChild("propose", import_chunk_4JXAEQIX.CALLS);
-  const media = proposal?.getChildren("description", import_chunk_4JXAEQIX.RTP).map(({ attrs }) => attrs.media);
+  const proposal = stanza.getChild("propose", import_chunk_2VTDUUMR.CALLS);
+  const media = proposal?.getChildren("description", import_chunk_2VTDUUMR.RTP).map(({ attrs }) => attrs.media);
   const id = proposal?.attrs.id;
   if (!id || !media?.length || stanza.attrs.type === "groupchat") return void 0;
   return { id, isVideo: media.includes("video") };
 }
 function readCallStep(stanza) {
-  const element = STEPS.map((name) => stanza.getChild(name, import_chunk_4JXAEQIX.CALLS)).find(Boolean);
+  const element = STEPS.map((name) => stanza.getChild(name, import_chunk_2VTDUUMR.CALLS)).find(Boolean);
   if (!element?.attrs.id || stanza.attrs.type === "groupchat") return void 0;
   return {
     kind: "call",
@@ -1237,7 +1242,7 @@ var DEPTH_MAX2 = 32;
 var isShallow = (value, depth = 0) => !value || typeof value !== "object" || depth < DEPTH_MAX2 && Object.values(value).every((part) => isShallow(part, depth + 1));
 var isData = (value) => value && typeof value === "object" && !Array.isArray(value) && isShallow(value);
 function readData(parent) {
-  const text = parent?.getChildText("json", import_chunk_4JXAEQIX.JSON_DATA);
+  const text = parent?.getChildText("json", import_chunk_2VTDUUMR.JSON_DATA);
   try {
     const data = text && JSON.parse(text);
     return isData(data) ? data : void 0;
@@ -1248,8 +1253,8 @@ function readData(parent) {
 function elementsOf({ data, elements }) {
   if (data === void 0) return elements;
   if (!isData(data))
-    throw (0, import_chunk_4JXAEQIX.invalid)(`The data must be an object, nested at most ${DEPTH_MAX2} deep.`);
-  const json = { name: "json", attrs: { xmlns: import_chunk_4JXAEQIX.JSON_DATA }, children: [JSON.stringify(data)] };
+    throw (0, import_chunk_2VTDUUMR.invalid)(`The data must be an object, nested at most ${DEPTH_MAX2} deep.`);
+  const json = { name: "json", attrs: { xmlns: import_chunk_2VTDUUMR.JSON_DATA }, children: [JSON.stringify(data)] };
   return [...elements ?? [], json];
 }
 var MENTIONS_MAX = 100;
@@ -1259,7 +1264,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   return mentions.map(({ address, nickname, start, end }) => {
     const uri = `xmpp:${encodeURI(address ?? `${to}/${nickname}`).replace(/[?#]/g, encodeURIComponent)}`;
     return export_xml("reference", {
-      xmlns: import_chunk_4JXAEQIX.REFERENCE,
+      xmlns: import_chunk_2VTDUUMR.REFERENCE,
       type: "mention",
       uri,
       begin: offset(start),
@@ -1268,7 +1273,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   });
 }
 function readMentions(stanza, body, text, skipped) {
-  const references = stanza.getChildren("reference", import_chunk_4JXAEQIX.REFERENCE).slice(0, MENTIONS_MAX);
+  const references = stanza.getChildren("reference", import_chunk_2VTDUUMR.REFERENCE).slice(0, MENTIONS_MAX);
   const characters = references.length ? [...body] : [];
   const indexAt = (offset) => characters.slice(0, Number(offset)).join("").length - skipped;
   const mentions = [];
@@ -1326,15 +1331,15 @@ var EVENTS = (
 var STANDARD_NAMESPACE = /^(urn:(xmpp|ietf|eider):|jabber:|http:\/\/jabber\.org\/|eu\.siacs\.)/;
 function unwrap(stanza, account) {
   const { from = account } = stanza.attrs;
-  const carbon = stanza.getChild("sent", import_chunk_4JXAEQIX.CARBONS) ?? stanza.getChild("received", import_chunk_4JXAEQIX.CARBONS);
+  const carbon = stanza.getChild("sent", import_chunk_2VTDUUMR.CARBONS) ?? stanza.getChild("received", import_chunk_2VTDUUMR.CARBONS);
   if (carbon)
     return from === account ? carbon.getChild("forwarded")?.getChild("message") : void 0;
-  const items = stanza.getChild("event", import_chunk_4JXAEQIX.EVENT)?.getChild("items");
-  if (items?.attrs.node === import_chunk_4JXAEQIX.MUCSUB_MESSAGES) {
+  const items = stanza.getChild("event", import_chunk_2VTDUUMR.EVENT)?.getChild("items");
+  if (items?.attrs.node === import_chunk_2VTDUUMR.MUCSUB_MESSAGES) {
     const message = items.getChild("item")?.getChild("message");
     return message?.attrs.type === "groupchat" && bare(message.attrs.from ?? "") === from ? message : void 0;
   }
-  return stanza.is("message") && !stanza.getChild("result", import_chunk_4JXAEQIX.MAM) ? stanza : void 0;
+  return stanza.is("message") && !stanza.getChild("result", import_chunk_2VTDUUMR.MAM) ? stanza : void 0;
 }
 function readRecord(stanza, reader, archived) {
   const { account } = reader;
@@ -1346,35 +1351,35 @@ function readRecord(stanza, reader, archived) {
   if (isGroup ? !group : group && !resourceOf(peer)) return void 0;
   const conversation = group && !isGroup ? peer : bare(peer);
   const archive = isGroup ? conversation : account;
-  const stanzaId = stanza.getChildren("stanza-id", import_chunk_4JXAEQIX.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
-  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_4JXAEQIX.DELAY);
+  const stanzaId = stanza.getChildren("stanza-id", import_chunk_2VTDUUMR.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
+  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_2VTDUUMR.DELAY);
   const person = isOwn ? { author: OWN, sender: account } : { author: "peer", sender: conversation, isUnverified: !!group };
   return {
     conversation,
     isGroup,
     ids: {
       id,
-      origin: stanza.getChild("origin-id", import_chunk_4JXAEQIX.STANZA_ID)?.attrs.id,
+      origin: stanza.getChild("origin-id", import_chunk_2VTDUUMR.STANZA_ID)?.attrs.id,
       stanza: archived?.id ?? stanzaId
     },
     time: Date.parse(delay?.attrs.stamp ?? "") || reader.now(),
     ...group && isGroup ? group.authorOf(stanza, Boolean(archived)) : person,
-    ...stanza.getChild("automatic", import_chunk_4JXAEQIX.CONVERSATIONS) && { isAutomatic: true },
+    ...stanza.getChild("automatic", import_chunk_2VTDUUMR.CONVERSATIONS) && { isAutomatic: true },
     ...readPayload(stanza)
   };
 }
 function readPayload(stanza) {
   const { type, id = "" } = stanza.attrs;
   if (type === "error")
-    return { kind: "error", target: id, error: (0, import_chunk_4JXAEQIX.reasonOf)((0, import_chunk_4JXAEQIX.errorOf)(stanza.getChild("error"))) };
-  if (stanza.getChild("x", import_chunk_4JXAEQIX.MUC_USER)?.getChild("invite")) return { kind: "other" };
+    return { kind: "error", target: id, error: (0, import_chunk_2VTDUUMR.reasonOf)((0, import_chunk_2VTDUUMR.errorOf)(stanza.getChild("error"))) };
+  if (stanza.getChild("x", import_chunk_2VTDUUMR.MUC_USER)?.getChild("invite")) return { kind: "other" };
   const event = readEvent(stanza);
   if (event) return { kind: "event", ...event };
-  if (isFromGroup(stanza) && stanza.getChild("history-changed", import_chunk_4JXAEQIX.CONVERSATIONS))
+  if (isFromGroup(stanza) && stanza.getChild("history-changed", import_chunk_2VTDUUMR.CONVERSATIONS))
     return { kind: "rewrite" };
-  const tombstone = stanza.getChild("retracted", import_chunk_4JXAEQIX.RETRACT);
+  const tombstone = stanza.getChild("retracted", import_chunk_2VTDUUMR.RETRACT);
   if (tombstone) {
-    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_4JXAEQIX.MODERATE);
+    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_2VTDUUMR.MODERATE);
     const reason = tombstone.getChildText("reason") ?? void 0;
     const retraction = tombstone.attrs.id;
     return {
@@ -1383,14 +1388,14 @@ function readPayload(stanza) {
       retracted: isModerated ? { by: "moderator", reason } : { by: "sender" }
     };
   }
-  const retract = stanza.getChild("retract", import_chunk_4JXAEQIX.RETRACT);
+  const retract = stanza.getChild("retract", import_chunk_2VTDUUMR.RETRACT);
   if (retract)
     return {
       kind: "retraction",
       target: retract.attrs.id ?? "",
       reason: retract.getChildText("reason") ?? void 0
     };
-  const reactions = stanza.getChild("reactions", import_chunk_4JXAEQIX.REACTIONS);
+  const reactions = stanza.getChild("reactions", import_chunk_2VTDUUMR.REACTIONS);
   if (reactions) {
     const emojis = new Set(
       reactions.getChildren("reaction").map((reaction) => reaction.text()).filter(Boolean)
@@ -1402,46 +1407,46 @@ function readPayload(stanza) {
     return {
       kind: "message",
       content,
-      target: stanza.getChild("replace", import_chunk_4JXAEQIX.CORRECT)?.attrs.id
+      target: stanza.getChild("replace", import_chunk_2VTDUUMR.CORRECT)?.attrs.id
     };
   const step = readCallStep(stanza);
   if (step) return step;
-  const read = stanza.getChild("displayed", import_chunk_4JXAEQIX.MARKERS)?.attrs.id;
+  const read = stanza.getChild("displayed", import_chunk_2VTDUUMR.MARKERS)?.attrs.id;
   if (read) return { kind: "read", target: read };
-  const delivered = stanza.getChild("received", import_chunk_4JXAEQIX.RECEIPTS)?.attrs.id;
+  const delivered = stanza.getChild("received", import_chunk_2VTDUUMR.RECEIPTS)?.attrs.id;
   if (delivered) return { kind: "delivered", target: delivered };
   return stanza.getChild("body") ? { kind: "message", content: { text: "", elements: [] } } : { kind: "other" };
 }
 var isFromGroup = ({ attrs }) => attrs.type === "groupchat" && !resourceOf(attrs.from ?? "");
 function readEvent(stanza) {
   if (!isFromGroup(stanza)) return void 0;
-  const renamedTo = stanza.getChild("renamed", import_chunk_4JXAEQIX.EIDER_MEMBERSHIP)?.attrs.name;
+  const renamedTo = stanza.getChild("renamed", import_chunk_2VTDUUMR.EIDER_MEMBERSHIP)?.attrs.name;
   if (renamedTo) return { renamedTo };
-  const { change, jid } = stanza.getChild("membership", import_chunk_4JXAEQIX.EIDER_MEMBERSHIP)?.attrs ?? {};
+  const { change, jid } = stanza.getChild("membership", import_chunk_2VTDUUMR.EIDER_MEMBERSHIP)?.attrs ?? {};
   const type = EVENTS.find((one) => one === change);
   return type && { event: { type, address: jid } };
 }
 function isAcceptance(stanza) {
   const { from = "", to = "" } = stanza.attrs;
   const isFromServer = !resourceOf(from) && domainOf(from) === domainOf(to);
-  return isFromServer && Boolean(stanza.getChild("accepted", import_chunk_4JXAEQIX.EIDER_INVITATION));
+  return isFromServer && Boolean(stanza.getChild("accepted", import_chunk_2VTDUUMR.EIDER_INVITATION));
 }
 var isEvent = ({ event, renamedTo }) => Boolean(event ?? renamedTo);
 function readContent(stanza) {
   const body = stanza.getChildText("body") ?? "";
-  const isOpenPgp = stanza.getChild("openpgp", import_chunk_4JXAEQIX.OPENPGP) || stanza.getChild("x", import_chunk_4JXAEQIX.OPENPGP_OLD);
-  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_4JXAEQIX.ENCRYPTION)) {
+  const isOpenPgp = stanza.getChild("openpgp", import_chunk_2VTDUUMR.OPENPGP) || stanza.getChild("x", import_chunk_2VTDUUMR.OPENPGP_OLD);
+  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_2VTDUUMR.ENCRYPTION)) {
     return { text: "", elements: [], unsupported: "encrypted" };
   }
-  const isCall = stanza.getChild("propose", import_chunk_4JXAEQIX.CALLS) || stanza.getChild("invite", import_chunk_4JXAEQIX.CALL_INVITES);
+  const isCall = stanza.getChild("propose", import_chunk_2VTDUUMR.CALLS) || stanza.getChild("invite", import_chunk_2VTDUUMR.CALL_INVITES);
   if (isCall) return { text: "", elements: [], unsupported: "call", call: readProposal(stanza) };
-  const { jid, reason = "" } = stanza.getChild("x", import_chunk_4JXAEQIX.DIRECT_INVITATION)?.attrs ?? {};
+  const { jid, reason = "" } = stanza.getChild("x", import_chunk_2VTDUUMR.DIRECT_INVITATION)?.attrs ?? {};
   if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
   if (isAcceptance(stanza)) return { text: body, elements: [], acceptsInvitation: true };
-  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_4JXAEQIX.CLIENT)).map(toPlain);
+  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_2VTDUUMR.CLIENT)).map(toPlain);
   const files = readFiles(stanza);
-  const isOfApp = elements.length > 0 || stanza.getChild("json", import_chunk_4JXAEQIX.JSON_DATA);
-  if (!body && !files.file && !(isOfApp && stanza.getChild("store", import_chunk_4JXAEQIX.HINTS))) return void 0;
+  const isOfApp = elements.length > 0 || stanza.getChild("json", import_chunk_2VTDUUMR.JSON_DATA);
+  if (!body && !files.file && !(isOfApp && stanza.getChild("store", import_chunk_2VTDUUMR.HINTS))) return void 0;
   const { text, reply } = splitReply(stanza, body);
   const shown = withoutLinks(stanza, text, files);
   return {
@@ -1452,15 +1457,15 @@ function readContent(stanza) {
     elements,
     mentions: readMentions(stanza, body, shown, body.length - text.length),
     sources: readSources(stanza),
-    captionOf: stanza.getChild("caption", import_chunk_4JXAEQIX.EIDER_CLIENT)?.attrs.of,
-    isUnstyled: stanza.getChild("unstyled", import_chunk_4JXAEQIX.STYLING) && true,
-    isForwarded: stanza.getChild("copy", import_chunk_4JXAEQIX.EIDER_CLIENT) && true
+    captionOf: stanza.getChild("caption", import_chunk_2VTDUUMR.EIDER_CLIENT)?.attrs.of,
+    isUnstyled: stanza.getChild("unstyled", import_chunk_2VTDUUMR.STYLING) && true,
+    isForwarded: stanza.getChild("copy", import_chunk_2VTDUUMR.EIDER_CLIENT) && true
   };
 }
 function splitReply(stanza, body) {
-  const { id, to } = stanza.getChild("reply", import_chunk_4JXAEQIX.REPLY)?.attrs ?? {};
+  const { id, to } = stanza.getChild("reply", import_chunk_2VTDUUMR.REPLY)?.attrs ?? {};
   if (!id) return { text: body };
-  const range = stanza.getChildren("fallback", import_chunk_4JXAEQIX.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_4JXAEQIX.REPLY)?.getChild("body")?.attrs;
+  const range = stanza.getChildren("fallback", import_chunk_2VTDUUMR.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_2VTDUUMR.REPLY)?.getChild("body")?.attrs;
   const characters = [...body];
   const quotation = characters.splice(Number(range?.start), Number(range?.end) - Number(range?.start)).join("");
   return {
@@ -1474,21 +1479,21 @@ function compose(entry, isGroup) {
     "message",
     { to, id, type: isGroup ? "groupchat" : "chat" },
     payload(entry, isGroup),
-    resourceOf(to) && export_xml("x", { xmlns: import_chunk_4JXAEQIX.MUC_USER }),
-    export_xml("origin-id", { xmlns: import_chunk_4JXAEQIX.STANZA_ID, id }),
-    export_xml("store", { xmlns: import_chunk_4JXAEQIX.HINTS })
+    resourceOf(to) && export_xml("x", { xmlns: import_chunk_2VTDUUMR.MUC_USER }),
+    export_xml("origin-id", { xmlns: import_chunk_2VTDUUMR.STANZA_ID, id }),
+    export_xml("store", { xmlns: import_chunk_2VTDUUMR.HINTS })
   );
 }
 function payload(entry, isGroup) {
   const { text, url, reply, elements, replaces, retracts, reactions, captionOf, isForwarded } = entry;
   if (reactions) {
     const emojis = reactions.emojis.map((emoji) => export_xml("reaction", {}, emoji));
-    return export_xml("reactions", { xmlns: import_chunk_4JXAEQIX.REACTIONS, id: reactions.id }, emojis);
+    return export_xml("reactions", { xmlns: import_chunk_2VTDUUMR.REACTIONS, id: reactions.id }, emojis);
   }
   if (retracts) {
     return [
-      export_xml("retract", { xmlns: import_chunk_4JXAEQIX.RETRACT, id: retracts }),
-      export_xml("fallback", { xmlns: import_chunk_4JXAEQIX.FALLBACK, for: import_chunk_4JXAEQIX.RETRACT }),
+      export_xml("retract", { xmlns: import_chunk_2VTDUUMR.RETRACT, id: retracts }),
+      export_xml("fallback", { xmlns: import_chunk_2VTDUUMR.FALLBACK, for: import_chunk_2VTDUUMR.RETRACT }),
       export_xml("body", {}, "A message was deleted.")
     ];
   }
@@ -1498,21 +1503,21 @@ function payload(entry, isGroup) {
   return [
     body && export_xml("body", {}, body),
     url && writeFile(url, entry.file),
-    reply && export_xml("reply", { xmlns: import_chunk_4JXAEQIX.REPLY, id: reply.id, to: reply.to }),
+    reply && export_xml("reply", { xmlns: import_chunk_2VTDUUMR.REPLY, id: reply.id, to: reply.to }),
     quotation && export_xml(
       "fallback",
-      { xmlns: import_chunk_4JXAEQIX.FALLBACK, for: import_chunk_4JXAEQIX.REPLY },
+      { xmlns: import_chunk_2VTDUUMR.FALLBACK, for: import_chunk_2VTDUUMR.REPLY },
       export_xml("body", { start: 0, end: [...quotation].length })
     ),
     writeMentions(entry, quotation),
-    captionOf && export_xml("caption", { xmlns: import_chunk_4JXAEQIX.EIDER_CLIENT, of: captionOf }),
-    isForwarded && export_xml("copy", { xmlns: import_chunk_4JXAEQIX.EIDER_CLIENT }),
-    replaces && export_xml("replace", { xmlns: import_chunk_4JXAEQIX.CORRECT, id: replaces }),
+    captionOf && export_xml("caption", { xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT, of: captionOf }),
+    isForwarded && export_xml("copy", { xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT }),
+    replaces && export_xml("replace", { xmlns: import_chunk_2VTDUUMR.CORRECT, id: replaces }),
     !isGroup && [
-      export_xml("request", { xmlns: import_chunk_4JXAEQIX.RECEIPTS }),
-      export_xml("markable", { xmlns: import_chunk_4JXAEQIX.MARKERS })
+      export_xml("request", { xmlns: import_chunk_2VTDUUMR.RECEIPTS }),
+      export_xml("markable", { xmlns: import_chunk_2VTDUUMR.MARKERS })
     ],
-    export_xml("active", { xmlns: import_chunk_4JXAEQIX.CHAT_STATES }),
+    export_xml("active", { xmlns: import_chunk_2VTDUUMR.CHAT_STATES }),
     elements?.map((element) => fromPlain(element))
   ];
 }

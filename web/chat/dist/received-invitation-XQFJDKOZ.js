@@ -1,5 +1,0 @@
-import"./chunk-7T6F5BZU.js";import{Cb as v,Fa as n,Ha as u,Ma as m,Pa as d,Ra as w,fb as $,lb as p,mb as l,oa as a,sb as I,wa as e,ya as c}from"./chunk-66I2LPDY.js";var h=15e3;function N(i){let t=w(i.uri);if(d(t)){if(t===e().address)return m(n.ownInvitation);I(n.acceptInvitation,o=>a`<${y} inviter=${t} invitation=${i} close=${o} />`)}}var f=i=>e().groups.invitations.get().some(t=>t.group===i);async function A(i){let t=()=>{};return await new Promise(o=>{if(f(i))return o(!0);t=e().groups.invitations.subscribe(()=>f(i)&&o(!0)),setTimeout(o,h)}),t(),f(i)}async function T({uri:i,group:t}){let{people:o,groups:r}=e();if(c(t).isGroup&&!c(t).left)return p(t);let s=await o.acceptInvitation(i);if(t&&await A(t))return await r.join(t),l(t);p(s),t&&m(n.notAdmitted)}function y({inviter:i,invitation:t,close:o}){let r=v(i),s=t.group?n.acceptGroupHint:n.acceptHint;return a`
-        <${$} action=${n.accept} onCancel=${o} onSubmit=${()=>T(t)}>
-            <p>${u(s,{name:r,address:i})}</p>
-        <//>
-    `}export{N as showReceivedInvitation};
