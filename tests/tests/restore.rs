@@ -320,5 +320,12 @@ async fn another_member_keeps_people_out_after_a_restore_with_other_tools() -> R
     }
     std::fs::remove_file(file(one))?;
     block_in_place(|| cluster.run(&[0, 1]))?;
+    // The member without the file may have read the hooks and the hosts first, and then learns of the change by polling.
+    let began = Instant::now();
+    let is_dismissed = |admins: serde_json::Value| !admins.to_string().contains("former@");
+    while running_hooks(one)? != ["kept"] || !is_dismissed(admins(one)?) {
+        ensure!(began.elapsed() < 4 * TIMEOUT, "{}", one.log_of_run());
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
     check_taken_away(one).await
 }
