@@ -32,11 +32,11 @@ use crate::task::{Job, Work};
 /// The database entry with the key for occupant ids. The ids must stay the same for as long as a room exists.
 pub const OCCUPANT_ID_KEY: &str = "occupant_id_key";
 
-fn config_of(settings: &RoomSettings) -> RoomConfig {
+pub(crate) fn config_of(settings: &RoomSettings) -> RoomConfig {
     serde_json::from_slice(&settings.config).unwrap_or_default()
 }
 
-fn stored(config: &RoomConfig, before: &RoomSettings) -> RoomSettings {
+pub(crate) fn stored(config: &RoomConfig, before: &RoomSettings) -> RoomSettings {
     RoomSettings {
         subject: before.subject.clone(),
         ..config.stored(None)

@@ -5,6 +5,7 @@ use eider_storage::{Position, RoomSettings};
 use serde::{Deserialize, Serialize};
 
 use crate::config::RoomConfig;
+use crate::importing::{config_of, stored};
 
 /// The parts of a room's past that were written for fewer readers than its settings admit now.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,14 +75,7 @@ pub fn with_private_past(
     wanted: RoomSettings,
     last: Position,
 ) -> RoomSettings {
-    let parse = |settings: &RoomSettings| -> RoomConfig {
-        serde_json::from_slice(&settings.config).unwrap_or_default()
-    };
-    let mut config = parse(&wanted);
-    config.keep_past_private(&parse(before), last);
-
-    RoomSettings {
-        subject: wanted.subject,
-        ..config.stored(None)
-    }
+    let mut config = config_of(&wanted);
+    config.keep_past_private(&config_of(before), last);
+    stored(&config, &wanted)
 }
