@@ -465,6 +465,16 @@ await step(
     try {
       await background.sees(CHATS, "Verona", "Good night", "1 unread");
       await background.page.evaluate(() => (document.hasFocus = () => false));
+      // Chromium forgets a notification if they are listed while it is being shown, so the page and this test take turns.
+      await background.page.evaluate(() => {
+        const { prototype } = ServiceWorkerRegistration;
+        for (const name of ["showNotification", "getNotifications"]) {
+          const original = prototype[name];
+          prototype[name] = function (...values) {
+            return navigator.locks.request("notifications", () => original.apply(this, values));
+          };
+        }
+      });
       const isNotified = (text) =>
         background.page.evaluate(async (text) => {
           const shown = await (await navigator.serviceWorker.ready).getNotifications();
