@@ -19,6 +19,9 @@ use std::time::{Duration, Instant};
 /// Contains `½`, which clients normalise differently before they derive keys (RFC 5802 §2.2).
 const PASSWORD: &str = "what-light-through-½-a-window";
 
+/// The exit code of `timeout` when it has ended the client.
+const TIMED_OUT: i32 = 124;
+
 /// How clients reach the server.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ClientRoute {
@@ -35,39 +38,39 @@ const ROUTES: [(ClientRoute, &str, &str); 3] = [
     (Members, "--members", " of three members behind a haproxy"),
 ];
 
-/// The clients in running order, each with its timeout in seconds and its routes.
-const CLIENTS: [(&str, u64, &[ClientRoute]); 29] = [
-    ("slixmpp", 180, &[Members, Directly]),
-    ("aioxmpp", 180, &[Directly]),
-    ("nbxmpp", 180, &[Directly]),
-    ("nbxmpp7", 180, &[Directly, Members]),
-    ("xmppjs", 180, &[Members, Directly]),
-    ("goxmpp", 180, &[Directly, Members]),
-    ("gosendxmpp", 180, &[Directly, Members]),
-    ("sendxmpp", 180, &[Directly]),
-    ("profanity", 300, &[Directly]),
-    ("smack", 900, &[Directly]),
-    ("spade", 180, &[Directly]),
-    ("weblibs", 400, &[Directly, Nginx, Members]),
-    ("strophe16", 180, &[Directly]),
-    ("sharing", 300, &[Nginx, Directly, Members]),
-    ("pages", 180, &[Directly]),
-    ("quickstart", 180, &[Directly]),
+/// The clients in running order, each with its routes.
+const CLIENTS: [(&str, &[ClientRoute]); 29] = [
+    ("slixmpp", &[Members, Directly]),
+    ("aioxmpp", &[Directly]),
+    ("nbxmpp", &[Directly]),
+    ("nbxmpp7", &[Directly, Members]),
+    ("xmppjs", &[Members, Directly]),
+    ("goxmpp", &[Directly, Members]),
+    ("gosendxmpp", &[Directly, Members]),
+    ("sendxmpp", &[Directly]),
+    ("profanity", &[Directly]),
+    ("smack", &[Directly]),
+    ("spade", &[Directly]),
+    ("weblibs", &[Directly, Nginx, Members]),
+    ("strophe16", &[Directly]),
+    ("sharing", &[Nginx, Directly, Members]),
+    ("pages", &[Directly]),
+    ("quickstart", &[Directly]),
     // These change the configuration, so they are the last.
-    ("push", 400, &[Directly]),
-    ("chat", 900, &[Directly]),
-    ("converse", 300, &[Directly]),
-    ("omemo", 180, &[Directly]),
-    ("console", 900, &[Directly]),
+    ("push", &[Directly]),
+    ("chat", &[Directly]),
+    ("converse", &[Directly]),
+    ("omemo", &[Directly]),
+    ("console", &[Directly]),
     // This one kills a member.
-    ("messenger", 600, &[Directly, Members]),
-    ("sso", 400, &[Directly]),
-    ("family", 300, &[Directly]),
-    ("school", 1_800, &[Directly]),
-    ("company", 1_800, &[Directly]),
-    ("webkit", 600, &[Directly]),
-    ("apps", 600, &[Directly]),
-    ("encryption", 600, &[Directly]),
+    ("messenger", &[Directly, Members]),
+    ("sso", &[Directly]),
+    ("family", &[Directly]),
+    ("school", &[Directly]),
+    ("company", &[Directly]),
+    ("webkit", &[Directly]),
+    ("apps", &[Directly]),
+    ("encryption", &[Directly]),
 ];
 
 /// These follow people through a whole task, each on a server of its own.
@@ -139,7 +142,9 @@ async fn reconfigure(servers: &[&Server], config: &str) -> Result<()> {
     Ok(())
 }
 
-async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) -> Result<Outcome> {
+async fn run(name: &'static str, server: &Server, ports: Ports) -> Result<Outcome> {
+    // This only ends a client that hangs. Beside other suites, a scenario can take six times as long as alone.
+    let seconds = if is_long() { 1_800 } else { 900 };
     let users = ["romeo", "juliet"].map(|role| format!("{name}-{role}"));
     server.add_accounts(&users, PASSWORD).await?;
     let directory = repository().join("tests/clients").join(name);
@@ -175,6 +180,9 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
         .with_context(|| format!("{}", directory.display()))?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     print!("{text}");
+    if output.status.code() == Some(TIMED_OUT) {
+        println!("FAILED  {name} was ended after {seconds} s");
+    }
     let summary = text
         .lines()
         .rfind(|line| line.contains(" passed, "))
@@ -224,7 +232,7 @@ fn company_directory() -> Result<Slapd> {
     Ok(slapd)
 }
 
-async fn run_story(name: &'static str, seconds: u64) -> Result<Outcome> {
+async fn run_story(name: &'static str) -> Result<Outcome> {
     let mut config = format!(
         "[[hosts]]\nname = 'localhost'\nconsole_login = true\nadmins = ['{name}-romeo@localhost']\n"
     );
@@ -239,7 +247,7 @@ async fn run_story(name: &'static str, seconds: u64) -> Result<Outcome> {
         None => "max_accounts = 700\n[[hosts]]\nname = 'outside.test'\n".to_owned(),
     };
     let server = Server::start(Kind::Eider, &config)?;
-    run(name, seconds, &server, server.ports()).await
+    run(name, &server, server.ports()).await
 }
 
 /// Gives the members the example's configuration, and lists them in a file for the scenario.
@@ -273,11 +281,7 @@ async fn prepare_messenger(members: &[&Server]) -> Result<()> {
 }
 
 /// Runs these clients against one server or cluster, all by the same route.
-async fn run_all(
-    clients: &[(&'static str, u64)],
-    kind: Kind,
-    route: ClientRoute,
-) -> Result<Vec<Outcome>> {
+async fn run_all(clients: &[&'static str], kind: Kind, route: ClientRoute) -> Result<Vec<Outcome>> {
     let (cluster, single, _front);
     let (servers, ports) = match route {
         Directly => {
@@ -303,21 +307,21 @@ async fn run_all(
             let members: Vec<&Server> = cluster.members.iter().map(|member| &**member).collect();
             reconfigure(&members, &format!("[web]\npublic_port = {}", ports[2])).await?;
             _front = haproxy;
-            if clients.iter().any(|(name, _)| *name == "messenger") {
+            if clients.contains(&"messenger") {
                 cluster.wait_until_fault_tolerant()?;
             }
             (members, ports)
         }
     };
     let (server, mut outcomes) = (servers[0], Vec::new());
-    for (name, seconds) in clients {
+    for name in clients {
         if STORIES.contains(name) {
-            outcomes.push(run_story(name, *seconds).await?);
+            outcomes.push(run_story(name).await?);
             continue;
         }
         if let Some((_, config)) = OWN_CONFIGS.iter().find(|(client, _)| client == name) {
             let own = Server::start(kind, config)?;
-            outcomes.push(run(name, *seconds, &own, own.ports()).await?);
+            outcomes.push(run(name, &own, own.ports()).await?);
             continue;
         }
         if *name == "omemo" {
@@ -326,7 +330,7 @@ async fn run_all(
             let directory = omemo_directory(&own);
             let config = format!("web.omemo_directory = '{}'", directory.display());
             reconfigure(&[&own], &config).await?;
-            outcomes.push(run(name, *seconds, &own, own.ports()).await?);
+            outcomes.push(run(name, &own, own.ports()).await?);
             continue;
         }
         if *name == "messenger" && route == Members {
@@ -339,7 +343,7 @@ async fn run_all(
         if let Some(provider) = &provider {
             reconfigure(&servers, &format!("{SSO_CONFIG}{}", provider.source())).await?;
         }
-        outcomes.push(run(name, *seconds, server, ports).await?);
+        outcomes.push(run(name, server, ports).await?);
     }
     Ok(outcomes)
 }
@@ -368,10 +372,8 @@ async fn main() -> Result<ExitCode> {
         let is_named = |name: &str| names.is_empty() || names.iter().any(|wanted| wanted == name);
         let clients = CLIENTS
             .iter()
-            .filter(|(name, _, routes)| uses_route(routes) && is_named(name));
-        let clients: Vec<_> = clients
-            .map(|(name, seconds, _)| (*name, *seconds))
-            .collect();
+            .filter(|(name, routes)| uses_route(routes) && is_named(name));
+        let clients: Vec<_> = clients.map(|(name, _)| *name).collect();
         if clients.is_empty() {
             continue;
         }
