@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { backendOf } from "./support/backend.js";
-import { deviceOf, equals, people } from "./support/devices.js";
+import { deviceOf, equals, people, withoutTimes } from "./support/devices.js";
 import { Eider, eventually } from "./support/servers.js";
 
 const isLong = process.env.EIDER_TESTS_LONG === "1";
@@ -43,6 +43,10 @@ function actions({ devices, writer, bert, shop, groups }) {
   return [
     byAnybody(send),
     byAnybody(send),
+    (address) =>
+      groups.includes(address) &&
+      backend.say(shop, address, pick([text(), `${text()} ${writer.address.split("@")[0]}`])),
+    byAnybody((conversation, replyTo) => conversation.send({ text: text(), replyTo })),
     byAnybody(read),
     byAnybody((conversation, message) => isOwn(message) && conversation.edit(message, text())),
     byAnybody(async (conversation, message) => {
@@ -87,7 +91,7 @@ async function screensOf(device, addresses) {
   assert.ok(device.chat.isListCurrent.get());
   assert.ok(timelines.every((timeline) => !timeline.get().isLoading));
   return {
-    list: device.chat.conversations.get(),
+    list: withoutTimes(device.chat.conversations.get()),
     timelines: timelines.map((timeline) => timeline.get()),
   };
 }

@@ -302,3 +302,74 @@ test("a client that has ended its stream answers nothing more", async (t) => {
   await clock.pass(1000);
   assert.equal(server.sessions, 0);
 });
+
+for (const address of [BERT, SUBSCRIBED, JOINED]) {
+  test(`a message of ${address} costs no request, and reading it only the mark`, async (t) => {
+    const { clock, server, chat, row } = await start(t);
+    server.write(address, "bert", body("First"));
+    await clock.pass(5000);
+    chat.conversation(address).markRead(row(address).latest);
+    await clock.pass(5000);
+
+    server.received.length = 0;
+    for (const text of ["Second", "Third"]) server.write(address, "bert", body(text));
+    await clock.pass(60_000);
+    assert.deepEqual([row(address).latest.text, row(address).unread], ["Third", 2]);
+    assert.deepEqual(server.received, []);
+
+    chat.conversation(address).markRead(row(address).latest);
+    await clock.pass(60_000);
+    assert.deepEqual([row(address).unread, server.conversation(address).unread()], [0, 0]);
+    // These groups are small enough for a marker beside the private position.
+    assert.deepEqual(
+      server.received.map((frame) => frame.match(/<(displayed|publish) /)?.[1]),
+      address === BERT ? ["displayed"] : ["displayed", "publish"],
+    );
+  });
+}
+
+test("a busy group's entry is read once after an edit, also from a slow server", async (t) => {
+  const { clock, server, row, requests } = await start(t);
+  const id = server.write(SUBSCRIBED, "bert", body("First"));
+  await clock.pass(1000);
+  server.latency = () => 500;
+  server.received.length = 0;
+  server.write(
+    SUBSCRIBED,
+    "bert",
+    `${body("1")}<replace xmlns='urn:xmpp:message-correct:0' id='${id}'/>`,
+  );
+  for (let count = 2; count <= 50; count++) {
+    server.write(SUBSCRIBED, "carla", body(count));
+    await clock.pass(100);
+  }
+  await clock.pass(5000);
+  assert.deepEqual([row(SUBSCRIBED).unread, requests(/<inbox/).length], [50, 1]);
+});
+
+test("only a reaction to the user's own message makes her read the group's entry", async (t) => {
+  const { clock, server, requests } = await start(t);
+  for (const user of ["anna", "bert", "bert"]) server.write(SUBSCRIBED, user, body("Hello"));
+  await clock.pass(1000);
+  server.received.length = 0;
+  const counts = [];
+  for (const { id } of [...server.conversation(SUBSCRIBED).rows].reverse()) {
+    const reaction = `<reactions xmlns='urn:xmpp:reactions:0' id='${id}'><reaction>👍</reaction></reactions>`;
+    server.write(SUBSCRIBED, "carla", reaction);
+    await clock.pass(1000);
+    counts.push(requests(/<inbox/).length);
+  }
+  assert.deepEqual(counts, [0, 0, 1]);
+});
+
+test("a stored entry that the device has computed is read again at the next start", async (t) => {
+  const { clock, server, restart, row } = await start(t);
+  for (const address of [BERT, BERT, SUBSCRIBED]) {
+    server.write(address, "bert", body("Hello"));
+    await clock.pass(1000);
+  }
+  // The chat's bucket is now empty, and the group has the version from before its message again.
+  for (const address of [BERT, SUBSCRIBED]) server.conversation(address).clear();
+  await restart();
+  assert.deepEqual([row(BERT), row(SUBSCRIBED).latest], [undefined, undefined]);
+});

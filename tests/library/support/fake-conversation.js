@@ -7,6 +7,8 @@ export class FakeConversation {
   /** Each has `id`, `time`, `user`, `stanza`, and `build`, which makes that stanza with another content. */
   rows = [];
   messages = [];
+  /** The deliveries that wait, in their order. */
+  undelivered = [];
   /** The time of the last row that Anna has read. */
   read = 0;
   pinned = false;

@@ -38,12 +38,16 @@ const result = (queryid, id, time, stanza) =>
 export class FakeServer {
   /** The delay of the next frame, in either direction. */
   latency = () => 1;
+  /** How long a stored message waits for its delivery. An entry that is read meanwhile already has it. */
+  lag = () => 0;
   /** A host without an archive refuses the conversation list. */
   hasList = true;
   /** The groups of other servers, which the list lacks. */
   remote = new Set();
   /** Whether retractions leave tombstones in a chat, as they do in a group. */
   erasesRetracted = false;
+  /** Whether a subscriber learns whose affiliation has changed, which Eider 0.6 does not tell her. */
+  namesMembers = true;
   /** The requests and stanzas of all clients. */
   received = [];
   /** The affiliations in each group, by user name, and who is in the joined one. */
@@ -124,7 +128,7 @@ export class FakeServer {
     const isStored = !content.includes("<no-store") && !content.includes("<composing");
     const stanzaId = isStored ? this.#store(address, { user, build, stanza: build(content) }) : "";
     const stanza = build(content + stanzaId + (isDelayed ? delay(this.#clock.now) : ""));
-    if (!isMissed) this.#deliver(address, user, stanza);
+    if (!isMissed) this.#deliverInOrder(address, user, stanza);
     return id;
   }
 
@@ -140,11 +144,11 @@ export class FakeServer {
     if (affiliation === "none") this.members.delete(user);
     else this.members.set(user, affiliation);
     if (isPresent) this.present.add(user);
-    const notice = `<message from='${JOINED}'><x ${MUC_USER}><item jid='${user}@example.org'/></x></message>`;
-    this.#broadcast(isPresent || wasPresent ? this.#presence(JOINED, user) : notice, (socket) =>
-      socket.joined.has(JOINED),
-    );
-    const change = wrap(SUBSCRIBED, "<members-changed xmlns='urn:eider:membership:0'/>");
+    const item = `<x ${MUC_USER}><item jid='${user}@example.org' affiliation='${affiliation}'/></x>`;
+    const notice = isPresent || wasPresent ? this.#presence(JOINED, user) : wrap(JOINED, item);
+    this.#broadcast(notice, (socket) => socket.joined.has(JOINED));
+    const named = this.namesMembers ? item : "";
+    const change = wrap(SUBSCRIBED, `<members-changed xmlns='urn:eider:membership:0'/>${named}`);
     this.#broadcast(event(SUBSCRIBED, "config", change));
   }
 
@@ -175,14 +179,14 @@ export class FakeServer {
       if (group ? address === group : !isGroup(address)) conversation.clear();
     }
     if (!group) return this.#report(`<history-changed ${LIST}/>`);
-    this.#deliver(group, undefined, this.#historyNotice(group));
+    this.#deliverInOrder(group, undefined, this.#historyNotice(group));
     this.#report(`<conversation ${LIST} jid='${group}'/>`);
   }
 
   erase(group, user) {
     this.conversation(group).erase(group, user);
     const stanzaId = this.#store(group, { stanza: this.#historyNotice(group) });
-    this.#deliver(group, undefined, this.#historyNotice(group, stanzaId));
+    this.#deliverInOrder(group, undefined, this.#historyNotice(group, stanzaId));
   }
 
   /** The conversation list, in its order. */
@@ -209,6 +213,14 @@ export class FakeServer {
     const row = { id: `row${++this.#count}`, time: ++this.#clock.now, ...fields };
     this.conversation(address).add(row, isGroup(address) || this.erasesRetracted);
     return `<stanza-id xmlns='urn:xmpp:sid:0' by='${isGroup(address) ? address : ACCOUNT}' id='${row.id}'/>`;
+  }
+
+  #deliverInOrder(address, user, stanza) {
+    const { undelivered } = this.conversation(address);
+    const lagMs = this.lag();
+    if (!lagMs && undelivered.length === 0) return this.#deliver(address, user, stanza);
+    undelivered.push(() => this.#deliver(address, user, stanza));
+    setTimeout(() => undelivered.shift()(), lagMs);
   }
 
   #deliver(address, user, stanza) {
@@ -433,7 +445,7 @@ export class FakeServer {
         : `<result xmlns='urn:xmpp:mam:2' queryid='${id}'/>`;
       socket.write(wrap(ACCOUNT, entry + message));
     }
-    const totals = `total='${all.length}' all-unread='${all.reduce((sum, { unread }) => sum + unread, 0)}'`;
+    const totals = select?.attrs.totals === "false" ? "" : `total='${all.length}'`;
     return `<fin ${totals}>${select ? `<select ${LIST} ${echo}/>` : ""}<set><count>${list.length}</count></set></fin>`;
   }
 }

@@ -5,6 +5,7 @@ import { OWN } from '../messages/record.js';
 import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { Job } from '../tasks.js';
+import { isOrdinary } from './predict.js';
 
 /** @import { Parts } from '../chat.js' */
 
@@ -15,9 +16,11 @@ export const MUTE_CHECK_MS = { least: 5000, most: 3_600_000 };
 export function followChanges(parts) {
     const { session, feed, groups, markers, contacts, profiles, entries } = parts;
     /** An entry that is on its way may lack the change. @param {string} address */
+    const isListed = (address) =>
+        entries.get(address) || entries.isStale(address) || !entries.isCurrent;
+    /** @param {string} address */
     function refreshListed(address) {
-        if (entries.get(address) || entries.isStale(address) || !entries.isCurrent)
-            entries.refresh(address);
+        if (isListed(address)) entries.refresh(address);
     }
     /** @param {import('../groups/group.js').Group | undefined} group */
     function tellGroup(group) {
@@ -34,7 +37,8 @@ export function followChanges(parts) {
 
     feed.arrived.on((arrival) => receive(parts, arrival));
     feed.rewritten.on((group) => (group ? entries.refresh(group) : entries.refreshAll()));
-    markers.moved.on(refreshListed);
+    markers.moved.on((one) => isListed(one) && entries.mark(one, markers.positionIn(one)));
+    markers.lost.on(refreshListed);
     profiles.changed.on(refreshListed);
     contacts.blocked.subscribe(() => entries.refreshAll());
     session.stanzas.on((stanza) => {
@@ -62,7 +66,9 @@ export function followChanges(parts) {
 }
 
 /** @param {Parts} parts @param {import('../messages/feed.js').Arrival & {isArchived: boolean}} arrival */
-function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isArchived }) {
+function receive(parts, arrival) {
+    const { groups, entries, unlisted } = parts;
+    const { record, stanza, isDelayed, isArchived } = arrival;
     if (!['message', 'retraction', 'reactions', 'call'].includes(record.kind) || record.isStep)
         return;
     if (record.kind === 'reactions' && record.author === OWN) return;
@@ -75,8 +81,13 @@ function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isA
         if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
             entries.refresh(address);
         unlisted.add(record);
+    } else if (record.kind === 'reactions') {
+        // An entry has only the reactions to the user's own messages.
+        if (!entries.isForeign(address, record.target)) entries.refresh(address);
     } else if (record.kind !== 'message' || record.target || record.content.sources) {
         entries.refresh(address);
+    } else if (isOrdinary(parts, arrival)) {
+        entries.append(record);
     } else {
         // The outbox can find its message in the archive after an answer has arrived.
         entries.add(record, !isDelayed && Boolean(stanza || !entries.get(address)?.unread));

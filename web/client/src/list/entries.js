@@ -1,11 +1,14 @@
-// A copy of the server's conversation list. Only the server changes an entry: whatever may have changed one marks it as stale,
-// and it is read again. Each connection starts by comparing the whole copy.
+// A copy of the server's conversation list. Ordinary messages and read marks change an entry here (predict.js). Whatever else may
+// have changed one marks it as stale, and it is read again. Each connection starts by comparing the whole copy, and repeats that
+// some minutes after a message.
 
 import { ignoreRefusal, logUnexpected } from '../errors.js';
 import { Signal } from '../live.js';
+import { OWN } from '../messages/record.js';
 import { VERIFY_MS } from '../messages/timeline.js';
 import { Job } from '../tasks.js';
 import { inboxPage, PAGE_ENTRIES, readEntries, readInbox } from './inbox.js';
+import { UNREAD_MAX, withMark, withMessage } from './predict.js';
 import { SavedList } from './saved.js';
 import { compare } from './versions.js';
 
@@ -15,13 +18,21 @@ import { compare } from './versions.js';
 
 /** Changes within this time share a request. */
 const BURST_MS = 200;
-export const UNREAD_MAX = 100;
+/** The copy is compared between once and twice this time after a message. The spread keeps a group's members apart. */
+const CHECK_MS = 300_000;
+const FOREIGN_MAX = 5000;
+
+/** @param {MessageRecord[]} records @param {string | undefined} id Any id of a message. */
+const placeOf = (records, id) =>
+    id ? records.map(({ ids }) => Object.values(ids).includes(id)).lastIndexOf(true) : -1;
 
 export class Entries {
     /** It is undefined until the store or the server has supplied a list. @type {Map<string, Entry> | undefined} */
     all;
     /** The addresses of entries that were read or removed. @type {Signal<string[]>} */
     changed = new Signal();
+    /** The address of an entry that was changed without a request. @type {Signal<string>} */
+    predicted = new Signal();
     /** A new connection has compared the copy. @type {Signal<void>} */
     compared = new Signal();
     /** Stale entries have been read. @type {Signal<void>} */
@@ -37,12 +48,20 @@ export class Entries {
     #stale = new Map();
     /** The new messages that an entry may lack. @type {Map<string, MessageRecord[]>} */
     #arrived = new Map();
+    /** The newest messages of a conversation, while they are known to have no gap. @type {Map<string, MessageRecord[]>} */
+    #recent = new Map();
+    /** The addresses and stanza-ids of other people's messages that have arrived live. @type {Set<string>} */
+    #foreign = new Set();
+    /** The read marks that wait for their entry's request. @type {Map<string, string | undefined>} */
+    #marks = new Map();
     /** The addresses whose request is on its way. @type {Set<string>} */
     #reading = new Set();
     /** When the whole copy must be compared, by `performance.now()`. */
     #compareAt = 0;
-    /** The same, because the server's totals differ. That is normal while a message is on its way. */
-    #doubtAt = Infinity;
+    /** Whether a request for the whole list is on its way, whose result would replace a prediction. */
+    #isComparing = false;
+    /** It is false while an archive database is down. */
+    #isComplete = true;
     /** Requested during the login, which saves a round trip. @type {ReturnType<typeof inboxPage> | undefined} */
     #firstPage;
     /** @type {Connection | undefined} */
@@ -57,6 +76,8 @@ export class Entries {
         session.loaders.push(async (connection) => {
             await restored;
             this.#compareAt = 0;
+            this.#recent.clear();
+            connection.congested.on(() => this.refreshAll(VERIFY_MS));
             this.#firstPage = this.#versions() ? undefined : inboxPage(connection);
             this.#firstPage?.catch(logUnexpected);
         });
@@ -88,6 +109,19 @@ export class Entries {
         return this.all?.get(address);
     }
 
+    /** Changes with each row of a group's archive. It is undefined if that is not certain. @param {string} address */
+    archiveVersion(address) {
+        const isCertain = this.isCurrent && this.#isComplete && !this.isStale(address);
+        return isCertain ? this.get(address)?.archiveVersion : undefined;
+    }
+
+    /** Whether a message is known to be somebody else's. @param {string} address @param {string} id Its stanza-id. */
+    isForeign(address, id) {
+        const latest = this.get(address)?.latest;
+        const isLatest = latest?.ids.stanza === id && latest.author !== OWN;
+        return isLatest || this.#foreign.has(`${address} ${id}`);
+    }
+
     /** Whether nothing is known to be unread, nor to have changed. @param {string} address */
     isRead(address) {
         return Boolean(this.all) && !this.get(address)?.unread && !this.isStale(address);
@@ -102,22 +136,46 @@ export class Entries {
 
     /** @param {string} address */
     refresh(address, delayMs = BURST_MS) {
+        this.#recent.delete(address);
         this.#stale.set(address, undefined);
         this.#job.schedule(delayMs);
+        this.#planCheck();
     }
 
-    /** @param {MessageRecord} record A message that is not a change of another one. @param {boolean} isNewest */
+    /** For a message whose effect only the server knows. @param {MessageRecord} record @param {boolean} isNewest */
     add(record, isNewest) {
+        this.#recent.delete(record.conversation);
+        this.#request(record, isNewest);
+    }
+
+    /** @param {MessageRecord} record A live message for which `isOrdinary` holds. */
+    append(record) {
         const address = record.conversation;
-        if (isNewest)
-            this.#arrived.set(
-                address,
-                [...(this.#arrived.get(address) ?? []), record].slice(-UNREAD_MAX),
-            );
-        // A repeated message must not cancel the request for a newer one.
-        const isRepeated =
-            this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
-        if (!this.isOutdated(address) && !isRepeated) this.#stale.set(address, record.ids.stanza);
+        const recent = this.#recentOf(address);
+        // An entry can be read before its latest message arrives. The messages just before that one were then counted twice.
+        const place = recent.findIndex(({ ids }) => ids.stanza === record.ids.stanza);
+        if (place >= 0) return void (place < recent.length - 1 && this.refresh(address));
+
+        if (this.#foreign.size >= FOREIGN_MAX) this.#foreign.clear();
+        if (record.author !== OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
+        if (!this.isStale(address) || this.#recent.has(address))
+            this.#recent.set(address, [...recent.slice(-UNREAD_MAX), record]);
+        // Another request for each message that arrives meanwhile would never end in a busy group.
+        if (this.#reading.has(address) && !this.#stale.has(address)) this.#keepArrived(record);
+        else if (!this.#predict(address, (entry) => withMessage(entry, record)))
+            this.#request(record, true);
+    }
+
+    /** One of the user's devices has read up to a message. @param {string} address @param {string | undefined} id */
+    mark(address, id) {
+        if (this.#reading.has(address)) return void this.#marks.set(address, id);
+        const recent = this.#recentOf(address);
+        const place = placeOf(recent, id);
+        const later = recent.slice(place + 1);
+        if (place < 0) return this.refresh(address);
+        if (this.#predict(address, (entry) => withMark(entry, later))) return;
+
+        this.#stale.set(address, undefined);
         this.#job.schedule(BURST_MS);
     }
 
@@ -131,6 +189,48 @@ export class Entries {
     annotate(address, fields) {
         const entry = this.get(address);
         if (entry) this.#set(address, { ...entry, ...fields });
+    }
+
+    /** @param {string} address */
+    #recentOf(address) {
+        const latest = this.get(address)?.latest;
+        return this.#recent.get(address) ?? (latest ? [latest] : []);
+    }
+
+    /** Returns whether it has succeeded. @param {string} address @param {(entry: Entry) => Entry | undefined} change */
+    #predict(address, change) {
+        const entry = this.get(address);
+        const isReliable = this.isCurrent && !this.#isComparing && !this.isStale(address);
+        const changed = entry && isReliable && change(entry);
+        if (!changed || changed === entry) return Boolean(changed);
+
+        this.#set(address, changed);
+        this.#planCheck();
+        this.predicted.emit(address);
+        return true;
+    }
+
+    /** Nothing announces some changes, such as expired messages, or the new name of somebody who is not a contact. */
+    #planCheck() {
+        if (this.#compareAt === Infinity) this.refreshAll(CHECK_MS * (1 + Math.random()));
+    }
+
+    /** @param {MessageRecord} record */
+    #keepArrived(record) {
+        const earlier = this.#arrived.get(record.conversation) ?? [];
+        this.#arrived.set(record.conversation, [...earlier, record].slice(-UNREAD_MAX));
+    }
+
+    /** @param {MessageRecord} record A message that is not a change of another one. @param {boolean} isNewest */
+    #request(record, isNewest) {
+        const address = record.conversation;
+        if (isNewest) this.#keepArrived(record);
+        // A repeated message must not cancel the request for a newer one.
+        const isRepeated =
+            this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
+        if (!this.isOutdated(address) && !isRepeated) this.#stale.set(address, record.ids.stanza);
+        this.#job.schedule(BURST_MS);
+        this.#planCheck();
     }
 
     /** @param {Map<string, Entry>} entries */
@@ -152,13 +252,12 @@ export class Entries {
 
     /** @param {Connection} connection */
     async #update(connection) {
-        if (Math.min(this.#compareAt, this.#doubtAt) <= performance.now())
-            await this.#compare(connection);
+        if (this.#compareAt <= performance.now()) await this.#compare(connection);
         for (let count = this.#stale.size; count > 0; count -= PAGE_ENTRIES)
             await this.#readStale(connection);
 
-        const due = Math.min(this.#compareAt, this.#doubtAt);
-        if (due < Infinity) this.#job.schedule(Math.max(0, due - performance.now()));
+        if (this.#compareAt < Infinity)
+            this.#job.schedule(Math.max(0, this.#compareAt - performance.now()));
         if (this.#stale.size > 0) this.#job.schedule(BURST_MS);
         this.settled.emit();
     }
@@ -166,13 +265,17 @@ export class Entries {
     /** @param {Connection} connection */
     async #compare(connection) {
         const isFirst = this.#comparedOn !== connection;
-        this.#compareAt = this.#doubtAt = Infinity;
+        this.#compareAt = Infinity;
+        this.#isComparing = this.#isComplete = true;
         try {
             const known = this.#versions();
             const differences = known && (await compare(connection, known).catch(ignoreRefusal));
             if (differences) {
                 await this.#groups.noteList(connection, true);
-                for (const address of differences.changed) this.#stale.set(address, undefined);
+                for (const address of differences.changed) {
+                    this.#recent.delete(address);
+                    this.#stale.set(address, undefined);
+                }
                 this.#apply(new Map(), differences.removed, differences.isComplete);
             } else {
                 await this.#readAll(connection);
@@ -180,6 +283,8 @@ export class Entries {
         } catch (error) {
             this.#compareAt = 0;
             throw error;
+        } finally {
+            this.#isComparing = false;
         }
         this.#comparedOn = connection;
         if (isFirst) this.compared.emit();
@@ -188,6 +293,7 @@ export class Entries {
     /** @param {Connection} connection @param {ReturnType<typeof inboxPage> | undefined} firstPage */
     async #readAll(connection, firstPage = this.#firstPage) {
         this.#firstPage = undefined;
+        this.#recent.clear();
         const list = await readInbox(connection, this.#groups, firstPage).catch(ignoreRefusal);
         if (!list) await this.#groups.noteList(connection, false);
         const { entries = new Map(), isComplete = true, pages = 1 } = list ?? {};
@@ -216,7 +322,25 @@ export class Entries {
             throw error;
         } finally {
             this.#reading.clear();
+            for (const address of addresses) this.#resume(address);
         }
+    }
+
+    /** Applies what has arrived while an entry was being read. @param {string} address */
+    #resume(address) {
+        const mark = this.#marks.get(address);
+        const hasMark = this.#marks.delete(address);
+        if (!this.#stale.has(address)) {
+            const recent = this.#recent.get(address) ?? [];
+            const count = placeOf(recent, this.get(address)?.latest?.ids.stanza) + 1;
+            if (count > 0) this.#recent.set(address, recent.slice(0, count));
+            else this.#recent.delete(address);
+
+            const later = this.arrived(address);
+            this.#arrived.delete(address);
+            for (const record of later) this.append(record);
+        }
+        if (hasMark) this.mark(address, mark);
     }
 
     /** @param {Connection} connection @param {string[]} addresses @param {Set<MessageRecord>} covered */
@@ -224,7 +348,8 @@ export class Entries {
         const request = inboxPage(connection, { addresses });
         const page = await request.catch(ignoreRefusal);
         if (!page) {
-            await this.#readAll(connection, request);
+            this.#isComparing = true;
+            await this.#readAll(connection, request).finally(() => (this.#isComparing = false));
             this.#forgetArrived(covered);
             return this.changed.emit([]);
         }
@@ -242,7 +367,6 @@ export class Entries {
             ),
         );
         this.#apply(entries, isCut ? [] : missing, page.isComplete);
-        if (page.isComplete) this.#checkTotals(page);
     }
 
     /** @param {Set<MessageRecord>} covered */
@@ -252,17 +376,6 @@ export class Entries {
             if (rest?.length) this.#arrived.set(address, rest);
             else this.#arrived.delete(address);
         }
-    }
-
-    /**
-     * A full queue on the server drops carbons, and nothing announces some changes.
-     * @param {{total: number, unread: number}} totals
-     */
-    #checkTotals({ total, unread }) {
-        const entries = [...(this.all?.values() ?? [])];
-        const counted = entries.reduce((sum, entry) => sum + (entry.muted ? 0 : entry.unread), 0);
-        const isSame = entries.length === total && counted === unread;
-        this.#doubtAt = isSame ? Infinity : Math.min(this.#doubtAt, performance.now() + VERIFY_MS);
     }
 
     /**
@@ -280,12 +393,14 @@ export class Entries {
             this.#set(address, { profileName, ...entry, ...kept });
         }
         for (const address of removed) this.#set(address, undefined);
+        this.#isComplete &&= isComplete;
         if (!isComplete) this.refreshAll(VERIFY_MS);
         this.changed.emit([...entries.keys(), ...removed]);
     }
 
     /** @param {string} address @param {Entry | undefined} entry */
     #set(address, entry) {
+        if (!entry) this.#recent.delete(address);
         if (entry) this.all?.set(address, entry);
         else if (!this.all?.delete(address)) return;
         this.saved.set(address, entry);

@@ -28,6 +28,7 @@ import { readReaction } from './reactions.js';
 /**
  * @typedef {object} EntryDetails
  * @property {string} [version]
+ * @property {string} [archiveVersion] It changes with each row of a group's archive. Eider 0.6 has none.
  * @property {string} [name]
  * @property {string} [profileName] The name in a person's vCard, which takes another request.
  * @property {string} [pictureUrl]
@@ -107,10 +108,12 @@ export async function inboxPage(connection, { after, addresses = [] } = {}) {
         after && xml('after', {}, after),
     );
     const items = addresses.map((jid) => xml('item', { jid }));
+    // The totals would make the server compute all entries.
+    const totals = items.length > 0 ? 'false' : undefined;
     const request = xml(
         'inbox',
         { xmlns: ns.INBOX },
-        xml('select', { xmlns: ns.CONVERSATIONS, groups: 'all' }, items),
+        xml('select', { xmlns: ns.CONVERSATIONS, groups: 'all', totals }, items),
         paging,
     );
     const { results, fin } = await collect(connection, 'get', connection.account, () => request);
@@ -120,7 +123,6 @@ export async function inboxPage(connection, { after, addresses = [] } = {}) {
         /** The number of selected conversations on all pages. */
         count: Number(fin?.getChild('set')?.getChildText('count') ?? Infinity),
         total: Number(fin?.attrs.total),
-        unread: Number(fin?.attrs['all-unread']),
     };
 }
 
@@ -171,6 +173,7 @@ export async function readEntries(connection, { results }, groups) {
         const state = entry?.getChild('conversation', ns.CONVERSATIONS);
         const message = result.getChild('result')?.getChild('forwarded')?.getChild('message');
         const group = entry?.getChild('group', ns.CONVERSATIONS);
+        const version = entry?.getChild('version', ns.CONVERSATIONS);
         const isGroup = Boolean(group) || message?.attrs.type === 'groupchat';
         // The list also has the groups of the server's other hosts.
         if (isGroup) groups.get(address);
@@ -178,7 +181,8 @@ export async function readEntries(connection, { results }, groups) {
         /** @type {Entry} */
         const fields = {
             ...readFlags(state),
-            version: entry?.getChild('version', ns.CONVERSATIONS)?.text(),
+            version: version?.text(),
+            archiveVersion: version?.attrs.archive,
             name: state?.attrs.name,
             pictureUrl: state?.attrs.picture,
             isGroup,

@@ -8,8 +8,8 @@ import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 import { Job } from '../tasks.js';
 import { followChanges, MUTE_CHECK_MS } from './changes.js';
-import { UNREAD_MAX } from './entries.js';
 import { readFlags, readMuted } from './inbox.js';
+import { UNREAD_MAX } from './predict.js';
 
 /** @import { Flags, ConversationSummary, Message } from '../../api.js' */
 /** @import { MessageRecord } from '../messages/record.js' */
@@ -74,7 +74,7 @@ export class List {
         });
         session.status.subscribe(({ state }) => state === 'online' || this.isCurrent.set(false));
         groups.changed.on(() => entries.isCurrent && loading.schedule());
-        for (const { on } of [markers.moved, markers.marked, groups.changed])
+        for (const { on } of [entries.predicted, markers.moved, markers.marked, groups.changed])
             on((address) => this.#publish([address]));
         for (const on of [unlisted.changed.on, outbox.entries.subscribe])
             on(() => this.#publish([]));

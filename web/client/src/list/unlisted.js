@@ -5,7 +5,7 @@ import { Archive, recordsOf } from '../messages/archive.js';
 import { fold } from '../messages/fold.js';
 import { mentionsUser } from '../messages/mentions.js';
 import { Job } from '../tasks.js';
-import { UNREAD_MAX } from './entries.js';
+import { UNREAD_MAX } from './predict.js';
 import { findReaction } from './reactions.js';
 
 /** @import { Message } from '../../api.js' */

@@ -36,6 +36,8 @@ const markerMessage = (to, marker, type = 'chat') =>
 export class Markers {
     /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
     moved = new Signal();
+    /** The same, if the server has not stored that. @type {Signal<string>} */
+    lost = new Signal();
     /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
     marked = new Signal();
     /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
@@ -74,10 +76,12 @@ export class Markers {
             if (session.isFromAccount(stanza))
                 this.#readPositions(eventOf(stanza, ns.DISPLAYED)?.getChildren('item') ?? []);
         });
-        feed.arrived.on(({ record, stanza, isCarbon }) => {
+        feed.arrived.on(({ record, stanza, isCarbon, isArchived }) => {
             const { conversation, ids } = record;
-            if (record.author === OWN && record.kind === 'read')
+            if (record.author === OWN && record.kind === 'read') {
+                if (!isArchived) this.lost.emit(conversation);
                 this.#move(conversation, record.target);
+            }
             // The receipt for a call means that it rings, which only the entry point for calls can know.
             const isReadable = record.kind === 'message' && !record.content.unsupported;
             const wantsReceipt = isReadable && stanza?.getChild('request', ns.RECEIPTS);
@@ -96,6 +100,11 @@ export class Markers {
                 );
             }
         });
+    }
+
+    /** An id of the last message that was read. @param {string} address */
+    positionIn(address) {
+        return this.#positions.get(address);
     }
 
     /** Whether the conversation was read exactly up to this message. @param {Message} message */
@@ -241,7 +250,8 @@ export class Markers {
         const isRead = entries.get(conversation) && entries.isRead(conversation);
         if (!group && id && (await sendMarker(connection, conversation, id)) && !announcement)
             return;
-        if (!stanza || isRead) return;
+        if (isRead) return;
+        if (!stanza) return this.lost.emit(conversation);
 
         if (group && id && (await this.#isSmall(connection, group).catch(ignoreRefusal))) {
             const marker = xml('displayed', { xmlns: ns.MARKERS, id: announcement ?? stanza });
@@ -257,7 +267,10 @@ export class Markers {
             { id: conversation },
             xml('displayed', { xmlns: ns.DISPLAYED }, position),
         );
-        await publishPrivate(connection, ns.DISPLAYED, item).catch(ignoreRefusal);
+        await publishPrivate(connection, ns.DISPLAYED, item).catch((error) => {
+            ignoreRefusal(error);
+            this.lost.emit(conversation);
+        });
     }
 
     /**
@@ -273,7 +286,7 @@ export class Markers {
 
         const known = this.#sizes.get(group.address);
         if (known && performance.now() - known.time < SIZE_CACHE_MS) return known.isSmall;
-        const members = readMembers(connection, group);
+        const members = readMembers(connection, group, READERS_MAX + 1);
         // A group that hides its members can be of any size.
         const isSmall = await members.then(
             (all) => all.length <= READERS_MAX && all.some(({ role }) => role === 'owner'),

@@ -70,9 +70,13 @@ export function keepMentions({ text, mentions }, edited) {
  * @param {string} account
  * @param {import('../groups/group.js').Group | undefined} group
  */
-export function mentionsUser({ isOwn, text, mentions, replyTo }, account, group) {
+export function mentionsUser(
+    { isOwn, text, mentions, replyTo },
+    account,
+    group,
+    nickname = group?.nickname ?? group?.bookmark?.getChildText('nick'),
+) {
     if (isOwn || !group) return false;
-    const nickname = group.nickname ?? group.bookmark?.getChildText('nick');
     if (replyTo?.author === account || mentions.some(({ address }) => address === account))
         return true;
     if (!nickname) return false;

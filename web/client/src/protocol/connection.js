@@ -19,6 +19,8 @@ const IDLE_MS = 30_000;
 const REQUEST_TIMEOUT_MS = 80_000;
 /** A large stanza gets the time that it needs at this rate, or a slow network could never carry it. */
 const SLOWEST_BYTES_PER_MS = 4;
+/** Half of what a session's queue on the server holds by default. */
+const CONGESTION_BYTES = 256 * 1024;
 const STANZAS = ['message', 'presence', 'iq'];
 
 export class Connection {
@@ -26,6 +28,8 @@ export class Connection {
     received = new Signal();
     /** @type {Signal<ChatError>} */
     ended = new Signal();
+    /** So much has arrived that the server's queue may have been full, which then drops copies. @type {Signal<void>} */
+    congested = new Signal();
     /** Why it has ended. @type {ChatError | undefined} */
     error;
     /** The session's address, once it is bound. */
@@ -41,6 +45,8 @@ export class Connection {
     #socket;
     /** The counters of XEP-0198. */
     #counts = { sent: 0, received: 0 };
+    /** The size of what has arrived unrequested since the last `congested`. */
+    #pushedBytes = 0;
     #isProbing = false;
     /** Whether it has ended its stream. The server would treat any later frame as an error. */
     #hasSentClose = false;
@@ -198,6 +204,12 @@ export class Connection {
         }
         this.#watch();
         this.received.emit(element);
+
+        const isAnswer = element.attrs.type === 'result' || element.getChild('result', ns.MAM);
+        if (!isAnswer) this.#pushedBytes += utf8(frame).length;
+        if (this.#pushedBytes < CONGESTION_BYTES) return;
+        this.#pushedBytes = 0;
+        this.congested.emit();
     }
 
     #acknowledge() {
