@@ -3,13 +3,15 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { library } from "./support/devices.js";
+import { library, withoutTimes } from "./support/devices.js";
 import { FakeClock, replace } from "./support/fake-clock.js";
 import { ACCOUNT, FakeServer, JOINED, ORDER, SUBSCRIBED } from "./support/fake-server.js";
 
 const BERT = "bert@example.org";
 const CONVERSATIONS = [BERT, "carla@example.org", SUBSCRIBED, JOINED, ORDER];
 const SKEWS_MS = [0, 5000, -5000, 600_000, -600_000];
+/** The longest time after which the library compares a list that it has changed itself. */
+const CHECK_MS = 600_000;
 const NO_STORE = "<no-store xmlns='urn:xmpp:hints'/>";
 const body = (text) => `<body>${text}</body>`;
 const edit = (id, text) => `${body(text)}<replace xmlns='urn:xmpp:message-correct:0' id='${id}'/>`;
@@ -35,7 +37,7 @@ function openScreens(chat) {
   const members = {};
   const readMembers = (group) =>
     group !== ORDER &&
-    chat.groups.members(group).then((found) => (members[group] = found), assertOffline);
+    chat.groups.membersAndRights(group).then((found) => (members[group] = found), assertOffline);
   chat.groups.onMembers(readMembers);
   chat.status.subscribe(({ state }) => state === "online" && readMembers(SUBSCRIBED));
 
@@ -77,6 +79,19 @@ function actions({ server, clock, devices, random, pick }) {
   return [
     write,
     write,
+    function burst(address) {
+      const reader = pick(devices);
+      for (let count = random(8), due = 0; count > 0; count--) {
+        setTimeout(
+          () => {
+            server.write(address, other(address), body(text()));
+            const shown = pick(reader.timelines.get(address).get().messages.slice(-3));
+            if (shown && random(2)) reader.chat.conversation(address).markRead(shown);
+          },
+          (due += random(400)),
+        );
+      }
+    },
     withRecent((address, { user, id }) => server.write(address, user, edit(id, text()))),
     withRecent((address, message) => {
       server.write(
@@ -166,7 +181,10 @@ for (const seed of SEED ? [SEED] : Array.from({ length: SEEDS }, (_, index) => i
     const { clock, server, connect } = start(t, pick(SKEWS_MS));
     const latencyMax = pick([2, 150, 900]);
     server.latency = () => random(latencyMax);
+    const lagMax = pick([1, 1, 1000]);
+    server.lag = () => random(lagMax);
     server.erasesRetracted = random(2) > 0;
+    server.namesMembers = random(2) > 0;
     const devices = [connect(), connect()].map(openScreens);
     const table = actions({ server, clock, devices, random, pick });
 
@@ -182,6 +200,11 @@ for (const seed of SEED ? [SEED] : Array.from({ length: SEEDS }, (_, index) => i
       const isInOrder = Boolean(server.conversation(ORDER).membership);
       const screens = await clock.wait(fresh.read(isInOrder));
       await clock.wait(fresh.chat.close());
+      // What a device has computed itself is right before any comparison, apart from the times.
+      for (const { chat } of devices)
+        assert.deepEqual(withoutTimes(chat.conversations.get()), withoutTimes(screens.list));
+
+      await clock.pass(CHECK_MS);
       for (const { read } of devices) assert.deepEqual(await clock.wait(read(isInOrder)), screens);
       assertModel(server, screens);
     }
@@ -205,7 +228,7 @@ function assertModel(server, { timelines, list, members }) {
   for (const { address, group } of server.list(true))
     assert.deepEqual(list.find((summary) => summary.address === address).data, group?.data);
   for (const group of [JOINED, SUBSCRIBED])
-    assert.equal(members[group].length, server.members.size);
+    assert.equal(members[group].members.length, server.members.size);
 }
 
 async function openChat(t, skewMs) {
@@ -285,11 +308,19 @@ test("a timeline opens with a message that has many stored edits", async (t) => 
   assert.deepEqual(texts(timeline), ["300"]);
 });
 
-test("a message whose copy was dropped is listed once the totals reveal it", async (t) => {
+test("a message whose copy a full queue has dropped is listed within seconds", async (t) => {
   const { clock, server, chat, write } = await openChat(t, 0);
+  for (let count = 0; count < 8; count++) write(body("x".repeat(64 * 1024)));
   server.write("carla@example.org", "carla", body("dropped"), { isMissed: true });
-  write(body("delivered"));
   await clock.pass(15_000);
+  assert.equal(chat.unread.get(), 9);
+});
+
+test("a change that nothing announces is listed some minutes after the next message", async (t) => {
+  const { clock, server, chat } = await openChat(t, 0);
+  server.write("carla@example.org", "carla", body("unannounced"), { isMissed: true });
+  server.write(SUBSCRIBED, "bert", body("delivered"));
+  await clock.pass(CHECK_MS + 1000);
   assert.equal(chat.unread.get(), 2);
 });
 

@@ -286,3 +286,54 @@ describe("a product", { concurrency: 3 }, () => {
     );
   });
 });
+
+test("ordinary messages and their marks cause no request for an entry", async (t) => {
+  const [anna, bert] = await people(t, server, "anna", "bert");
+  const group = await order([anna]);
+  await backend.say(shop, group, "First");
+  await bert.with(anna).send({ text: "First" });
+  await backend.say(shop, anna.address, "First");
+  /** Whatever is stale is read together with this entry. */
+  async function settle(pinned) {
+    await backend.change("conversation-set", { account: anna.address, with: shop, pinned });
+    await equals(() => anna.summary(shop)?.pinned, pinned);
+  }
+  await equals(() => anna.chat.unread.get(), 3);
+  await settle(true);
+  await settle(false);
+
+  anna.sent.length = 0;
+  await backend.say(shop, group, "Second");
+  await bert.with(anna).send({ text: "Second" });
+  await equals(() => anna.chat.unread.get(), 5);
+  for (const peer of [group, bert]) anna.with(peer).markRead(anna.summary(peer).latest);
+  await equals(() => anna.stored.get(`${anna.address}/marks`)?.length ?? 0, 0);
+  await settle(true);
+  assert.equal(anna.chat.unread.get(), 1);
+  const selected = anna.sent.filter((frame) => frame.includes("<inbox")).join();
+  assert.deepEqual([...new Set(selected.match(/(?<=jid=")[^"]+/g))], [shop]);
+});
+
+for (const subscribe of [true, undefined]) {
+  test(`a ${subscribe ? "subscriber" : "member"} reads the member list once, and applies its changes`, async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const other = await server.addUser(`other-of-${anna.address.split("@")[0]}`);
+    const room = await order([anna], { subscribe });
+    await eventually(() => Boolean(anna.summary(room)));
+    const listed = async () =>
+      (await anna.chat.groups.membersAndRights(room)).members.find(
+        ({ address }) => address === other,
+      );
+    await listed();
+
+    anna.sent.length = 0;
+    for (const role of ["member", "admin", "none", "member"]) {
+      await backend.change("room-set", { room, affiliations: [[other, role]] });
+      await equals(async () => (await listed())?.role ?? "none", role);
+    }
+    assert.doesNotMatch(anna.sent.join(), /muc#admin/);
+
+    await server.command("room", "mute", room, other);
+    await equals(async () => (await listed()).isMuted, true);
+  });
+}

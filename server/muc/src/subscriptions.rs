@@ -13,6 +13,7 @@
 //! affiliation allows joining the room.
 
 pub(crate) mod followers;
+pub(crate) mod parked;
 mod replay;
 pub(crate) mod requests;
 pub(crate) mod sessions;
@@ -264,6 +265,8 @@ impl Room {
             shows_jid: self.config.shows_jids,
             joined_step: Step::NONE,
             presence_step: Step::NONE,
+            public_step: Step::NONE,
+            known_below: 0,
         })
     }
 
@@ -317,10 +320,15 @@ impl Room {
         }
         // Operators' subscriptions have this node. They lack the node `affiliations`, which the archive could not replay.
         if changes_members {
-            let notice = self.members_notice();
-            let event = sub::wrap(&self.jid, Node::Config, &random_id(), &notice);
-            let publication = Publication::new(Node::Config, event);
-            effects.push(Effect::Publish(Box::new(publication)));
+            let event = |named: &[&RoomAffiliation]| {
+                let notice = self.members_notice(named);
+                sub::wrap(&self.jid, Node::Config, &random_id(), &notice)
+            };
+            let named = self.named_changes(&ranks.affiliations);
+            effects.push(Effect::Publish(Box::new(Publication {
+                without_jid: Some(event(&[])),
+                ..Publication::new(Node::Config, event(&named))
+            })));
         }
         effects.extend(report_to(changed.into_iter()));
         effects

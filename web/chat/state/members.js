@@ -15,10 +15,7 @@ export const rightsOf = perAddress(() =>
 
 /** @param {string} group */
 export async function loadMembers(group) {
-    const [members, rights] = await Promise.all([
-        client().groups.members(group),
-        client().groups.rights(group),
-    ]);
+    const { members, rights } = await client().groups.membersAndRights(group);
     rightsOf(group).set(rights);
     membersOf(group).set(members.sort(byRankAndName));
 }
@@ -47,8 +44,13 @@ export const isModerator = (member) => member?.role === 'owner' || member?.role 
 export function obstacleIn(address) {
     if (client().people.blocked.get().includes(address)) return 'youBlocked';
     if (summaryOf(address).left) return 'notMember';
-    return ownMember(address)?.isMuted ? 'youAreMuted' : undefined;
+    if (ownMember(address)?.isMuted) return 'youAreMuted';
+    const rights = rightsOf(address).get();
+    return rights?.isChannel && !rights.mayWrite ? 'onlyAdminsWrite' : undefined;
 }
+
+/** @param {string} address */
+export const mayReactIn = (address) => [undefined, 'onlyAdminsWrite'].includes(obstacleIn(address));
 
 /** A remote group can claim any address for its senders, so those keep their nicknames. @param {Message} message */
 export function authorOf({ conversation, sender, nickname, isOwn }) {

@@ -32,7 +32,7 @@ const PRIVATE_GROUP = {
 };
 
 /** The settings that XEP-0045 does not define, whose fields have a prefix. */
-const OWN_SETTINGS = ['announcemembers', 'hidehistory', 'openhistory'];
+const OWN_SETTINGS = ['announcemembers', 'hidehistory', 'onlyadminswrite', 'openhistory'];
 
 /** @param {Record<string, string>} settings */
 function configuration(settings) {
@@ -217,6 +217,17 @@ export class GroupActions {
         );
     }
 
+    /** @param {string} address @param {boolean} isChannel */
+    async setChannel(address, isChannel) {
+        const { connection, group } = await this.#enter(address);
+        const settings = configuration({ onlyadminswrite: isChannel ? '1' : '0' });
+        await connection.request('set', settings, group.address);
+        // A server ignores the settings that it does not know.
+        await group.describe(connection);
+        if (group.info?.isChannel !== isChannel)
+            throw new ChatError('unsupported', "The group's server has no channels.");
+    }
+
     /** @param {string} address */
     async isHistoryHidden(address) {
         const connection = await this.#session.connected();
@@ -236,6 +247,17 @@ export class GroupActions {
     async members(address) {
         const { connection, group } = await this.#enter(address);
         const members = await readMembers(connection, group);
+        return (await this.#describeMembers(connection, group, members)).members;
+    }
+
+    /** @param {string} address */
+    async membersAndRights(address) {
+        const { connection, group } = await this.#enter(address);
+        return this.#describeMembers(connection, group, await group.members.get(connection));
+    }
+
+    /** @param {Connection} connection @param {Group} group @param {api.Member[]} members */
+    async #describeMembers(connection, group, members) {
         const rights = rightsIn(group, members, connection.account);
         if (rights.mayModerate && group.isPublic && group.isLocal) {
             const others = await readMutedOthers(connection, group);
@@ -247,12 +269,13 @@ export class GroupActions {
         }
         const addresses = members.flatMap((member) => member.address ?? []);
         await this.#names.load(addresses, { withPictures: true });
-        return members.map((member) => ({
+        const described = members.map((member) => ({
             ...member,
             ...rightsOver(member, rights, connection.account),
             name: member.address && this.#names.of(member.address),
             pictureUrl: member.address && this.#names.pictureOf(member.address),
         }));
+        return { members: described, rights };
     }
 
     /** @param {string} address */
@@ -286,12 +309,16 @@ export class GroupActions {
         // Other servers can mute only occupants, and a nickname may have passed to somebody else.
         const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
         const nick = member.address ? occupant?.[0] : member.nickname;
-        const person = nick ? { nick } : { jid: normalise(member.address ?? '') };
+        // In a channel, a role only gives or takes voice for the visit.
+        const isByNick = nick && !(group.info?.isChannel && member.address);
+        const person = isByNick ? { nick } : { jid: normalise(member.address ?? '') };
         await connection.request(
             'set',
             adminQuery({ ...person, role: isMuted ? 'visitor' : 'participant' }),
             group.address,
         );
+        // No presence shows the mute of somebody who had no voice anyway.
+        if (group.info?.isChannel) group.members.forget();
         group.noteMembers();
     }
 

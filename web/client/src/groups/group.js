@@ -8,6 +8,7 @@ import { bare, domainOf, resourceOf, userOf } from '../protocol/address.js';
 import { describe } from '../protocol/discovery.js';
 import * as ns from '../protocol/ns.js';
 import { Job, serial } from '../tasks.js';
+import { MemberCache } from './members.js';
 import { membershipOf } from './membership.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
@@ -34,6 +35,7 @@ export class Group {
     occupants = new Map();
     /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
     info;
+    members = new MemberCache(this);
 
     /** @type {Facts} */
     #facts = {};
@@ -145,6 +147,7 @@ export class Group {
         if (this.wantsJoin !== wantsJoin) this.update();
         const hasNewOrigin =
             this.isAddedByUser !== isAddedByUser || this.isAddedByOperator !== isAddedByOperator;
+        if (this.membership !== membership) this.members.forget();
         if (this.membership !== membership || hasNewOrigin) this.#groups.changed.emit(this.address);
         if (this.isListed && !isListed) this.#groups.listed.emit(this.address);
     }
@@ -204,7 +207,16 @@ export class Group {
 
     /** @param {Connection} connection */
     async describe(connection) {
+        const before = this.info;
         this.info = await describe(connection, this.address);
+        const { isChannel, isForEverybody } = this.info;
+        if (
+            before &&
+            (before.isChannel !== isChannel || before.isForEverybody !== isForEverybody)
+        ) {
+            this.members.forget();
+            this.noteMembers();
+        }
         this.#groups.changed.emit(this.address);
     }
 
@@ -289,6 +301,8 @@ export class Group {
         if (occupantId && address) this.#addresses.set(occupantId, address);
 
         const isMuted = role === 'visitor';
+        const item = { jid: address, affiliation, isMuted: type ? undefined : isMuted };
+        this.members.apply(item, this.#session.account);
         const known = this.occupants.get(nickname);
         if (type || known?.affiliation !== affiliation || known?.isMuted !== isMuted)
             this.noteMembers();
@@ -367,6 +381,7 @@ export class Group {
 
     #forgetSession() {
         this.#joined = undefined;
+        this.members.forget();
         this.occupants.clear();
     }
 

@@ -189,8 +189,14 @@ export class Groups {
         const group = this.find(stanza.attrs.from ?? '');
         if (!group) return;
         const notice = eventOf(stanza, ns.MUCSUB_CONFIG)?.getChild('item')?.getChild('message');
-        if (notice?.getChild('members-changed', ns.EIDER_MEMBERSHIP)) return group.noteMembers();
-        if (stanza.getChild('x', ns.MUC_USER)?.getChild('item')) group.noteMembers();
+        const isAboutMembers = notice?.getChild('members-changed', ns.EIDER_MEMBERSHIP);
+        const source = isAboutMembers ? notice : stanza;
+        const items = source?.getChild('x', ns.MUC_USER)?.getChildren('item') ?? [];
+        for (const { jid, affiliation } of items.map(({ attrs }) => attrs))
+            group.members.apply({ jid, affiliation }, this.account, true);
+        if (isAboutMembers && items.length === 0) group.members.forget();
+        if (isAboutMembers) return group.noteMembers();
+        if (items.length > 0) group.noteMembers();
 
         const change = eventOf(stanza, ns.MUCSUB_SUBSCRIBERS)
             ?.getChild('item')
@@ -210,8 +216,9 @@ export class Groups {
         const isReconfigured =
             stanza.attrs.type === 'groupchat' &&
             stanza.getChild('x', ns.MUC_USER)?.getChild('status');
-        if ((isReconfigured || eventOf(stanza, ns.MUCSUB_CONFIG)) && connection)
-            group.describe(connection).catch(logUnexpected);
+        if (!isReconfigured && !eventOf(stanza, ns.MUCSUB_CONFIG)) return;
+        group.members.forget();
+        if (connection) group.describe(connection).catch(logUnexpected);
     }
 
     /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */

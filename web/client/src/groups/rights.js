@@ -15,8 +15,14 @@ export function rightsIn(group, members, account) {
     const isOwner = role === 'owner';
     const isMuted = members.some(({ address, isMuted }) => address === account && isMuted);
     const isOpenToInvitations = group.isPublic || Boolean(group.info?.membersMayInvite);
+    const { isChannel = false, isForEverybody = false } = group.info ?? {};
+    // A moderator can give a visitor voice.
+    const hasVoice = isAdmin(role) || group.occupants.get(group.nickname ?? '')?.isMuted === false;
     return {
         role,
+        isChannel,
+        isForEverybody,
+        mayWrite: isChannel ? hasVoice : !isMuted,
         mayInvite: isAdmin(role) || (isOpenToInvitations && group.takesPart && !isMuted),
         mayEdit: isOwner,
         mayModerate: isAdmin(role),

@@ -72,6 +72,8 @@ export async function describe(connection, address) {
         features: info?.getChildren('feature').map(({ attrs }) => attrs.var) ?? [],
         membersMayInvite: isTrue(fieldOf(info, 'muc#roomconfig_allowinvites') ?? undefined),
         hidesHistory: isTrue(fieldOf(info, 'x-muc#roomconfig_hidehistory') ?? undefined),
+        isChannel: isTrue(fieldOf(info, 'x-muc#roomconfig_onlyadminswrite') ?? undefined),
+        isForEverybody: isTrue(fieldOf(info, 'x-muc#roomconfig_everybody') ?? undefined),
         fileBytesMax: Number(fieldOf(info, 'max-file-size')) || undefined,
     };
 }
