@@ -444,3 +444,33 @@ test("only the owner sees names and last uses, and abandoned devices expire", as
     assert.deepEqual(await listedDevices(server, anna.address), [1, anna.id]),
   );
 });
+
+test("a login reads only the archives of groups with a new row, even if no entry shows it", async (t) => {
+  const [anna, bert] = await people(t, "anna", "bert");
+  const groups = ["silent", "edited"].map((name) => `${name}-${count}@conference.localhost`);
+  for (const group of groups) {
+    const members = ["--owner", anna.address, "--member", bert.address, "--subscribe"];
+    await server.command("room", "create", group, "whois=anyone", ...members);
+    await eventually(() => Boolean(anna.summary(group) && bert.summary(group)));
+    for (const tab of [anna, bert]) await tab.omemo.setEncrypted(group, true);
+    for (const text of ["old", "new"]) await anna.say(group, text);
+  }
+  async function archivesReadByLogin() {
+    bert.sent.length = 0;
+    bert.start();
+    await bert.online();
+    // This waits for the catch-up.
+    await bert.omemo.exportHistory();
+    await bert.chat.close();
+    const queries = bert.sent.filter((frame) => frame.includes('<query xmlns="urn:xmpp:mam:2"'));
+    return groups.filter((group) => queries.some((frame) => frame.includes(`to="${group}"`)));
+  }
+  await bert.chat.close();
+  await archivesReadByLogin();
+  assert.deepEqual(await archivesReadByLogin(), []);
+  assert.doesNotMatch(bert.sent.join(), /to="[^"]*@conference/);
+
+  await anna.with(groups[1]).edit(await anna.sees(groups[1], "old"), "older");
+  await anna.drained();
+  assert.deepEqual(await archivesReadByLogin(), [groups[1]]);
+});

@@ -72,6 +72,8 @@ struct Query {
     /// The addresses in `<select/>`, which also requests each entry's version. An empty set selects all conversations.
     selection: Option<HashSet<String>>,
     has_all_groups: bool,
+    /// Without the totals of the whole list, only the selected entries need to be computed.
+    has_totals: bool,
     paging: rsm::Request,
 }
 
@@ -101,13 +103,14 @@ fn parse_selection(select: &Element) -> Result<HashSet<String>, StanzaError> {
     select.children().map(address).collect()
 }
 
+fn flag(element: &Element, name: &str) -> Result<Option<bool>, StanzaError> {
+    let invalid = || bad_request(format!("{name} must be true or false"));
+    let parse = |text| boolean::parse(text).ok_or_else(invalid);
+    element.attr(name).map(parse).transpose()
+}
+
 impl Query {
     fn parse(inbox: &Element) -> Result<Query, StanzaError> {
-        let flag = |name: &str| {
-            let invalid = || bad_request(format!("{name} must be true or false"));
-            let parse = |text| boolean::parse(text).ok_or_else(invalid);
-            inbox.attr(name).map(parse).transpose()
-        };
         let paging = inbox.child("set", ns::RSM).map(rsm::Request::parse);
         let paging = paging
             .transpose()
@@ -116,11 +119,20 @@ impl Query {
         Ok(Query {
             selection: select.map(parse_selection).transpose()?,
             has_all_groups: select.is_some_and(groups::is_requested),
-            is_unread_only: flag("unread-only")?.unwrap_or(false),
-            has_messages: flag("messages")?.unwrap_or(true),
-            archived: flag("archived")?,
+            has_totals: select
+                .map_or(Ok(None), |select| flag(select, "totals"))?
+                .unwrap_or(true),
+            is_unread_only: flag(inbox, "unread-only")?.unwrap_or(false),
+            has_messages: flag(inbox, "messages")?.unwrap_or(true),
+            archived: flag(inbox, "archived")?,
             paging: paging.unwrap_or_default(),
         })
+    }
+
+    /// The only addresses whose entries the answer needs.
+    fn only(&self) -> Option<&HashSet<String>> {
+        let selected = self.selection.as_ref()?;
+        (!self.has_totals && !selected.is_empty()).then_some(selected)
     }
 
     fn includes(&self, conversation: &Conversation) -> bool {
@@ -286,9 +298,15 @@ impl Inbox {
             .archives
             .turn(&request.config, account.id, request.to.as_str());
         let _turn = turn.await?;
-        let listed = self.list(&request, &account, query.has_all_groups).await?;
+        let listed = self
+            .list(&request, &account, query.only(), query.has_all_groups)
+            .await?;
         let mut list = listed.items;
-        let mut fin = totals(&list);
+        let mut fin = if query.has_totals {
+            totals(&list)
+        } else {
+            Element::new("fin", ns::INBOX)
+        };
         list.retain(|one| query.includes(one));
         self.continue_page(session, &list, &mut query.paging);
         let paging = &query.paging;
@@ -399,7 +417,9 @@ impl Inbox {
         let mut content = details(entry.conversation, entry.label);
         if entry.has_version {
             let version = self.version(entry.conversation, &content).to_string();
-            let element = Element::new("version", ns::EIDER_CONVERSATIONS).with_text(version);
+            let element = Element::new("version", ns::EIDER_CONVERSATIONS)
+                .with_attr_opt("archive", self.archive_version(entry.conversation))
+                .with_text(version);
             content.push_str(&element.to_xml());
         }
         if let Some((reaction, position)) = entry.reaction.zip(entry.conversation.reaction) {

@@ -1,7 +1,8 @@
 // Takes the keys of all messages that have arrived while this device was away, whether or not the user opens their conversations.
 // One session serves a person's chat and groups, and can skip only so many messages. The archives are therefore merged by time.
+// A group is left out if the conversation list shows that its archive has no new row.
 
-import { Signal } from '../src/live.js';
+import { Signal, until, Value } from '../src/live.js';
 import * as ns from '../src/protocol/ns.js';
 import { xml } from '../vendor/xmpp.js';
 
@@ -9,11 +10,15 @@ import { xml } from '../vendor/xmpp.js';
 /** @import { Connection } from '../src/protocol/connection.js' */
 
 /**
+ * An archive's address, the time of its last handled row, and the `archiveVersion` up to which it has been read completely.
+ * @typedef {[string, number, (string | undefined)?]} Position
+ *
  * @typedef {object} Cursor
  * @property {string} name The address of the account or the group.
  * @property {Archive} archive
  * @property {number} since
  * @property {number} time Of the last row that was handled.
+ * @property {string} [version] The archive's before its first page, until a page is refused.
  * @property {string} [after]
  * @property {RawRow[]} rows
  * @property {boolean} isComplete
@@ -24,23 +29,32 @@ import { xml } from '../vendor/xmpp.js';
 const PAGE_ROWS = 250;
 /** An archive's order can differ a little from that of its timestamps. */
 const OVERLAP_MS = 60_000;
+/** Without a current list by then, all archives are read. */
+const LIST_WAIT_MS = 30_000;
 
 /** @param {Cursor} cursor */
 const nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
+
+/** @param {Position[]} positions */
+const byName = (positions) => new Map(positions.map((position) => [position[0], position]));
 
 export class CatchUp {
     /** No archive has a message left. @type {Signal<void>} */
     completed = new Signal();
     #base;
     #handle;
+    /** Whether this connection has compared the list, and read what differs. */
+    #isListRead = new Value(false);
     /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
     #run;
 
     /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
     constructor(base, handle) {
-        const { session, tools, vault } = base;
+        const { session, entries, tools, vault } = base;
         this.#base = base;
         this.#handle = handle;
+        session.loaders.push(async () => this.#isListRead.set(false));
+        entries.settled.on(() => this.#isListRead.set(entries.isCurrent));
         const job = new tools.Job(session, async (connection) => {
             const error = await this.attempted(connection);
             if (!error) return;
@@ -72,16 +86,25 @@ export class CatchUp {
 
     /** @param {Connection} connection @param {string[]} addresses */
     async #readAll(connection, addresses) {
-        const { vault, groups, tools, session, picomemo } = this.#base;
+        const { vault, groups, entries, tools, session, picomemo } = this.#base;
+        if (addresses.length > 0) {
+            const isOver = () => this.#isListRead.get() || !session.connection;
+            await until(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
+        }
         const keys = await vault.keys.load().catch(() => null);
         if (!keys || !picomemo.isLoaded) return undefined;
-        const positions = new Map(await vault.positions.load().catch(() => []));
+
+        const positions = byName(await vault.positions.load().catch(() => []));
         /** @type {Cursor[]} */
-        const cursors = [undefined, ...addresses].map((address) => {
+        const cursors = [undefined, ...addresses].flatMap((address) => {
             const name = address ?? session.account;
-            const time = positions.get(name) ?? keys.createdAt;
+            const [, time = keys.createdAt, readVersion] = positions.get(name) ?? [];
+            const version = address && entries.archiveVersion(address);
+            if (version && version === readVersion) return [];
+
             const archive = new tools.Archive(connection, groups, address);
-            return { name, archive, time, since: time - OVERLAP_MS, rows: [], isComplete: false };
+            const since = time - OVERLAP_MS;
+            return { name, archive, time, since, version, rows: [], isComplete: false };
         });
 
         for (;;) {
@@ -100,9 +123,17 @@ export class CatchUp {
                 cursor.hasFault = true;
             });
             cursor.time = Math.max(cursor.time, time);
-            const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name);
+            const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name)?.[1];
             if (cursor.rows.length === 0 && hasMoved)
-                await this.#save(cursor).catch(tools.skipFailure(connection));
+                await this.#save([[cursor.name, cursor.time]]).catch(tools.skipFailure(connection));
+        }
+
+        const read = cursors.filter(
+            ({ version, error, hasFault }) => version && !error && !hasFault,
+        );
+        if (read.length > 0) {
+            const saved = this.#save(read.map(({ name, time, version }) => [name, time, version]));
+            await saved.catch(tools.skipFailure(connection));
         }
 
         const error = cursors.find((cursor) => cursor.error)?.error;
@@ -134,6 +165,7 @@ export class CatchUp {
             const page = await archive
                 .rawPage({ since, after, max: PAGE_ROWS })
                 .catch(this.#base.tools.ignoreRefusal);
+            if (!page) cursor.version = undefined;
             cursor.after = page?.rows.at(-1)?.id;
             cursor.rows = page?.rows ?? [];
             // An archive without paging would repeat its page.
@@ -143,11 +175,11 @@ export class CatchUp {
         }
     }
 
-    /** @param {Cursor} cursor */
-    #save({ name, time }) {
+    /** @param {Position[]} changed */
+    #save(changed) {
         const { vault } = this.#base;
         return vault.locked(() =>
-            vault.positions.update((all) => [...new Map(all).set(name, time)]),
+            vault.positions.update((all) => [...byName([...all, ...changed]).values()]),
         );
     }
 }

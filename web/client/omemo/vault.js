@@ -157,7 +157,10 @@ export async function openVault(session, { ChatError }, onFailure) {
         /** @type {{name: string, link?: string}[]} */ ([]),
     );
     /** By archive, the time up to which its messages have been decrypted. */
-    const positions = storage.value('omemo/positions', /** @type {[string, number][]} */ ([]));
+    const positions = storage.value(
+        'omemo/positions',
+        /** @type {import('./catch-up.js').Position[]} */ ([]),
+    );
     /** @type {Table<Person>} */
     const people = new Table(storage, 'omemo/people', 64);
     /** @type {Table<MessageKey>} */

@@ -52,6 +52,12 @@ impl fmt::Display for Version {
     }
 }
 
+fn hash_of(content: &str) -> u64 {
+    let hash = digest(&SHA256, content.as_bytes());
+    let first = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+    u64::from_be_bytes(*first) & HASH_MASK
+}
+
 #[derive(Default)]
 struct Bucket<'a> {
     /// The sum that the client has sent. An empty bucket has 0.
@@ -79,12 +85,21 @@ impl Inbox {
             content.push_str(&ids.encode(conversation.owner, reaction.0));
         }
 
-        let hash = digest(&SHA256, content.as_bytes());
-        let first = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+        content.extend(self.archive_version(conversation));
+
         Version {
             bucket: digest(&SHA256, with.as_bytes()).as_ref()[0],
-            hash: u64::from_be_bytes(*first) & HASH_MASK,
+            hash: hash_of(&content),
         }
+    }
+
+    /// In the list with all groups, a value that changes with each row of a room's archive. It spares a client the query for rows
+    /// that no entry shows, such as encrypted edits. It is a hash, because the last row may be hidden from the account.
+    pub(super) fn archive_version(&self, conversation: &Conversation) -> Option<String> {
+        conversation.group.as_ref()?;
+        let ids = &self.conversations.ids;
+        let last = ids.encode(conversation.owner, conversation.last.0);
+        Some(format!("{:012x}", hash_of(&last)))
     }
 
     /// Answers `<compare/>`.
@@ -107,7 +122,7 @@ impl Inbox {
             .turn(&request.config, account.id, request.to.as_str());
         let _turn = turn.await?;
         let has_all_groups = groups::is_requested(&request.payload);
-        let listed = self.list(&request, &account, has_all_groups).await?;
+        let listed = self.list(&request, &account, None, has_all_groups).await?;
         let versions = self.versions(&account, &listed.items).await?;
         for (conversation, version) in listed.items.iter().zip(versions) {
             let bucket = buckets.entry(version.bucket).or_default();
