@@ -9,6 +9,8 @@ use super::scenario::churn::ChurnOptions;
 use super::scenario::cluster::ClusterOptions;
 use super::scenario::crowd::CrowdOptions;
 use super::scenario::day::DayOptions;
+use super::scenario::features::FeatureOptions;
+use super::scenario::library::LibraryOptions;
 use super::scenario::talk::TalkOptions;
 use super::scenario::town::TownOptions;
 use super::server::{Engine, Kind};
@@ -80,10 +82,16 @@ pub enum Scenario {
     Cluster,
     /// Conversations as phones have them: CPU per written message and capacity, just after a start and later.
     Talk,
+    /// Chats, groups and logins with the client library, beside plain clients: statements and CPU time. Needs Node.js.
+    Library,
     /// Many people with contacts, groups and history, who write rarely, while members are added, stopped and killed.
     Town,
     /// The actions of an ordinary day, on a new database and on one with five years of uneven history.
     Day,
+    /// Each feature through each interface, at a usual size and at ten times that.
+    Features,
+    /// The events a second that reach a webhook which takes 100 ms, from 1,000 accounts and rooms.
+    Webhook,
     /// Ten times as many clients return as can log in, while PostgreSQL is slow.
     Crowd,
     /// The heap and the tasks while logins, rooms and accounts come and go.
@@ -126,7 +134,7 @@ pub struct RunOptions {
     /// Leave Eider out.
     #[arg(long)]
     pub without_eider: bool,
-    /// Eider's engines in `room`, `pubsub` and `import`.
+    /// Eider's engines in `room`, `pubsub`, `import` and `features`.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Engine::Sqlite, Engine::Postgres])]
     pub engine: Vec<Engine>,
     /// Eider's binary; by default the one beside this program.
@@ -147,7 +155,7 @@ pub struct RunOptions {
     /// Pairs that chat.
     #[arg(long, default_value_t = 50)]
     pub pairs: u32,
-    /// Messages in flight per pair in the closed loop.
+    /// Messages in flight per pair in the closed loop, and in the room of `cluster`.
     #[arg(long, default_value_t = 1)]
     pub window: u32,
     /// Messages per second in the rows of fixed rate, in all.
@@ -180,7 +188,7 @@ pub struct RunOptions {
     /// Occupants of the large room.
     #[arg(long, default_value_t = 5_000)]
     pub occupants: u32,
-    /// Subscribers of a pubsub node. Above 10,000, `pubsub` only compares the time and memory of this size with a tenth of it.
+    /// Subscribers of a pubsub node. Above 10,000, `pubsub` only measures one item, with one subscriber in a hundred online.
     #[arg(long, default_value_t = 10_000)]
     pub subscribers: u32,
     /// Messages of each kind whose database space is measured.
@@ -204,9 +212,15 @@ pub struct RunOptions {
     /// The options of the scenario `day`.
     #[command(flatten)]
     pub day: DayOptions,
+    /// The options of the scenario `features`.
+    #[command(flatten)]
+    pub features: FeatureOptions,
     /// The options of the scenario `talk`.
     #[command(flatten)]
     pub talk: TalkOptions,
+    /// The options of the scenario `library`.
+    #[command(flatten)]
+    pub library: LibraryOptions,
     /// The options of the scenario `town`.
     #[command(flatten)]
     pub town: TownOptions,

@@ -7,10 +7,12 @@ pub mod cluster;
 pub mod crowd;
 pub mod day;
 pub mod fanout;
+pub mod features;
 pub mod frozen;
 pub mod hibernate;
 pub mod idle;
 pub mod import;
+pub mod library;
 pub mod login;
 pub mod pubsub;
 pub mod reconnect;
@@ -20,6 +22,7 @@ pub mod space;
 pub mod talk;
 pub mod tenants;
 pub mod town;
+pub mod webhook;
 
 use anyhow::Result;
 
@@ -53,6 +56,8 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Reconnect => reconnect::measure(run).await,
         Scenario::Hibernate => hibernate::measure(run).await,
         Scenario::Tenants => tenants::measure(run).await,
+        Scenario::Features => features::measure(run).await,
+        Scenario::Library => Box::pin(library::measure(run)).await,
         Scenario::Day => day::measure(run).await,
         Scenario::Frozen => frozen::measure(run).await,
         Scenario::ManySessions => sizes::measure(run, sizes::Subject::Sessions).await,
@@ -61,6 +66,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Import => import::measure(run).await,
         Scenario::ArchiveMove => archive_move::measure(run).await,
         Scenario::Space => space::measure(run).await,
+        Scenario::Webhook => webhook::measure(run).await,
     }
 }
 

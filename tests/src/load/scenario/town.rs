@@ -10,7 +10,7 @@ mod people;
 mod resident;
 mod seed;
 mod servers;
-mod statements;
+pub mod statements;
 mod steps;
 
 use std::time::{Duration, Instant};
