@@ -18,7 +18,8 @@ use clap::{Args, ValueEnum};
 
 use self::deployment::{Counters, Deployment, Place};
 use super::chat::{Chat, Pace};
-use super::{Run, failed, fanout, room};
+use super::fanout::{self, Broadcast};
+use super::{Run, failed, room};
 use crate::load::baseline::echo::Echo;
 use crate::load::baseline::insert;
 use crate::load::client::{Features, login_each};
@@ -27,7 +28,7 @@ use crate::load::measure::{Meter, Subject, Workers, measure_for};
 use crate::load::report::Row;
 use crate::load::server::Kind;
 
-const OCCUPANTS: u32 = 200;
+const OCCUPANTS: u32 = 400;
 const RELAY: &str = "bare relay";
 /// The relay and the inserts together.
 const BASELINE: &str = "bare baseline";
@@ -57,7 +58,7 @@ enum Load {
     Rate(u32),
     /// Each pair sends its next message when the last has arrived.
     Saturation,
-    /// One occupant sends its next message when all have received the last.
+    /// One occupant sends its next message when all have received the last, or with `--window` an earlier one.
     Room,
 }
 
@@ -135,18 +136,26 @@ enum Traffic {
 }
 
 impl Traffic {
-    async fn begin(clients: Vec<(String, Connection)>, pace: Option<Pace>) -> Result<Self> {
+    async fn begin(
+        clients: Vec<(String, Connection)>,
+        pace: Option<Pace>,
+        window: u32,
+    ) -> Result<Self> {
         if let Some(pace) = pace {
             return Ok(Self::Chat(Chat::between(clients, pace)?));
         }
         let connections = clients.into_iter().map(|(_, one)| one).collect();
         let (inside, _) = room::enter(connections, 0, &room::ROLES, OCCUPANTS).await?;
-        Self::room(inside)
+        Self::room(inside, window)
     }
 
-    fn room(occupants: Vec<Connection>) -> Result<Self> {
+    fn room(occupants: Vec<Connection>, window: u32) -> Result<Self> {
         let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
-        fanout::begin(&mut workers, &meter, occupants, room::BROADCAST)?;
+        let broadcast = Broadcast {
+            window,
+            ..room::BROADCAST
+        };
+        fanout::begin(&mut workers, &meter, occupants, broadcast)?;
         Ok(Self::Room(meter, workers))
     }
 
@@ -191,7 +200,7 @@ async fn run_row(
         // Phones and browsers request an acknowledgement for each message, to show that it was sent.
         connection.stanzas_per_request = 1;
     }
-    let mut traffic = Traffic::begin(clients, load.pace(run)).await?;
+    let mut traffic = Traffic::begin(clients, load.pace(run), run.options.window).await?;
     let (warm_up, time) = run.options.timing();
     traffic
         .measure_for(cluster.subject(), warm_up, Row::default())
@@ -239,7 +248,10 @@ async fn relayed(run: &Run<'_>, name: &str, pace: Option<Pace>) -> Result<Row> {
     }
     let mut traffic = match pace {
         Some(pace) => Traffic::Chat(Chat::between(clients, pace)?),
-        None => Traffic::room(clients.into_iter().map(|(_, one)| one).collect())?,
+        None => Traffic::room(
+            clients.into_iter().map(|(_, one)| one).collect(),
+            run.options.window,
+        )?,
     };
     let (warm_up, time) = run.options.timing();
     traffic

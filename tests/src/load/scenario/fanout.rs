@@ -1,5 +1,6 @@
-//! One client sends a stanza to many, and sends the next once all have received it.
+//! One client sends a stanza to many, and sends the next once all have received an earlier one.
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -21,6 +22,8 @@ pub struct Broadcast {
     pub stanza_for: fn(u64) -> String,
     /// Recognises such a stanza at a recipient.
     pub is_delivery: fn(&[u8]) -> bool,
+    /// The stanzas that are in flight at once.
+    pub window: u32,
 }
 
 /// Starts broadcasts from the first client to the others. Each delivery is one operation, and the
@@ -37,6 +40,7 @@ pub fn begin(
         connections,
         broadcast.stanza_for,
         broadcast.is_delivery,
+        broadcast.window,
     )
 }
 
@@ -47,6 +51,7 @@ pub fn begin_with(
     connections: Vec<Connection>,
     stanza_for: impl Fn(u64) -> String + Send + 'static,
     is_delivery: fn(&[u8]) -> bool,
+    window: u32,
 ) -> Result<()> {
     let progress = Arc::new(Progress::default());
     let mut connections = connections.into_iter();
@@ -56,6 +61,7 @@ pub fn begin_with(
         sender,
         progress.clone(),
         recipients,
+        window,
         stanza_for,
         meter.recorder(),
     ));
@@ -80,14 +86,18 @@ async fn send_rounds(
     mut sender: Connection,
     progress: Arc<Progress>,
     recipients: u64,
+    window: u32,
     stanza_for: impl Fn(u64) -> String,
     recorder: Recorder,
 ) -> Result<Infallible> {
-    let mut round = 0;
+    let (mut round, mut in_flight) = (0, VecDeque::new());
     loop {
+        while in_flight.len() < window as usize {
+            sender.push_stanza(&stanza_for(round + 1 + in_flight.len() as u64));
+            in_flight.push_back(Instant::now());
+        }
         round += 1;
-        sender.push_stanza(&stanza_for(round));
-        let begun = Instant::now();
+        let begun = in_flight.pop_front().context("the window is 0")?;
         poll_fn(|context| {
             progress.waker.register(context.waker());
             while let Poll::Ready(outcome) = sender.poll_progress(context) {

@@ -48,6 +48,7 @@ pub const BROADCAST: Broadcast = Broadcast {
         )
     },
     is_delivery: |stanza| contains(stanza, "<body"),
+    window: 1,
 };
 
 /// Measures each server in a room of the usual size with the same archiving, and Eider also in a large room.

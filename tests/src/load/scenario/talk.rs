@@ -50,6 +50,9 @@ pub struct TalkOptions {
     /// Add groups of 50, sleeping phones with push, and a webhook.
     #[arg(long)]
     talk_groups: bool,
+    /// Make one member of Eider's cluster the home of everybody, with `cluster.spread = false`.
+    #[arg(long)]
+    without_spread: bool,
     /// Written messages per second at which the CPU time is measured, for `--seconds`.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u32).range(1..))]
     talk_rate: u32,

@@ -102,6 +102,7 @@ impl Members {
         plan: &Plan,
         binary: &Path,
         receivers: Option<&Receivers>,
+        is_spread: bool,
     ) -> Result<Self> {
         let cluster = Self::prepare(site, plan, binary, MEMBERS, &[])?;
         if let Some(receivers) = receivers {
@@ -110,7 +111,13 @@ impl Members {
             }
         }
         fill(&cluster.dsn, plan).await?;
-        Self::run_spread(site, cluster, MEMBERS)
+        if is_spread {
+            return Self::run_spread(site, cluster, MEMBERS);
+        }
+        for member in &cluster.members {
+            member.change_config("cluster.spread = false")?;
+        }
+        Self::run(site, cluster, MEMBERS)
     }
 
     /// Starts three members with the default options and these stored hosts. Each has `options` and the accounts of `plan`.

@@ -103,7 +103,14 @@ async fn measure_throughput(run: &Run<'_>, count: u8) -> Result<Row> {
     let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
     for (node, clients) in groups {
         let stanza_for = move |round| publication(&node, round);
-        fanout::begin_with(&mut workers, &meter, clients, stanza_for, is_notification)?;
+        fanout::begin_with(
+            &mut workers,
+            &meter,
+            clients,
+            stanza_for,
+            is_notification,
+            1,
+        )?;
     }
     let note = format!("{NODES} nodes for each member, with {SUBSCRIBERS} subscribers each");
     let row = Row::new(throughput_row_name(count), "eider").note(note);

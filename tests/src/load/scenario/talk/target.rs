@@ -75,7 +75,9 @@ impl Target {
                     Kind::Other => &site.other,
                     _ => &site.eider,
                 };
-                let members = Members::with_accounts(site, &plan, binary, receivers.as_ref());
+                let is_spread = !options.without_spread;
+                let members =
+                    Members::with_accounts(site, &plan, binary, receivers.as_ref(), is_spread);
                 Servers::Members(Box::new(members.await?))
             }
             _ => {
