@@ -130,6 +130,11 @@ pub(crate) fn push_notice(answer: &mut Answer, to: Vec<Jid>, message: Element) {
     }
 }
 
+/// Whether a node's notifications are sent during the request. A standalone service queues them instead.
+fn notifies_directly(call: &Call<'_>, node: &Node) -> bool {
+    !call.authority.is_standalone() && node.config.deliver_notifications
+}
+
 impl Engine {
     /// The recipients of a PEP node's events. Empty for a standalone service, which notifies in the background.
     pub(crate) async fn recipients(
@@ -137,11 +142,10 @@ impl Engine {
         call: &Call<'_>,
         node: &Node,
     ) -> Result<Recipients, Problem> {
-        let mut recipients = Recipients::default();
-        let (service, name, config) = (call.service, node.name.as_str(), &node.config);
-        if call.authority.is_standalone() || !config.deliver_notifications {
-            return Ok(recipients);
+        if !notifies_directly(call, node) {
+            return Ok(Recipients::default());
         }
+        let (service, name) = (call.service, node.name.as_str());
         let affiliations = self
             .storage
             .pubsub_affiliations(service.as_str(), Some(name), None)
@@ -150,6 +154,23 @@ impl Engine {
             .storage
             .pubsub_subscriptions(service.as_str(), Some(name), None)
             .await?;
+        self.recipients_by(call, node, &affiliations, &subscriptions)
+            .await
+    }
+
+    /// Like [`Engine::recipients`], if the node's affiliations and subscriptions are known.
+    pub(crate) async fn recipients_by(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        affiliations: &[PubsubRelation],
+        subscriptions: &[PubsubRelation],
+    ) -> Result<Recipients, Problem> {
+        let mut recipients = Recipients::default();
+        if !notifies_directly(call, node) {
+            return Ok(recipients);
+        }
+        let (service, name, config) = (call.service, node.name.as_str(), &node.config);
         // `seen` keeps an address from being notified twice.
         let mut seen = HashSet::new();
         let mut notified_contacts = HashSet::new();
@@ -160,7 +181,7 @@ impl Engine {
         }
 
         let contacts = self
-            .auto_subscribed(call, config, &affiliations, &subscriptions)
+            .auto_subscribed(call, config, affiliations, subscriptions)
             .await?;
         // Query concurrently, because the contacts' sessions can be on other cluster members.
         let queries = contacts
@@ -178,7 +199,7 @@ impl Engine {
                 }
             }
         }
-        for subscription in &subscriptions {
+        for subscription in subscriptions {
             let Ok(jid) = Jid::parse(&subscription.jid) else {
                 continue;
             };
@@ -187,7 +208,7 @@ impl Engine {
                 continue;
             }
             if !self
-                .is_entitled(call, config, subscription, &affiliations)
+                .is_entitled(call, config, subscription, affiliations)
                 .await?
             {
                 continue;
@@ -337,6 +358,18 @@ impl Engine {
         self.storage
             .pubsub_last_items_of_all(accounts, wanted, to.bare_str(), after)
             .await
+    }
+
+    /// Like [`Engine::shows`] for one result of [`Engine::find_last_items`], and usually without a query.
+    pub async fn shows_found(&self, call: &Call<'_>, found: &LastItem) -> Result<bool, Problem> {
+        if found.has_relation {
+            return self.shows(call, &found.node.node).await;
+        }
+        let node = Node::read(found.node.clone())?;
+        let rights = self
+            .rights_as_contact(call, &node, &call.from.bare())
+            .await?;
+        Ok(rights.may_retrieve(&node.config).is_ok())
     }
 
     /// Like [`Engine::last_items`] for one result of [`Engine::find_last_items`], and usually without a query.

@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use eider_storage::{
-    Cause, PublishConditions, PubsubItem, PubsubNotifications, PubsubRetention, Retraction,
+    Cause, PublishConditions, PublishOutcome, PubsubItem, PubsubNotifications, PubsubRetention,
+    PubsubStart, Retraction,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -33,6 +34,12 @@ use crate::{Answer, Call, Engine, Problem, fan_out, form};
 
 /// Attempts to find or create the node, which another session may create concurrently.
 const CREATE_TRIES: usize = 2;
+/// The outcome of publishing an item together with its node.
+const FIRST_ITEM: PublishOutcome = PublishOutcome {
+    replaced: false,
+    trimmed: Vec::new(),
+    has_relations: false,
+};
 
 impl Engine {
     /// §7.1: publishes an item and notifies the subscribers. `item` is `None` if the node only signals events. `options` are the
@@ -46,7 +53,17 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         checked_name(name)?;
         let preconditions = form::preconditions(options)?;
-        let (node, rights) = self.find_or_create_node(call, name, &preconditions).await?;
+        let mut found = self.find(call.service, name).await?;
+        let mut is_stored = false;
+        if found.is_none() {
+            found = self
+                .start_node(call, name, &preconditions, item.as_ref())
+                .await?;
+            is_stored = found.is_some();
+        }
+        let (node, rights) = self
+            .checked_or_created(call, name, found, &preconditions)
+            .await?;
         rights.may_publish(&node.config)?;
         let config = &node.config;
         let payload = Self::checked_payload(call, config, item.as_ref())?;
@@ -73,19 +90,23 @@ impl Engine {
             let id = item.id.as_str();
             result = result.with_child(Element::new("item", ns::PUBSUB).with_attr("id", id));
         }
-        let may_replace_others = rights.may_change_any_item();
-        let trimmed = self
-            .store_item(
-                call,
-                &node,
-                item.as_ref(),
-                may_replace_others,
-                &notification,
-            )
-            .await?;
+        let outcome = if is_stored {
+            Some(FIRST_ITEM)
+        } else {
+            let may_replace = rights.may_change_any_item();
+            self.store_item(call, &node, item.as_ref(), may_replace, &notification)
+                .await?
+        };
         self.publishes.inc();
         let mut answer = Answer::with_payload(ns::PUBSUB, [result]);
-        let recipients = self.recipients(call, &node).await?;
+        // Read positions are published all the time, to nodes that have no relations to read.
+        let recipients = match &outcome {
+            Some(outcome) if !outcome.has_relations => {
+                self.recipients_by(call, &node, &[], &[]).await?
+            }
+            _ => self.recipients(call, &node).await?,
+        };
+        let trimmed = outcome.map(|outcome| outcome.trimmed).unwrap_or_default();
         // `trimmed` lists the older items that were removed to make room. With PEP, the same recipients get a retraction for them
         // after the new item. For a standalone service, `store_item` has already queued it.
         let retracted = notifies_trimmed(config).filter(|()| !trimmed.is_empty());
@@ -107,16 +128,70 @@ impl Engine {
         Ok(answer)
     }
 
-    /// The node to publish to. It is created if it is missing and the requester may create nodes (§7.1.4, §7.1.5).
-    async fn find_or_create_node(
+    /// Creates a PEP node together with its owner's first item, in one write. Returns `None` for any other request, and for one
+    /// that would fail, whose error the general path determines.
+    async fn start_node(
         &self,
         call: &Call<'_>,
         name: &str,
         preconditions: &form::Fields,
+        item: Option<&NewItem>,
+    ) -> Result<Option<Node>, Problem> {
+        let authority = &call.authority;
+        if authority.is_standalone()
+            || !authority.may_create
+            || !authority.is_owner(&call.from.bare())
+        {
+            return Ok(None);
+        }
+        let Ok(config) = authority
+            .defaults
+            .created_with(&form::submitted(preconditions))
+        else {
+            return Ok(None);
+        };
+        let config = with_roster_owner(call, config);
+        let id = item.and_then(|item| item.id.clone());
+        let (Some(id), Ok(payload)) = (id, Self::checked_payload(call, &config, item)) else {
+            return Ok(None);
+        };
+        let limits = retention(call, name, &config);
+        let is_plain = limits.items > 0 && limits.seconds.is_none() && !config.is_collection();
+        let is_valid = checked_name(&id).is_ok()
+            && Self::checked_type(call, &config).is_ok()
+            && config.check(&form::submitted(preconditions)).is_ok();
+        if !is_plain || !is_valid {
+            return Ok(None);
+        }
+
+        let start = PubsubStart {
+            service: call.service.as_str().to_owned(),
+            node: name.to_owned(),
+            config: stored(&config).to_vec(),
+            item: PubsubItem {
+                id,
+                publisher: call.from.as_str().to_owned(),
+                payload,
+                at: call.now,
+            },
+            nodes_max: authority.limits.max_nodes,
+            bytes_max: authority.limits.max_bytes,
+        };
+        let started = self.storage.pubsub_start(start).await?;
+        started.map(Node::read).transpose()
+    }
+
+    /// The node to publish to. If none was `found`, it is created if the requester may create nodes (§7.1.4, §7.1.5).
+    async fn checked_or_created(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        mut found: Option<Node>,
+        preconditions: &form::Fields,
     ) -> Result<(Node, Rights), Problem> {
         let fields = form::submitted(preconditions);
         for _ in 0..CREATE_TRIES {
-            if let Some(node) = self.find(call.service, name).await? {
+            if let Some(node) = found {
                 let rights = self.rights(call, &node, call.from).await?;
                 rights.may_publish(&node.config)?;
                 if node.config.is_collection() {
@@ -134,10 +209,11 @@ impl Engine {
                 .create_node(call, name, &with_roster_owner(call, config))
                 .await
             {
-                // Whoever has created the node, the next iteration reads it and checks the rights and preconditions.
+                // Whoever has created the node, the next iteration checks the rights and preconditions.
                 Ok(()) | Err(Problem::Exists) => {}
                 Err(other) => return Err(other),
             }
+            found = self.find(call.service, name).await?;
         }
         Err(Problem::NotFound)
     }
@@ -207,8 +283,7 @@ impl Engine {
         Ok(Bytes::from(payload))
     }
 
-    /// Stores the item, if the node persists items, and its queued notification. Returns the ids of the items that were removed
-    /// to make room.
+    /// Stores the item, if the node persists items, and its queued notification. Returns `None` if no item was stored.
     async fn store_item(
         &self,
         call: &Call<'_>,
@@ -216,7 +291,7 @@ impl Engine {
         item: Option<&PubsubItem>,
         may_replace_others: bool,
         notification: &Element,
-    ) -> Result<Vec<String>, Problem> {
+    ) -> Result<Option<PublishOutcome>, Problem> {
         let (service, config) = (call.service.as_str(), &node.config);
         // A stored notification can be delivered late. If items expire, it may get a rule (XEP-0079) to drop it when its item has
         // expired.
@@ -231,9 +306,9 @@ impl Engine {
                     .storage
                     .pubsub_notify(service, node.id, &queued)
                     .await?;
-                return is_queued.then(Vec::new).ok_or(Problem::NotFound);
+                return is_queued.then_some(None).ok_or(Problem::NotFound);
             }
-            return Ok(Vec::new());
+            return Ok(None);
         };
         if config.publish_node_full == NodeFull::Reject {
             let heads = self
@@ -266,7 +341,7 @@ impl Engine {
             self.storage
                 .pubsub_publish(service, node.id, item, conditions, queued.as_ref());
         match written.await {
-            Ok(written) => Ok(written.ok_or(Problem::NotFound)?.trimmed),
+            Ok(written) => written.map(Some).ok_or(Problem::NotFound),
             // The id belongs to another publisher's item.
             Err(eider_storage::Error::Conflict(_)) => Err(Problem::Forbidden),
             Err(eider_storage::Error::Full(_)) if !call.authority.is_standalone() => {

@@ -66,6 +66,8 @@ pub struct PublishOutcome {
     pub replaced: bool,
     /// The ids of the items that were evicted to stay within the node's limit, oldest first.
     pub trimmed: Vec<String>,
+    /// Whether the node had any affiliation or subscription when the item was stored.
+    pub has_relations: bool,
 }
 
 /// A node's retention limits.
@@ -88,6 +90,18 @@ pub struct PublishConditions {
     pub service_bytes: u64,
     /// Whether the item may replace one from another publisher.
     pub replaces_others: bool,
+}
+
+/// A node to create together with its first item, which does not expire.
+#[derive(Debug, Clone)]
+pub struct PubsubStart {
+    pub service: String,
+    pub node: String,
+    pub config: Vec<u8>,
+    pub item: PubsubItem,
+    /// The limits on the service's nodes, and on the size of its items.
+    pub nodes_max: u32,
+    pub bytes_max: u64,
 }
 
 /// Builds the retraction notification for these item ids.
@@ -132,6 +146,9 @@ pub trait Pubsub {
         nodes_max: u32,
         now: Timestamp,
     ) -> Result<(), Error>;
+
+    /// Creates a node with an item, and returns it. Returns `None`, and changes nothing, if it exists or would exceed a limit.
+    async fn pubsub_start(&self, start: PubsubStart) -> Result<Option<PubsubNode>, Error>;
 
     /// Creates a node with its first owner. Returns `Full` if that owner has already created `nodes_max` nodes of the service,
     /// including transferred nodes and those whose deletion is unfinished.

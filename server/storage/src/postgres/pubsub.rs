@@ -5,15 +5,16 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::pubsub_changes::{
-    affiliate, configure, create_bounded, create_for, delete, expire, lock_node, publish_within,
-    purge, resubscribe, retract, stored_bytes, subscribe,
+    affiliate, configure, create_bounded, create_for, delete, expire, lock_node, publication,
+    publish_and_enqueue, publish_outcome, purge, resubscribe, retract, stored_bytes, subscribe,
 };
 use super::pubsub_events::enqueue;
 use super::{Postgres, get, scalar};
 use crate::tables::check_key;
 use crate::{
     Cause, Error, PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem,
-    PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, Timestamp,
+    PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, PubsubStart,
+    Timestamp,
 };
 
 /// The columns of the node `n` that the function `node` reads. The last two are its number of subscriptions and its collection.
@@ -31,7 +32,7 @@ fn jid_condition(column: &str, jid: Option<&str>) -> String {
     }
 }
 
-fn item_at(row: &PgRow, first: usize) -> Result<PubsubItem, Error> {
+pub(super) fn item_at(row: &PgRow, first: usize) -> Result<PubsubItem, Error> {
     let payload: Vec<u8> = get(row, first + 2)?;
     Ok(PubsubItem {
         id: get(row, first)?,
@@ -89,6 +90,10 @@ impl Pubsub for Postgres {
         let mut pooled = self.begin().await?;
         let result = create_bounded(&mut pooled, service, node, config, nodes_max, now).await;
         pooled.end(result).await
+    }
+
+    async fn pubsub_start(&self, start: PubsubStart) -> Result<Option<PubsubNode>, Error> {
+        self.start_node(&start).await
     }
 
     async fn pubsub_create_for(
@@ -180,11 +185,15 @@ impl Pubsub for Postgres {
         events: Option<&PubsubNotifications>,
     ) -> Result<Option<PublishOutcome>, Error> {
         check_key("the id of a pubsub item", &[&item.id])?;
+        let publication = publication(service, node, item, conditions);
+        let Some(events) = events else {
+            return publish_outcome(self.write(publication).await?.pop());
+        };
+
         let mut pooled = self.begin().await?;
         // The node has no queued notifications up to the number `floor`, so the check of its queue's limit starts there.
         let floor = self.pubsub_floors.current().of(node);
-        let result =
-            publish_within(&mut pooled, service, node, item, conditions, events, floor).await;
+        let result = publish_and_enqueue(&mut pooled, publication, node, events, floor).await;
         pooled.end(result).await
     }
 

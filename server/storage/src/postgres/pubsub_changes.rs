@@ -6,9 +6,11 @@
 //! Normally `item_seq` in the node's row is the last number used, and triggers keep the size of its items in `bytes`. But while a
 //! backup's snapshot is open, each read of the row must pass all of its old versions. So a *busy* node, which has used 100
 //! numbers, reserves a range of numbers by raising `item_seq` once. It then counts the numbers, and the changes of its size, in
-//! its row of `pubsub_counter`. The migration `0042_pubsub_counters.sql` has the functions and triggers.
+//! its row of `pubsub_counter`. The migration `0042_pubsub_counters.sql` has the functions and triggers,
+//! and `0050_large_groups.sql` has those that publish and trim.
 
 use sqlx::AssertSqlSafe;
+use sqlx::postgres::PgRow;
 
 use super::pool::{PooledConnection, Statement};
 use super::pubsub_collections::apply_moves;
@@ -31,29 +33,6 @@ pub(super) async fn lock_node(
     let sql = "SELECT 1 FROM pubsub_node WHERE id = $1 AND service = $2 FOR UPDATE";
     let found = pooled.optional(sqlx::query(sql).bind(node).bind(service));
     Ok(found.await?.is_some())
-}
-
-/// Deletes all but the newest `items_max`; returns their ids, oldest first.
-async fn trim(
-    pooled: &mut PooledConnection,
-    node_id: i64,
-    items_max: u32,
-) -> Result<Vec<String>, Error> {
-    // `seq > 0` makes the planner walk the index by number instead of sorting the items.
-    let sql =
-        "SELECT id, seq FROM pubsub_item WHERE node = $1 AND seq > 0 ORDER BY seq DESC OFFSET $2";
-    let statement = sqlx::query(sql).bind(node_id).bind(i64::from(items_max));
-    let mut evicted = pooled.all(statement).await?;
-    evicted.reverse();
-    if let (Some(oldest), Some(newest)) = (evicted.first(), evicted.last()) {
-        let sql = "DELETE FROM pubsub_item WHERE node = $1 AND seq BETWEEN $2 AND $3";
-        let statement = sqlx::query(sql)
-            .bind(node_id)
-            .bind(get::<i64>(oldest, 1)?)
-            .bind(get::<i64>(newest, 1)?);
-        pooled.execute(statement).await?;
-    }
-    evicted.iter().map(|row| get(row, 0)).collect()
 }
 
 /// Serialises the creation and moving of nodes per service or owner, so that concurrent calls cannot exceed a limit.
@@ -162,18 +141,19 @@ pub(super) async fn configure(
         enqueue_or_drop(pooled, node, &[notification]).await?;
     }
     apply_moves(pooled, service, extra.moves).await?;
-    set_max_age(pooled, node, retention.seconds).await?;
-    trim(pooled, node, retention.items).await
+    let statement = sqlx::query("SELECT pubsub_retain($1, $2, $3)")
+        .bind(node)
+        .bind(i64::from(retention.items))
+        .bind(retention.seconds.map(i64::from));
+    Ok(scalar(pooled.optional(statement).await?)?.unwrap_or_default())
 }
 
-/// The size of a service's items: each node's `bytes`, plus the change that a busy node has since counted in `pubsub_counter`.
+/// The size of a service's items.
 pub(super) async fn stored_bytes(
     pooled: &mut PooledConnection,
     service: &str,
 ) -> Result<u64, Error> {
-    let sql = "SELECT coalesce(sum(bytes), 0)::bigint + coalesce(sum(CASE WHEN item_seq > 100 THEN
-               (SELECT c.bytes FROM pubsub_counter c WHERE c.node = n.id ORDER BY c.seq DESC LIMIT 1) END), 0)::bigint
-               FROM pubsub_node n WHERE service = $1";
+    let sql = "SELECT pubsub_service_bytes($1)";
     let row = pooled.optional(sqlx::query(sql).bind(service)).await?;
     Ok(scalar::<i64>(row)?.unwrap_or(0).unsigned_abs())
 }
@@ -232,107 +212,66 @@ pub(super) async fn remove_node_step(
     Ok(deleted + pooled.execute(sqlx::query(sql).bind(node)).await?)
 }
 
-/// Publishes an item and queues its notifications. Returns `Full` if that makes the service grow beyond its size limit.
-pub(super) async fn publish_within(
+/// Publishes an item and queues its notifications.
+pub(super) async fn publish_and_enqueue(
     pooled: &mut PooledConnection,
-    service: &str,
+    publication: Statement<'_>,
     node: i64,
-    item: &PubsubItem,
-    conditions: PublishConditions,
-    notification: Option<&PubsubNotifications>,
+    notification: &PubsubNotifications,
     floor: i64,
 ) -> Result<Option<PublishOutcome>, Error> {
-    let has_size_limit = conditions.service_bytes < u64::MAX;
-    let before = if has_size_limit {
-        stored_bytes(pooled, service).await?
-    } else {
-        0
-    };
-    let Some(outcome) = publish(pooled, service, node, item, conditions).await? else {
+    let Some(outcome) = publish_outcome(pooled.optional(publication).await?)? else {
         return Ok(None);
     };
-    if has_size_limit {
-        let after = stored_bytes(pooled, service).await?;
-        // A service that is already over its limit may still replace an item with one that is no larger.
-        if after > before && after > conditions.service_bytes {
-            return Err(Error::Full("the items of a pubsub service"));
-        }
-    }
-    if let Some(notification) = notification {
-        enqueue(pooled, node, floor, &notification.message).await?;
-        // `retraction` builds the notification about the old items that have made room for this one.
-        if let Some(retraction) = notification
-            .retraction
-            .as_ref()
-            .filter(|_| !outcome.trimmed.is_empty())
-        {
-            enqueue(pooled, node, floor, &retraction(&outcome.trimmed)).await?;
-        }
+    enqueue(pooled, node, floor, &notification.message).await?;
+    // `retraction` builds the notification about the old items that have made room for this one.
+    if let Some(retraction) = &notification.retraction
+        && !outcome.trimmed.is_empty()
+    {
+        enqueue(pooled, node, floor, &retraction(&outcome.trimmed)).await?;
     }
     Ok(Some(outcome))
 }
 
-/// Stores an item, replacing any with the same id, and applies the retention limits. `None` if the node does not exist.
-async fn publish(
-    pooled: &mut PooledConnection,
-    service: &str,
-    node_id: i64,
-    item: &PubsubItem,
+/// The statement that stores an item, replacing any with the same id, and applies the retention limits. It needs no transaction,
+/// because it changes nothing if it refuses the item.
+pub(super) fn publication<'a>(
+    service: &'a str,
+    node: i64,
+    item: &'a PubsubItem,
     conditions: PublishConditions,
-) -> Result<Option<PublishOutcome>, Error> {
-    let sql = "SELECT version FROM pubsub_node WHERE id = $1 AND service = $2 FOR NO KEY UPDATE";
-    let statement = sqlx::query(sql).bind(node_id).bind(service);
-    let Some(version) = scalar::<i64>(pooled.optional(statement).await?)? else {
-        return Ok(None);
-    };
-    if !conditions.replaces_others {
-        // Publishers are compared by their bare JIDs.
-        let sql = "SELECT 1 FROM pubsub_item WHERE node = $1 AND id = $2
-                   AND split_part(publisher, '/', 1) <> split_part($3, '/', 1)";
-        let statement = sqlx::query(sql).bind(node_id).bind(&item.id);
-        let others = pooled.optional(statement.bind(&item.publisher)).await?;
-        if others.is_some() {
-            return Err(Error::Conflict(
-                "the pubsub item belongs to another publisher",
-            ));
-        }
-    }
-    let sql = "DELETE FROM pubsub_item WHERE node = $1 AND id = $2";
-    let statement = sqlx::query(sql).bind(node_id).bind(&item.id);
-    let replaced = pooled.execute(statement).await? > 0;
-    let sql = "INSERT INTO pubsub_item (node, id, seq, publisher, payload, at) VALUES ($1, $2, pubsub_next_seq($1), $3, $4, $5)";
-    let statement = sqlx::query(sql)
-        .bind(node_id)
+) -> Statement<'a> {
+    let sql = "SELECT * FROM pubsub_publish($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)";
+    sqlx::query(sql)
+        .bind(service)
+        .bind(node)
         .bind(&item.id)
         .bind(&item.publisher)
         .bind(&item.payload[..])
-        .bind(item.at.0);
-    pooled.execute(statement).await?;
-    let mut trimmed = Vec::new();
-    // The caller took the limits from this version of the configuration. Outdated limits could delete too many items.
-    if version == conditions.version {
-        set_max_age(pooled, node_id, conditions.retention.seconds).await?;
-        trimmed = trim(pooled, node_id, conditions.retention.items).await?;
-    }
-    Ok(Some(PublishOutcome { replaced, trimmed }))
+        .bind(item.at.0)
+        .bind(conditions.version)
+        .bind(i64::from(conditions.retention.items))
+        .bind(conditions.retention.seconds.map(i64::from))
+        .bind(i64::try_from(conditions.service_bytes).ok())
+        .bind(conditions.replaces_others)
 }
 
-/// Records the maximum age of a node's items for the current version of its configuration, or removes it.
-async fn set_max_age(
-    pooled: &mut PooledConnection,
-    node_id: i64,
-    seconds: Option<u32>,
-) -> Result<(), Error> {
-    let statement = match seconds {
-        Some(seconds) => {
-            let sql = "INSERT INTO pubsub_expiry (node, seconds, version)
-                       SELECT id, $2, version FROM pubsub_node WHERE id = $1
-                       ON CONFLICT (node) DO UPDATE SET seconds = excluded.seconds, version = excluded.version";
-            sqlx::query(sql).bind(node_id).bind(i64::from(seconds))
-        }
-        None => sqlx::query("DELETE FROM pubsub_expiry WHERE node = $1").bind(node_id),
+/// Reads the result of a [`publication`]. `None` if the node does not exist.
+pub(super) fn publish_outcome(row: Option<PgRow>) -> Result<Option<PublishOutcome>, Error> {
+    let Some(row) = row else {
+        return Ok(None);
     };
-    pooled.execute(statement).await.map(drop)
+    match get::<Option<&str>>(&row, 0)? {
+        None => Ok(Some(PublishOutcome {
+            replaced: get(&row, 1)?,
+            trimmed: get(&row, 2)?,
+            has_relations: get(&row, 3)?,
+        })),
+        Some("full") => Err(Error::Full("the items of a pubsub service")),
+        Some(_) => Err(Error::Conflict(
+            "the pubsub item belongs to another publisher",
+        )),
+    }
 }
 
 /// Deletes up to `limit` items that are older than the node's maximum age, and returns their number. An age that was recorded for

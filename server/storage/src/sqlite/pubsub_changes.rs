@@ -222,7 +222,13 @@ pub(super) fn publish(
         set_max_age(connection, key, conditions.retention.seconds)?;
         trimmed = trim(connection, key, conditions.retention.items)?;
     }
-    Ok(PublishOutcome { replaced, trimmed })
+    let sql = "SELECT 1 FROM pubsub_affiliation WHERE node = ?1 UNION ALL SELECT 1 FROM pubsub_subscription WHERE node = ?1 LIMIT 1";
+    let has_relations = super::optional(connection, sql, [key], |_| Ok(()))?.is_some();
+    Ok(PublishOutcome {
+        replaced,
+        trimmed,
+        has_relations,
+    })
 }
 
 /// Queues the notifications for a new item and for the items that it evicted.

@@ -1,0 +1,20 @@
+INSERT INTO meta (key, value) VALUES ('schema/50/usable_from', CAST('47' AS BLOB)) ON CONFLICT DO NOTHING;
+
+-- The channels that include everybody on their host. Quotes within a JSON string are escaped, so no name can match.
+CREATE INDEX room_for_everybody ON room (id) WHERE instr(config, CAST('"includes_everybody":true' AS BLOB)) > 0;
+
+-- `is_stale`: the search index may have words of deleted messages. `rebuilt_up_to`: the last message in the index that is being
+-- built to replace it, if there is one. Earlier versions have left such words too.
+ALTER TABLE words_head ADD COLUMN is_stale INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE words_head ADD COLUMN rebuilt_up_to INTEGER;
+UPDATE words_head SET is_stale = up_to > 0;
+CREATE TRIGGER message_text_deleted AFTER DELETE ON message_text BEGIN
+    UPDATE words_head SET is_stale = 1 WHERE is_stale = 0 AND up_to >= old.message;
+END;
+
+-- 1 if the last attempt to send the file of this slot has broken off.
+ALTER TABLE upload ADD COLUMN is_interrupted INTEGER NOT NULL DEFAULT 0;
+
+-- Who has been sent whose presence in a large room: a client knows the occupants whose `known_below` is above its `arrival`.
+ALTER TABLE room_occupant ADD COLUMN arrival INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE room_occupant ADD COLUMN known_below INTEGER NOT NULL DEFAULT 1;
