@@ -10,7 +10,11 @@
 //! records, as `covered`, the newest position (`last`) that these summaries include. All chats share the account's archive, and
 //! each room has its own. An `Update` reads the rows beyond those positions, and `Entries` then combines each summary with the
 //! user's state.
+//!
+//! Three things keep that cheap at a large size: a request for some entries computes only those, a `Snapshot` spares a long list
+//! the rows that have not changed, and the lists of a large group's members are computed in batches.
 
+mod batch;
 mod cache;
 mod change;
 mod deleted;
@@ -20,11 +24,12 @@ mod notices;
 mod recent_rooms;
 mod scan;
 mod shared_rooms;
+mod snapshot;
 mod state;
 mod update;
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use eider_config::Config;
@@ -32,7 +37,7 @@ use eider_storage::{AccountId, ArchivedRow, Error, Position, RoomMembership, Sto
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
-use self::cache::Cache;
+pub(crate) use self::batch::BATCH_MAX;
 pub use self::change::{Change, StateWriter, Target};
 pub use self::deleted::Deletions;
 use self::entry::Entries;
@@ -43,9 +48,11 @@ pub use self::group::{
 pub use self::notices::Reaction;
 pub use self::recent_rooms::recent_subscriptions;
 pub use self::scan::{is_message, is_reply};
-pub(crate) use self::state::NO_STATES;
+use self::snapshot::Snapshot;
+pub(crate) use self::snapshot::Snapshots;
 pub use self::state::{Bookmarked, Mute, State, States};
-use self::update::{Room, Update};
+pub(crate) use self::state::{Bookmarks, NO_STATES};
+use self::update::{Room, Selection, Update};
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::messages::stanza_ids::StanzaIds;
 use crate::spec::Component;
@@ -131,6 +138,46 @@ impl Conversations {
         self.compute(config, account, states, true)
     }
 
+    /// Computes only the entries with these addresses, including deleted ones. Its cost does not depend on the account's other
+    /// rooms. `has_all_groups` is as in [`Conversations::list_with_groups`].
+    pub fn select<'a>(
+        &'a self,
+        config: &'a Config,
+        account: &'a CachedAccount,
+        addresses: &'a HashSet<String>,
+        has_all_groups: bool,
+    ) -> BoxFuture<'a, Result<Listed<Conversation>, Error>> {
+        Box::pin(async move {
+            let (storage, jid, states) = (&*self.storage, account.bare(), account.states());
+            let is_room = |with: &&String| is_local_room(config, with, jid.as_str());
+            let wanted = Vec::from_iter(addresses.iter().filter(is_room).cloned());
+            let mut snapshot = self.accounts.lists.get(account.id);
+            let (cache, cost) = snapshot.read_cache(storage, account.id).await?;
+
+            let ids = Vec::from_iter(addresses.iter().cloned());
+            let bookmarks = Bookmarked::read_some(storage, jid, &ids).await?;
+            let mut rooms = Vec::new();
+            if !wanted.is_empty() {
+                let memberships = storage
+                    .conversation_memberships_in(jid.as_str(), &wanted)
+                    .await?;
+                rooms = self
+                    .rooms(config, account, states, &bookmarks, &memberships)
+                    .await?;
+            }
+
+            let mut update = Update::new(self, account, &rooms, cache);
+            update.cost = cost;
+            update.selection = Some(Selection {
+                addresses,
+                has_chats: wanted.len() < addresses.len(),
+            });
+            self.run_alone(&mut update, snapshot).await?;
+            self.entries(config, states, &bookmarks, update, has_all_groups)
+                .await
+        })
+    }
+
     fn compute<'a>(
         &'a self,
         config: &'a Config,
@@ -139,64 +186,105 @@ impl Conversations {
         has_all_groups: bool,
     ) -> BoxFuture<'a, Result<Listed<Conversation>, Error>> {
         Box::pin(async move {
-            let jid = account.bare().as_str();
-            let stored = self.storage.conversation_cache(account.id).await?;
-            let cache = stored
-                .as_deref()
-                .and_then(Cache::decode)
-                .unwrap_or_default();
-            let memberships = recent_rooms::read(&*self.storage, jid, &cache).await?;
-            let bookmarks = if memberships.items.is_empty() {
-                HashMap::new()
-            } else {
-                Bookmarked::read_all(&*self.storage, account.bare()).await?
-            };
-            let rooms = self
-                .rooms(config, account, states, &bookmarks, memberships.items)
+            let (storage, jid) = (&*self.storage, account.bare());
+            let mut snapshot = self.accounts.lists.get(account.id);
+            let (cache, cost) = snapshot.read_cache(storage, account.id).await?;
+            let (memberships, is_truncated) =
+                snapshot.read_memberships(storage, jid, &cache).await?;
+            let bookmarks = snapshot
+                .read_bookmarks(storage, jid, &memberships.items)
                 .await?;
-            let (archived, unarchived): (Vec<Room>, Vec<Room>) =
-                rooms.into_iter().partition(|room| room.group.has_archive);
+            let rooms = self
+                .rooms(config, account, states, &bookmarks, &memberships.items)
+                .await?;
 
-            let mut update = Update::new(self, account.id, jid, cache);
-            update.run(&archived).await?;
+            let mut update = Update::new(self, account, &rooms, cache);
+            update.cost = cost;
+            self.run_alone(&mut update, snapshot).await?;
+            let mut listed = self
+                .entries(config, states, &bookmarks, update, has_all_groups)
+                .await?;
+            listed.is_truncated |= is_truncated;
+            Ok(listed)
+        })
+    }
+
+    /// Runs one account's update, and keeps its result: in the database if that is worthwhile, and otherwise in its snapshot.
+    async fn run_alone(
+        &self,
+        update: &mut Update<'_>,
+        mut snapshot: Snapshot,
+    ) -> Result<(), Error> {
+        update::run(self, std::slice::from_mut(update)).await?;
+        if update.is_worth_storing() {
+            self.store(std::slice::from_ref(update)).await;
+        } else {
+            snapshot.keep_unstored(update);
+        }
+        self.accounts.lists.put(update.account.id, snapshot);
+        Ok(())
+    }
+
+    /// Stores the lists that are worth it. A failure only repeats work.
+    async fn store(&self, updates: &[Update<'_>]) {
+        let mut lists = Vec::new();
+        for update in updates {
             if update.is_worth_storing() {
-                let list = update.cache.encode();
-                if let Err(error) = self.storage.conversation_cache_put(account.id, &list).await {
-                    tracing::debug!(account = jid, %error, "cannot store a conversation list");
-                }
+                lists.push((update.account.id, update.cache.encode()));
             }
-            let entries = Entries {
-                account: account.id,
-                states,
-                deletions: self.deletions(account.id, states, &archived).await?,
-                bookmarks,
-                ids: &self.ids,
-                now: eider_base::clock::timestamp(),
+        }
+        if !lists.is_empty()
+            && let Err(error) = self.storage.conversation_caches_put(lists).await
+        {
+            tracing::debug!(%error, "cannot store a conversation list");
+        }
+    }
+
+    /// Combines the summaries of a finished update with the user's state.
+    async fn entries(
+        &self,
+        config: &Config,
+        states: &States,
+        bookmarks: &Bookmarks,
+        mut update: Update<'_>,
+        has_all_groups: bool,
+    ) -> Result<Listed<Conversation>, Error> {
+        let account = update.account;
+        let entries = Entries {
+            account: account.id,
+            states,
+            deletions: self.deletions(account.id, states, update.rooms).await?,
+            bookmarks,
+            ids: &self.ids,
+            now: eider_base::clock::timestamp(),
+        };
+        let mut cache = std::mem::take(&mut update.cache);
+        let mut items = Vec::new();
+        for room in update.rooms {
+            let cached = cache.rooms.remove(&room.id.0);
+            let (covered, summary) = match cached {
+                Some(cached) if room.group.has_archive => cached,
+                _ => Default::default(),
             };
-            let mut cache = update.cache;
-            let mut items = Vec::with_capacity(cache.chats.len() + archived.len());
-            for room in archived.iter().chain(&unarchived) {
-                let (covered, summary) = cache.rooms.remove(&room.id.0).unwrap_or_default();
-                items.extend(if has_all_groups {
-                    entries.build_group(room, covered.last, summary)
-                } else {
-                    entries.build(room.jid.clone(), Some(room), covered.last, summary)
-                });
+            items.extend(if has_all_groups {
+                entries.build_group(room, covered.last, summary)
+            } else {
+                entries.build(room.jid.clone(), Some(room), covered.last, summary)
+            });
+        }
+        for (with, summary) in cache.chats {
+            // Invitations and private messages are archived under a room's address, and outlast the membership. They must not
+            // make a local room appear as a chat.
+            if update.includes(&with) && !is_local_room(config, &with, account.bare().as_str()) {
+                items.extend(entries.build(with, None, cache.covered.last, summary));
             }
-            for (with, summary) in cache.chats {
-                // Invitations and private messages are archived under a room's address, and outlast the membership. They must not
-                // make a local room appear as a chat.
-                if !is_local_room(config, &with, jid) {
-                    items.extend(entries.build(with, None, cache.covered.last, summary));
-                }
-            }
-            // `place` is whether it is pinned, and the time of its latest message. The archive and the position only break ties.
-            items.sort_unstable_by_key(|item| Reverse((item.place(), item.owner.0, item.latest)));
-            Ok(Listed {
-                items,
-                is_incomplete: update.is_incomplete,
-                is_truncated: cache.is_truncated || memberships.is_truncated,
-            })
+        }
+        // `place` is whether it is pinned, and the time of its latest message. The archive and the position only break ties.
+        items.sort_unstable_by_key(|item| Reverse((item.place(), item.owner.0, item.latest)));
+        Ok(Listed {
+            items,
+            is_incomplete: update.is_incomplete,
+            is_truncated: cache.is_truncated,
         })
     }
 
@@ -210,7 +298,7 @@ impl Conversations {
         let read = |owner, room| Deletions::read(states, &*self.storage, &self.ids, owner, room);
         let mut all = HashMap::from([(account, read(account, None).await?)]);
         for room in rooms {
-            if !states.deletion_marks(Some(&room.jid)).is_empty() {
+            if room.group.has_archive && !states.deletion_marks(Some(&room.jid)).is_empty() {
                 all.insert(room.id, read(room.id, Some(room.jid.as_str())).await?);
             }
         }
@@ -223,16 +311,16 @@ impl Conversations {
         config: &Config,
         account: &CachedAccount,
         states: &States,
-        bookmarks: &HashMap<BareJid, Bookmarked>,
-        memberships: Vec<RoomMembership>,
+        bookmarks: &Bookmarks,
+        memberships: &[RoomMembership],
     ) -> Result<Vec<Room>, Error> {
         let jid = account.bare();
         if memberships.is_empty() {
             return Ok(Vec::new());
         }
-        let readable = (self.readable_after)(&self.accounts, config, jid, &memberships).await?;
+        let readable = (self.readable_after)(&self.accounts, config, jid, memberships).await?;
         let mut rooms = Vec::with_capacity(memberships.len());
-        for (membership, readable) in memberships.into_iter().zip(readable) {
+        for (membership, readable) in memberships.iter().zip(readable) {
             let Some(readable) = readable else {
                 continue;
             };
@@ -256,7 +344,7 @@ impl Conversations {
                 is_members_only: readable.is_members_only,
                 created_at: membership.room.created_at,
                 group: readable.group,
-                jid: membership.jid,
+                jid: membership.jid.clone(),
             });
         }
         Ok(rooms)

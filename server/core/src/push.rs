@@ -12,6 +12,7 @@
 mod app_server;
 mod callers;
 mod calls;
+mod counting;
 mod departures;
 mod devices;
 mod direct;
@@ -35,6 +36,7 @@ mod unread;
 use std::sync::{Arc, OnceLock};
 
 pub use app_server::{DeviceTestResult, Outcome};
+use counting::Counting;
 pub use devices::Devices;
 use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
@@ -71,11 +73,13 @@ use crate::sessions::{SessionHandle, Sessions};
 
 /// The most events whose accounts are being loaded in the background.
 const LOADING_MAX: usize = 256;
+/// The most accounts that wait to be loaded together. Others are loaded one by one.
+const TO_LOAD_MAX: usize = 20_000;
 /// The most departures from rooms and read markers that are being recorded in the background.
 const RECORDING_MAX: usize = 64;
 /// The most conversation lists that are read at once for the content of alerts, and again for badges and clearing.
 const LISTS_MAX: usize = 4;
-/// The most alerts whose badge is being counted. Others are sent without it.
+/// The most alerts of one-to-one chats whose badge is being counted. Others are sent without it.
 const BADGE_WAITERS_MAX: usize = 16;
 /// The most devices whose badge one member remembers.
 const BADGES_MAX: usize = 200_000;
@@ -98,6 +102,10 @@ pub struct Push {
     alert_lists: Semaphore,
     silent_lists: Semaphore,
     badge_waiters: Arc<Semaphore>,
+    counting: Mutex<Counting>,
+    /// The uncached accounts of events from other members, and the turn to load them.
+    to_load: Mutex<Vec<BareJid>>,
+    load_turn: tokio::sync::Mutex<()>,
     /// Stores the state of a user's conversations, for example muted or left.
     states: StateWriter,
     /// Serialise the updates of an account's omitted rooms. The account's id selects the lock.
@@ -166,6 +174,9 @@ impl Push {
             alert_lists: Semaphore::new(LISTS_MAX),
             silent_lists: Semaphore::new(LISTS_MAX),
             badge_waiters: Arc::new(Semaphore::new(BADGE_WAITERS_MAX)),
+            counting: Mutex::default(),
+            to_load: Mutex::default(),
+            load_turn: tokio::sync::Mutex::default(),
             states: StateWriter::new(accounts.clone(), sessions.clone()),
             list_locks: Default::default(),
             services: direct::Services::default(),
@@ -353,6 +364,7 @@ impl Push {
 
     /// Handles an event that another member has sent to the account's home. Returns `None` if that failed.
     pub async fn receive(self: &Arc<Self>, message: messages::Wake) -> Option<()> {
+        self.preload_with_others(&message.account).await;
         let known = self.accounts.load(&message.account).await;
         let wake = Wake {
             id: known.ok()??.id,
@@ -364,6 +376,23 @@ impl Push {
         fault::reached(Point::PushDue);
         self.enqueue(&wake, message.is_marked);
         Some(())
+    }
+
+    /// Loads an uncached account together with those that arrive meanwhile. A large group's events come one for each account.
+    async fn preload_with_others(&self, account: &BareJid) {
+        let is_cached = || self.accounts.cached(account.as_str()).is_some();
+        if is_cached() {
+            return;
+        }
+
+        if self.to_load.lock().len() < TO_LOAD_MAX {
+            self.to_load.lock().push(account.clone());
+        }
+        let _turn = self.load_turn.lock().await;
+        if !is_cached() {
+            let accounts = std::mem::take(&mut *self.to_load.lock());
+            self.accounts.preload_local(accounts).await;
+        }
     }
 
     /// Sends an event to the account's home, which knows its sessions. Returns false if this member has to handle it.

@@ -18,7 +18,6 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::visible::{has_custom_payload, is_retraction, visible};
 use eider_xmpp::stanza::Stanza;
-use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
 use crate::blocking::wake;
@@ -31,7 +30,6 @@ use crate::task::{RoomState, Task};
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
 /// After such a timeout, no message waits for this long. Otherwise a stalled database would delay each queued message in turn.
 const TIMEOUT_PAUSE: Duration = Duration::from_secs(10);
-const LOADS_AT_ONCE: usize = 4;
 
 /// A room's members and occupants that may have registered for push notifications.
 #[derive(Default)]
@@ -100,11 +98,7 @@ async fn prepare(shared: &Shared, room: &mut Room) {
             uncached.push(account.clone());
         }
     }
-    let load = |account: BareJid| async move {
-        let _ = cache.load(&account).await;
-    };
-    let loading = stream::iter(uncached).for_each_concurrent(LOADS_AT_ONCE, load);
-    let _ = timeout_at(deadline, loading).await;
+    let _ = timeout_at(deadline, cache.preload_local(uncached)).await;
     room.wakeable.timed_out_at = (Instant::now() >= deadline).then(Instant::now);
     // Keep the accounts that have push, and those not loaded yet. `cached` is `Some(None)` if an account does not exist.
     room.wakeable.accounts.retain(|Candidate { account, .. }| {

@@ -17,6 +17,7 @@ mod ageing;
 mod archive;
 mod audit;
 mod backup_file;
+mod batches;
 mod captchas;
 mod cause;
 mod clients;
@@ -33,6 +34,7 @@ pub mod disk;
 mod dsn;
 mod erasures;
 mod error;
+mod group_states;
 mod groups;
 mod heads;
 mod hooks;
@@ -99,18 +101,22 @@ pub use archive::{
 };
 pub use audit::{Audit, AuditEntry, AuditShare};
 pub use backup_file::{BackupFile, backup_meta, open_uncached};
+pub use batches::Batches;
 pub use captchas::Captchas;
 pub use cause::Cause;
 pub use clients::{ClientLogout, ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
-pub use conversations::{ArchiveHead, Conversations, Window};
+pub use conversations::{
+    ArchiveHead, Conversations, ItemsStamp, KnownItem, StampedMemberships, Window,
+};
 pub use copy::{check_restorable, copy, restore};
 pub use deleted_messages::{DeletedChat, DeletedMatches, DeletedMessages};
 pub use device_passwords::DevicePassword;
 pub use dsn::Dsn;
 pub use erasures::Erasures;
 pub use error::Error;
-pub use groups::{GroupPerson, GroupProgress, Groups, SharedGroup};
+pub use group_states::{GroupState, GroupStates};
+pub use groups::{ChannelNewcomer, GroupPerson, GroupProgress, Groups, SharedGroup};
 pub use hooks::{CompleteEvents, HookBacklog, HookCursor, HookEvent, HookEventHead, HookEvents};
 pub use idempotency::{Attempt, EarlierAttempt, Idempotency};
 pub use identity::Location;
@@ -119,7 +125,8 @@ pub use invitations::{
     InvitationKind, InvitationLimit, InvitationRecord, InvitationTerms, Invitations, PendingContact,
 };
 pub use maintenance::{
-    Description, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState, Progress, TableCount,
+    Description, Finding, IndexSize, Maintenance, MaintenanceLock, Obstacle, PoolState, Progress,
+    TableCount,
 };
 pub use metric_history::{MetricRow, MetricRows};
 pub use missing_keys::{MissingKeyCount, MissingKeys};
@@ -139,29 +146,30 @@ pub use profiles::{
 pub use progress::PERMILLE;
 pub use pubsub::{
     PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem, PubsubItemHead,
-    PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, Retraction,
+    PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, PubsubStart, Retraction,
 };
 pub use pubsub_collections::{
     COLLECTION_NODES_MAX, COLLECTIONS_ABOVE_MAX, PubsubCollections, PubsubMove,
 };
 pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubPendingNode};
-pub use pubsub_last_items::{LAST_ITEMS_PAGE, LastItem, PubsubLastItems};
+pub use pubsub_last_items::{FirstItem, LAST_ITEMS_PAGE, LastItem, PubsubLastItems};
 pub use push::{MarkerKey, Push, PushDue, PushRegistration};
 pub use quotas::{
     CREDIT_ENTRIES_MAX, Credit, CreditEntry, OwnQuotas, QuotaKind, Quotas, UNLIMITED_BYTES,
 };
 pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use revocations::{
-    Access, AccountAccess, Devices, Logout, NAME_SALT_KEY, Replaced, Revocation, Revocations,
-    Revoked, UNRECORDED, read_replaced,
+    Access, AccountAccess, COMPONENTS_KEY, DeletedPeers, Devices, HOOKS_KEY, Logout, LostDeletion,
+    NAME_SALT_KEY, Replaced, Revocation, RevocationKind, Revocations, Revoked, UNRECORDED,
+    read_replaced,
 };
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,
     RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
 };
 pub use roster::{
-    Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, SharedContact,
-    Subscription,
+    Expect, PendingRequest, ROSTER_FULL, Roster, RosterChange, RosterItem, RosterSnapshot,
+    SharedContact, Subscription,
 };
 pub use search::{Search, SearchPage};
 pub use sessions::{DeliveryProgress, SavedSession, SavedSessions, SessionRecord, TakenSession};
@@ -189,9 +197,11 @@ pub trait Storage:
     + AdminAccess
     + Ageing
     + Audit
+    + Batches
     + Roster
     + Archive
     + Groups
+    + GroupStates
     + UserSearch
     + Captchas
     + Conversations

@@ -5,6 +5,8 @@
 //! was in progress at that time does not insert a stale entry. Code that changes an account must call it from a task that runs
 //! to completion even if the requesting session ends.
 
+mod pages;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -18,16 +20,17 @@ use eider_storage::{
     LoginRecord, Storage, Trust,
 };
 use eider_xmpp::jid::{BareJid, Jid};
-use futures_util::future::{BoxFuture, try_join_all};
-use futures_util::{FutureExt as _, TryFutureExt as _};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
+pub use self::pages::UncachedAccounts;
 use crate::account::groups::exempt_server_admin;
 use crate::account::privacy::CachedLists;
 use crate::ban_lists::BanLists;
-use crate::conversations::{NO_STATES, States};
+use crate::conversations::{NO_STATES, Snapshots, States};
 use crate::messages::refusals::Refusals;
 use crate::peers::{Peers, messages};
 use crate::push::{Devices, Registered};
@@ -280,6 +283,8 @@ pub struct AccountCache {
     pub correspondents: Correspondents,
     /// The recently refused messages from and to accounts.
     pub refusals: Refusals,
+    /// What was last read for long conversation lists.
+    pub(crate) lists: Snapshots,
 }
 
 impl AccountCache {
@@ -297,6 +302,7 @@ impl AccountCache {
             registered: Registered::default(),
             correspondents: Correspondents::new(entries),
             refusals: Refusals::default(),
+            lists: Snapshots::new(),
             ban_lists: Arc::default(),
             barriers: Arc::default(),
         }
@@ -376,7 +382,7 @@ impl AccountCache {
         }
     }
 
-    /// Loads those of a host's accounts that are not cached, with one statement for all.
+    /// Loads those of a host's accounts that are not cached, with a few statements for all.
     ///
     /// # Errors
     /// Fails if a query fails.
@@ -403,13 +409,12 @@ impl AccountCache {
 
         let purges = self.purges();
         let records = self.storage.account_logins(host, &names).await?;
-        let mut completing = Vec::new();
-        for ((account, guard), record) in missing.into_iter().zip(records) {
-            completing.push(self.complete(account, record).map_ok(move |loaded| {
-                self.unless_purged(purges, move || drop(guard.insert(loaded)));
-            }));
+        let accounts = missing.iter().map(|(account, _)| *account);
+        let loaded = self.complete_all(accounts.zip(records).collect()).await?;
+        for ((_, guard), loaded) in missing.into_iter().zip(loaded) {
+            self.unless_purged(purges, move || drop(guard.insert(loaded)));
         }
-        try_join_all(completing).await.map(drop)
+        Ok(())
     }
 
     /// Like [`AccountCache::preload`], for any number of accounts on any hosts. Addresses on other servers are skipped. It stops
@@ -440,38 +445,43 @@ impl AccountCache {
         account: &BareJid,
         record: Option<LoginRecord>,
     ) -> Result<MaybeAccount, eider_storage::Error> {
-        let push = match &record {
-            Some(record) if record.has_push => {
-                let devices = Devices::load(&*self.storage, record.id, account);
-                Some(Box::new(devices.await?))
+        let mut loaded = self.complete_all(vec![(account, record)]).await?;
+        Ok(loaded.pop().flatten())
+    }
+
+    /// Like [`AccountCache::complete`], for several accounts. Only privacy lists, which few have, take statements for each.
+    async fn complete_all(
+        &self,
+        records: Vec<(&BareJid, Option<LoginRecord>)>,
+    ) -> Result<Vec<MaybeAccount>, eider_storage::Error> {
+        let mut with_push = Vec::new();
+        let mut with_states = Vec::new();
+        for (account, record) in &records {
+            if let Some(record) = record {
+                with_push.extend(record.has_push.then_some((record.id, *account)));
+                with_states.extend(record.has_conversation_states.then_some(record.id));
             }
-            _ => None,
-        };
-        let privacy = match &record {
-            Some(record) if record.privacy_lists.is_some() => {
-                let lists = CachedLists::load(&*self.storage, &self.config, account, record);
-                Some(Box::pin(lists).await?)
+        }
+        let mut devices = Devices::load(&*self.storage, &with_push).await?;
+        let mut states = States::read_many(&*self.storage, &with_states).await?;
+
+        let mut loaded = Vec::with_capacity(records.len());
+        for (account, record) in records {
+            let Some(mut record) = record else {
+                loaded.push(None);
+                continue;
+            };
+            let mut privacy = None;
+            if record.privacy_lists.is_some() {
+                let lists = CachedLists::load(&*self.storage, &self.config, account, &record);
+                privacy = Some(Box::pin(lists).await?);
             }
-            _ => None,
-        };
-        let states = match &record {
-            Some(record) if record.has_conversation_states => {
-                let states = States::read(&*self.storage, record.id);
-                Some(Box::new(states.await?))
-            }
-            _ => None,
-        };
-        let loaded: MaybeAccount = record.map(|mut record| {
             exempt_server_admin(&self.config.borrow(), account.as_str(), &mut record.status);
-            Arc::new(CachedAccount::new(
-                account.clone(),
-                record,
-                push,
-                privacy,
-                states,
-                self,
-            ))
-        });
+            let push = devices.remove(&record.id).map(Box::new);
+            let states = states.remove(&record.id).map(Box::new);
+            let known = CachedAccount::new(account.clone(), record, push, privacy, states, self);
+            loaded.push(Some(Arc::new(known)));
+        }
         Ok(loaded)
     }
 

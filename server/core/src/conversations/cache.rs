@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
 
-use eider_storage::{ArchiveHead, Position};
+use eider_storage::{AccountId, ArchiveHead, Position};
 use foldhash::fast::FixedState;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ use super::notices::Notices;
 use super::update::Room;
 
 /// The first byte of the stored form. A list in another format is computed again.
-const FORMAT: u8 = 4;
+const FORMAT: u8 = 5;
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 
 /// The state of one conversation.
@@ -29,6 +29,8 @@ pub(super) struct Summary {
     /// need an entry.
     pub edits: Vec<(i64, i64)>,
     pub notices: Notices,
+    /// When the read position (XEP-0490) that `unread` takes into account was published.
+    pub displayed_at: Option<i64>,
 }
 
 impl Summary {
@@ -96,6 +98,16 @@ impl SummarisedState {
         }
     }
 
+    /// The head from which this state was taken.
+    pub fn head(&self, owner: AccountId) -> ArchiveHead {
+        ArchiveHead {
+            owner,
+            last: Position(self.last),
+            floor: Position(self.floor),
+            next_imported: Position(self.next_imported),
+        }
+    }
+
     pub fn of_room(head: &ArchiveHead, room: &Room) -> SummarisedState {
         SummarisedState {
             hidden_up_to: room.hidden_up_to.0,
@@ -147,6 +159,11 @@ pub(super) struct Cache {
 }
 
 impl Cache {
+    /// The number of conversations.
+    pub fn size(&self) -> usize {
+        self.chats.len() + self.rooms.len()
+    }
+
     pub fn decode(bytes: &[u8]) -> Option<Cache> {
         postcard::from_bytes(bytes.strip_prefix(&[FORMAT])?).ok()
     }

@@ -10,13 +10,12 @@
 use std::collections::HashMap;
 
 use eider_storage::{AccountId, Position, Timestamp};
-use eider_xmpp::jid::BareJid;
 
 use super::cache::Summary;
 use super::deleted::Deletions;
 use super::group::Group;
 use super::notices::Notices;
-use super::state::{Bookmarked, State, States};
+use super::state::{Bookmarks, State, States};
 use super::update::Room;
 use crate::added_by::AddedBy;
 use crate::messages::stanza_ids::StanzaIds;
@@ -111,7 +110,7 @@ pub(super) struct Entries<'a> {
     pub states: &'a States,
     /// By the owner of the archive.
     pub deletions: HashMap<AccountId, Deletions>,
-    pub bookmarks: HashMap<BareJid, Bookmarked>,
+    pub bookmarks: &'a Bookmarks,
     pub ids: &'a StanzaIds,
     pub now: Timestamp,
 }

@@ -1,9 +1,7 @@
 //! Finds the private rooms that an account shares with somebody.
 
-use std::collections::HashSet;
-
 use eider_config::Config;
-use eider_storage::{AccountId, Error, MembershipFilter};
+use eider_storage::{Error, MembershipFilter};
 use futures_util::future::BoxFuture;
 
 use super::{Bookmarked, Conversations, ROOMS_MAX};
@@ -43,20 +41,21 @@ impl Conversations {
         other: &str,
     ) -> Result<Vec<SharedRoom>, Error> {
         let (storage, all) = (&*self.storage, MembershipFilter::All);
-        let theirs = storage.room_memberships(other, all, "", ROOMS_MAX).await?;
-        let theirs: HashSet<AccountId> = theirs.iter().map(|one| one.room.id).collect();
+        let mut theirs = storage.room_memberships(other, all, "", ROOMS_MAX).await?;
+        // A channel for everybody on a host does not make its members acquaintances.
+        theirs.retain(|one| !one.room.settings.includes_everybody());
+        let theirs = Vec::from_iter(theirs.into_iter().map(|one| one.jid));
         if theirs.is_empty() {
             return Ok(Vec::new());
         }
 
-        let mut shared = storage
-            .room_memberships(account.bare().as_str(), all, "", ROOMS_MAX)
+        let shared = storage
+            .conversation_memberships_in(account.bare().as_str(), &theirs)
             .await?;
-        shared.retain(|one| theirs.contains(&one.room.id));
-        let bookmarks = Bookmarked::read_all(storage, account.bare()).await?;
+        let bookmarks = Bookmarked::read_some(storage, account.bare(), &theirs).await?;
         let states = account.states();
         let rooms = self
-            .rooms(config, account, states, &bookmarks, shared)
+            .rooms(config, account, states, &bookmarks, &shared)
             .await?;
 
         let mut found = Vec::new();

@@ -98,19 +98,9 @@ pub(crate) static NO_STATES: States = States {
 };
 
 /// The entries of a stored list, with their addresses.
-fn entries(list: Option<&Element>) -> impl Iterator<Item = (String, &Element)> {
-    let all = list.into_iter().flat_map(Element::children);
-    all.filter_map(|entry| Some((entry.attr("jid")?.to_owned(), entry)))
-}
-
-async fn read_list(
-    storage: &dyn Storage,
-    id: AccountId,
-    namespace: &str,
-    name: &str,
-) -> Result<Option<Element>, Error> {
-    let stored = storage.private_get(id, namespace, name).await?;
-    Ok(stored.and_then(|xml| Element::parse_stored(xml).ok()))
+fn entries(list: &Element) -> impl Iterator<Item = (String, &Element)> {
+    list.children()
+        .filter_map(|entry| Some((entry.attr("jid")?.to_owned(), entry)))
 }
 
 impl States {
@@ -123,19 +113,46 @@ impl States {
     /// Fails if a query fails.
     pub fn read(storage: &dyn Storage, id: AccountId) -> BoxFuture<'_, Result<States, Error>> {
         Box::pin(async move {
-            let mut states = NO_STATES.clone();
-            let left = read_list(storage, id, room_list::NS, LEFT).await?;
-            let muted = read_list(storage, id, room_list::NS, MUTED).await?;
-            let flags = read_list(storage, id, ns::EIDER_CONVERSATIONS, FLAGS).await?;
-            states.left = room_list::parse(left.as_ref());
-            for (jid, entry) in entries(muted.as_ref()) {
+            let states = States::read_many(storage, &[id]).await?.remove(&id);
+            Ok(states.unwrap_or_else(|| NO_STATES.clone()))
+        })
+    }
+
+    /// Reads the choices of several accounts with one statement. Those that have made none may be missing.
+    pub(crate) async fn read_many(
+        storage: &dyn Storage,
+        accounts: &[AccountId],
+    ) -> Result<HashMap<AccountId, States>, Error> {
+        let mut all = HashMap::new();
+        if accounts.is_empty() {
+            return Ok(all);
+        }
+
+        let namespaces = [room_list::NS, ns::EIDER_CONVERSATIONS].map(str::to_owned);
+        for (id, xml) in storage.batch_private_xml(accounts, &namespaces).await? {
+            if let Ok(list) = Element::parse_stored(xml) {
+                all.entry(id)
+                    .or_insert_with(|| NO_STATES.clone())
+                    .add(&list);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Takes in an element of the private XML, if it is one of the three lists.
+    fn add(&mut self, list: &Element) {
+        if list.is(LEFT, room_list::NS) {
+            self.left = room_list::parse(Some(list));
+        } else if list.is(MUTED, room_list::NS) {
+            for (jid, entry) in entries(list) {
                 let end = entry
                     .attr("until")
                     .and_then(|end| datetime::parse(end).ok());
                 let mute = end.map_or(Mute::Always, |end| Mute::Until(Timestamp(end)));
-                states.muted.insert(jid, mute);
+                self.muted.insert(jid, mute);
             }
-            for (jid, entry) in entries(flags.as_ref()) {
+        } else if list.is(FLAGS, ns::EIDER_CONVERSATIONS) {
+            for (jid, entry) in entries(list) {
                 let id = |name| entry.attr(name).map(str::to_owned);
                 let flags = Flags {
                     deleted: id("deleted"),
@@ -144,10 +161,9 @@ impl States {
                     is_pinned: entry.attr("pinned").is_some(),
                     is_mentions_only: entry.attr("mentions-only").and_then(boolean::parse),
                 };
-                states.flags.insert(jid, flags);
+                self.flags.insert(jid, flags);
             }
-            Ok(states)
-        })
+        }
     }
 
     /// The stored form of the lists.
@@ -269,6 +285,9 @@ impl States {
     }
 }
 
+/// An account's bookmarks, by room.
+pub(crate) type Bookmarks = HashMap<BareJid, Bookmarked>;
+
 /// The parts of a bookmark that affect a conversation.
 #[derive(Debug)]
 pub struct Bookmarked {
@@ -289,6 +308,31 @@ impl Bookmarked {
     ) -> Result<HashMap<BareJid, Bookmarked>, Error> {
         let items = storage.pubsub_items(account.as_str(), ns::BOOKMARKS, BOOKMARKS_MAX);
         Ok(items.await?.iter().filter_map(Bookmarked::parse).collect())
+    }
+
+    /// Reads an account's bookmarks for these rooms.
+    pub(super) async fn read_some(
+        storage: &dyn Storage,
+        account: &BareJid,
+        rooms: &[String],
+    ) -> Result<Bookmarks, Error> {
+        let items = storage.pubsub_items_by_id(account.as_str(), ns::BOOKMARKS, rooms);
+        Ok(items.await?.iter().filter_map(Bookmarked::parse).collect())
+    }
+
+    /// Reads the bookmarks of several accounts with one statement, by bare JID.
+    pub(crate) async fn read_many(
+        storage: &dyn Storage,
+        accounts: &[String],
+    ) -> Result<HashMap<String, Bookmarks>, Error> {
+        let mut all = HashMap::<String, Bookmarks>::new();
+        let items = storage.batch_pubsub_items(accounts, ns::BOOKMARKS, BOOKMARKS_MAX);
+        for (account, item) in items.await? {
+            all.entry(account)
+                .or_default()
+                .extend(Bookmarked::parse(&item));
+        }
+        Ok(all)
     }
 
     fn parse(item: &PubsubItem) -> Option<(BareJid, Bookmarked)> {

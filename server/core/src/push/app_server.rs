@@ -202,7 +202,7 @@ impl Push {
         let tests = devices.iter().map(|device| async move {
             let mut summary = summary.clone();
             if self.has_badge(known, device) {
-                summary.message.badge = self.badge(known).await;
+                summary.message.badge = self.count_alone(known).await;
             }
             DeviceTestResult {
                 resource: device.resource.clone(),

@@ -10,7 +10,6 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::Enable;
-use futures_util::future::BoxFuture;
 
 use super::direct::Target;
 use super::omitted_rooms::Omitted;
@@ -116,24 +115,33 @@ pub(super) fn device_id(settings: &Enable, direct: Option<&Target>) -> i64 {
 }
 
 impl Devices {
-    /// Reads an account's registrations and its bookmarks.
-    ///
-    /// # Errors
-    /// Fails if a query fails.
-    pub fn load<'a>(
-        storage: &'a dyn Storage,
-        id: AccountId,
-        account: &'a BareJid,
-    ) -> BoxFuture<'a, Result<Devices, Error>> {
-        Box::pin(async move {
-            let registrations = storage.push_registrations(id).await?;
+    /// Reads the registrations and the bookmarks of several accounts, with one statement for each kind.
+    pub(crate) async fn load(
+        storage: &dyn Storage,
+        accounts: &[(AccountId, &BareJid)],
+    ) -> Result<HashMap<AccountId, Devices>, Error> {
+        let mut loaded = HashMap::new();
+        if accounts.is_empty() {
+            return Ok(loaded);
+        }
+
+        let ids = Vec::from_iter(accounts.iter().map(|(id, _)| *id));
+        let mut registrations = HashMap::<AccountId, Vec<PushRegistration>>::new();
+        for (id, stored) in storage.batch_push_registrations(&ids).await? {
+            registrations.entry(id).or_default().push(stored);
+        }
+        let jids = Vec::from_iter(accounts.iter().map(|(_, account)| account.to_string()));
+        let mut bookmarks = Bookmarked::read_many(storage, &jids).await?;
+
+        for (id, account) in accounts {
             let mut all = Vec::new();
-            for stored in registrations {
+            for stored in registrations.remove(id).unwrap_or_default() {
                 all.extend(device(account.domain(), stored));
             }
-            let rooms = Bookmarked::read_all(storage, account).await?;
-            Ok(Devices { all, rooms })
-        })
+            let rooms = bookmarks.remove(account.as_str()).unwrap_or_default();
+            loaded.insert(*id, Devices { all, rooms });
+        }
+        Ok(loaded)
     }
 
     /// Whether a device has omitted this room while it was not in it (`absent`). Such a room is muted only until the user joins

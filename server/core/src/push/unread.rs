@@ -29,11 +29,13 @@ use crate::account::reach::PrivacyList;
 use crate::conversations::{self, Conversation, is_local_room, is_message};
 
 /// After this time, a notification is sent without what is still being read from the database.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// The same for the wait before the read of a conversation list begins.
 const READ_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The longest that an alert waits for its badge. It is not zero, because browsers and offline phones get no separate badge.
 const BADGE_TIMEOUT: Duration = Duration::from_millis(200);
+/// The same for a group's message, whose members are counted together. It is longer, so that each phone gets one notification.
+const GROUP_BADGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Push {
     /// Returns a badge event for a room's message that does not notify this user, but still raises the unread count. `None` if no
@@ -136,22 +138,35 @@ impl Push {
         tally.filter(|_| self.sees_events(account))
     }
 
-    fn cached_total(&self, account: &CachedAccount) -> Option<u32> {
+    /// The tally for the counts of a list that is about to be read, if this member may keep them.
+    pub(super) fn tally_to_fill(&self, account: &CachedAccount) -> Option<Arc<Mutex<Tally>>> {
+        self.sees_events(account)
+            .then(|| self.tallies.of(account.id))
+    }
+
+    pub(super) fn cached_total(&self, account: &CachedAccount) -> Option<u32> {
         self.tally(account)
             .and_then(|tally| tally.lock().total(account))
     }
 
     /// The total of an account's conversation list, unless it cannot be read.
-    pub(super) async fn badge(&self, account: &Arc<CachedAccount>) -> Option<u32> {
+    async fn badge(self: &Arc<Self>, account: &Arc<CachedAccount>) -> Option<u32> {
         if let Some(total) = self.cached_total(account) {
             return Some(total);
         }
+        if let Some(total) = self.count_in_batch(account).await {
+            return Some(total);
+        }
+        self.count_alone(account).await
+    }
 
+    /// Reads the total from the list of one account.
+    pub(super) async fn count_alone(&self, account: &Arc<CachedAccount>) -> Option<u32> {
         let list = self.read_list(account, &self.silent_lists).await?;
         Some(conversations::total(&list))
     }
 
-    /// Like [`Push::badge`], but gives up instead of delaying an alert.
+    /// Like [`Push::badge`], but gives up instead of delaying an alert, and does not wait behind a large group.
     async fn badge_for_alert(self: &Arc<Self>, account: &Arc<CachedAccount>) -> Option<u32> {
         if let Some(total) = self.cached_total(account) {
             return Some(total);
@@ -163,7 +178,7 @@ impl Push {
         // The task outlives the timeout, so that the next notification finds the total in the tally.
         let counting = tasks::spawn(async move {
             let _permit = permit;
-            this.badge(&account).await
+            this.count_alone(&account).await
         });
         timeout(BADGE_TIMEOUT, counting).await.ok()?.ok()?
     }
@@ -200,9 +215,7 @@ impl Push {
     ) -> Option<Vec<Conversation>> {
         let _permit = timeout(READ_WAIT_MAX, permits.acquire()).await.ok()?;
         let reading = async {
-            let tally = self
-                .sees_events(account)
-                .then(|| self.tallies.of(account.id));
+            let tally = self.tally_to_fill(account);
             let began = Instant::now();
             let config = self.config.borrow().clone();
             let conversations = self.conversations.get()?;
@@ -275,6 +288,10 @@ impl Push {
         }
         if !needs_list {
             badge = match summary.silent {
+                None if summary.is_group => timeout(GROUP_BADGE_TIMEOUT, self.badge(account))
+                    .await
+                    .ok()
+                    .flatten(),
                 None => self.badge_for_alert(account).await,
                 Some(_) => self.badge(account).await,
             };

@@ -7,14 +7,21 @@
 //! owner's range of positions in them, for each peer and, under the empty peer, in total. Older rows can also have left this
 //! database: those up to the owner's `moved_up_to` (in `archive_placement`) are in an archive database.
 
+use std::collections::HashSet;
+
 use async_trait::async_trait;
-use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
+use sqlx::{AssertSqlSafe, Row as _};
 
 use super::archive_query::{SIZE, STANZA, archived_row};
-use super::{Postgres, get, scalar};
+use super::pool::Statement;
+use super::pubsub::item_at;
+use super::rooms::{membership, memberships_sql};
+use super::{Postgres, get};
+use crate::rooms::MEMBERSHIP_PAGE;
 use crate::{
-    AccountId, Archive as _, ArchiveHead, ArchivePage, Conversations, Error, Position, Window,
+    AccountId, Archive as _, ArchiveHead, ArchivePage, Conversations, Error, KnownItem, Position,
+    PubsubItem, RoomMembership, StampedMemberships, Window,
 };
 
 /// A window with a larger stanza is read by its own query, which limits the total size.
@@ -88,12 +95,15 @@ impl Postgres {
 impl Conversations for Postgres {
     /// Reads three values for each owner: the newest position, the *floor* above which no row has been deleted, and the position
     /// that the next imported row will get (0 if nothing was imported).
-    async fn conversation_heads(&self, owners: &[AccountId]) -> Result<Vec<ArchiveHead>, Error> {
+    async fn conversation_heads(&self, known: &[ArchiveHead]) -> Result<Vec<ArchiveHead>, Error> {
         let sql = format!(
-            "SELECT o.owner, {LAST_POSITION}, o.pos_floor, coalesce((SELECT next_pos FROM imported_owner WHERE owner = o.owner), 0)
-             FROM archive_owner o WHERE o.owner = ANY($1)"
+            "SELECT h.* FROM unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[]) k (owner, last, floor, next_imported),
+             LATERAL (SELECT o.owner, {LAST_POSITION} AS last, o.pos_floor,
+                      coalesce((SELECT next_pos FROM imported_owner WHERE owner = o.owner), 0) AS next_pos
+                      FROM archive_owner o WHERE o.owner = k.owner LIMIT 1) h
+             WHERE (h.last, h.pos_floor, h.next_pos) <> (k.last, k.floor, k.next_imported)"
         );
-        let owners: Vec<i64> = owners.iter().map(|owner| owner.0).collect();
+        let column = |value: fn(&ArchiveHead) -> i64| known.iter().map(value).collect::<Vec<_>>();
         let head = |row: &PgRow| {
             Ok(ArchiveHead {
                 owner: AccountId(get(row, 0)?),
@@ -103,7 +113,11 @@ impl Conversations for Postgres {
             })
         };
         let mut pooled = self.archive.acquire().await?;
-        let statement = sqlx::query(AssertSqlSafe(sql)).bind(owners);
+        let statement = sqlx::query(AssertSqlSafe(sql))
+            .bind(column(|head| head.owner.0))
+            .bind(column(|head| head.last.0))
+            .bind(column(|head| head.floor.0))
+            .bind(column(|head| head.next_imported.0));
         let rows = pooled.all(statement).await?;
         rows.iter().map(head).collect()
     }
@@ -125,16 +139,104 @@ impl Conversations for Postgres {
         Ok(pages)
     }
 
-    async fn conversation_cache(&self, account: AccountId) -> Result<Option<Vec<u8>>, Error> {
-        let sql = "SELECT list FROM conversation_cache WHERE account = $1";
-        scalar(self.optional(sqlx::query(sql).bind(account.0)).await?)
+    async fn conversation_memberships(
+        &self,
+        jid: &str,
+        known: &StampedMemberships,
+        limit: u32,
+    ) -> Result<StampedMemberships, Error> {
+        // The result has a row for each membership that is new, has changed or has ended. An ended one has no `stamp`.
+        let sql = format!(
+            "SELECT m.*, k.room AS known_room FROM (SELECT p.*, hash_record_extended(p, 0) AS stamp FROM ({}) p) m
+             FULL JOIN unnest($5::bigint[], $6::bigint[]) k (room, stamp) ON k.room = m.id
+             WHERE m.stamp IS DISTINCT FROM k.stamp",
+            memberships_sql(MEMBERSHIP_PAGE).0
+        );
+        let rooms: Vec<i64> = known.items.iter().map(|one| one.room.id.0).collect();
+        let statement = first_page(sqlx::query(AssertSqlSafe(sql)).bind(jid), limit);
+        let rows = self.all(statement.bind(rooms).bind(&known.stamps)).await?;
+
+        let mut current = StampedMemberships::default();
+        let mut outdated = HashSet::new();
+        for row in &rows {
+            outdated.extend(get::<Option<i64>>(row, row.len() - 1)?);
+            if let Some(stamp) = get(row, row.len() - 2)? {
+                current.items.push(membership(row)?);
+                current.stamps.push(stamp);
+            }
+        }
+        for (item, stamp) in known.items.iter().zip(&known.stamps) {
+            if !outdated.contains(&item.room.id.0) {
+                current.items.push(item.clone());
+                current.stamps.push(*stamp);
+            }
+        }
+        Ok(current)
     }
 
-    async fn conversation_cache_put(&self, account: AccountId, list: &[u8]) -> Result<(), Error> {
-        // Selecting from `account` makes this do nothing if the account has been removed.
-        let sql = "INSERT INTO conversation_cache (account, list) SELECT id, $2 FROM account WHERE id = $1
-                   ON CONFLICT (account) DO UPDATE SET list = $2";
-        let statement = sqlx::query(sql).bind(account.0).bind(list);
+    async fn conversation_memberships_in(
+        &self,
+        jid: &str,
+        rooms: &[String],
+    ) -> Result<Vec<RoomMembership>, Error> {
+        let selection = format!(
+            "a.room = (SELECT id FROM room WHERE name = split_part(wanted, '@', 1) AND service = split_part(wanted, '@', 2))
+             AND {MEMBERSHIP_PAGE}"
+        );
+        let sql = format!(
+            "SELECT m.* FROM unnest($5::text[]) wanted, LATERAL ({}) m",
+            memberships_sql(&selection).0
+        );
+        let statement = first_page(sqlx::query(AssertSqlSafe(sql)).bind(jid), 1);
+        let rows = self.all(statement.bind(rooms)).await?;
+        rows.iter().map(membership).collect()
+    }
+
+    async fn conversation_memberships_of(
+        &self,
+        jids: &[String],
+        limit: u32,
+    ) -> Result<Vec<RoomMembership>, Error> {
+        let of_one = memberships_sql(MEMBERSHIP_PAGE).0.replace("$1", "wanted");
+        let sql = format!("SELECT m.* FROM unnest($1::text[]) wanted, LATERAL ({of_one}) m");
+        let statement = first_page(sqlx::query(AssertSqlSafe(sql)).bind(jids), limit);
+        let rows = self.archive.acquire().await?.all(statement).await?;
+        rows.iter().map(membership).collect()
+    }
+
+    async fn conversation_items(
+        &self,
+        node: &str,
+        known: &[KnownItem],
+    ) -> Result<Vec<(String, PubsubItem)>, Error> {
+        let sql = "SELECT k.service, i.id, i.publisher, i.payload, i.at
+                   FROM unnest($2::text[], $3::text[], $4::bigint[]) k (service, id, at)
+                   JOIN pubsub_node n ON n.service = k.service AND n.node = $1
+                   JOIN pubsub_item i ON i.node = n.id AND i.id = k.id WHERE i.at IS DISTINCT FROM k.at";
+        let services: Vec<&str> = known.iter().map(|one| one.service.as_str()).collect();
+        let ids: Vec<&str> = known.iter().map(|one| one.id.as_str()).collect();
+        let times: Vec<Option<i64>> = known.iter().map(|one| one.at.map(|at| at.0)).collect();
+        let statement = sqlx::query(sql).bind(node).bind(services).bind(ids);
+        let rows = self.all(statement.bind(times)).await?;
+        rows.iter()
+            .map(|row| Ok((get(row, 0)?, item_at(row, 1)?)))
+            .collect()
+    }
+
+    async fn conversation_caches_put(&self, lists: Vec<(AccountId, Vec<u8>)>) -> Result<(), Error> {
+        // The join skips removed accounts. The order keeps two such statements from deadlocking.
+        let sql = "INSERT INTO conversation_cache (account, list)
+                   SELECT a.id, given.list FROM unnest($1::bigint[], $2::bytea[]) given (account, list)
+                   JOIN account a ON a.id = given.account ORDER BY a.id
+                   ON CONFLICT (account) DO UPDATE SET list = excluded.list";
+        let (accounts, lists): (Vec<i64>, Vec<Vec<u8>>) =
+            lists.into_iter().map(|(id, list)| (id.0, list)).unzip();
+        let statement = sqlx::query(sql).bind(accounts).bind(lists);
         self.write(statement).await.map(drop)
     }
+}
+
+/// Binds `$2` to `$4` of [`MEMBERSHIP_PAGE`], for the first page of all memberships.
+fn first_page(statement: Statement<'_>, limit: u32) -> Statement<'_> {
+    statement.bind(false).bind("").bind(i64::from(limit))
 }

@@ -34,7 +34,7 @@ use crate::{
 
 /// The numbers of columns that [`affiliation`] and [`occupant`] read.
 const AFFILIATION_COLUMNS: usize = 8;
-const OCCUPANT_COLUMNS: usize = 6;
+const OCCUPANT_COLUMNS: usize = 8;
 
 // The query for the rooms that meet a condition, with the columns that `record` reads.
 macro_rules! room {
@@ -76,7 +76,7 @@ fn affiliation(row: &PgRow, first: usize) -> Result<RoomAffiliation, Error> {
     })
 }
 
-fn memberships_sql(selection: &str) -> AssertSqlSafe<String> {
+pub(super) fn memberships_sql(selection: &str) -> AssertSqlSafe<String> {
     // `LAST_POSITION` is 0 for an archive without rows. As NULL, it makes the query use the room's `floor` instead.
     let newest = format!("nullif({LAST_POSITION}, 0)");
     AssertSqlSafe(memberships(&newest, selection))
@@ -84,7 +84,7 @@ fn memberships_sql(selection: &str) -> AssertSqlSafe<String> {
 
 /// Reads a row of the query `memberships`: a room, the account's affiliation, the room's address, and three positions. `last` is
 /// the newest one in the room's archive, and `floor` the newest one that retention has deleted.
-fn membership(row: &PgRow) -> Result<RoomMembership, Error> {
+pub(super) fn membership(row: &PgRow) -> Result<RoomMembership, Error> {
     Ok(RoomMembership {
         room: record(row)?,
         entry: affiliation(row, 7)?,
@@ -104,6 +104,8 @@ fn occupant(row: &PgRow, first: usize) -> Result<RoomOccupant, Error> {
         presence: presence.into(),
         sent_up_to: Position(get(row, first + 4)?),
         knows_occupants: flag(row, first + 5)?,
+        arrival: get(row, first + 6)?,
+        known_below: get(row, first + 7)?,
     })
 }
 
@@ -117,7 +119,7 @@ fn load_query() -> String {
              FROM archive_owner o WHERE o.owner = found.id), 0) FROM found) r
          FULL JOIN (SELECT jid, affiliation, nick, reason, hats, since, nodes, subscribed_after
              FROM room_affiliation WHERE room = (SELECT id FROM found)) a ON false
-         FULL JOIN (SELECT jid, nick, role, presence, heard, live
+         FULL JOIN (SELECT jid, nick, role, presence, heard, live, arrival, known_below
              FROM room_occupant WHERE room = (SELECT id FROM found)) c ON false
          ORDER BY r.id, a.jid, c.jid"
     )
@@ -366,6 +368,21 @@ impl Rooms for Postgres {
         let reserved = self.optional(statement).await?;
         let reserved = reserved.as_ref().map(gone).transpose()?;
         Ok(reserved.map(|gone| (RoomFound::Gone(gone), Position(0))))
+    }
+
+    async fn room_last_positions(
+        &self,
+        service: &str,
+        names: &[String],
+    ) -> Result<Vec<(String, Position)>, Error> {
+        let sql = format!(
+            "SELECT r.name, coalesce(nullif({LAST_POSITION}, 0), o.pos_floor)
+             FROM room r JOIN archive_owner o ON o.owner = r.id WHERE r.service = $1 AND r.name = ANY($2)"
+        );
+        let statement = sqlx::query(AssertSqlSafe(sql)).bind(service).bind(names);
+        let rows = self.all(statement).await?;
+        let read = |row| Ok((get(row, 0)?, Position(get(row, 1)?)));
+        rows.iter().map(read).collect()
     }
 
     async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error> {

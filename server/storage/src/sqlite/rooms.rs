@@ -16,6 +16,7 @@ use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, blob, execute, hooks, optional};
 use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
+use crate::sql::{Sql as _, statement};
 use crate::tables::check_key;
 use crate::{
     AccountId, Archive as _, Cause, Error, HookEvent, MembershipFilter, Position, RoomAffiliation,
@@ -54,7 +55,7 @@ fn affiliation(row: &Row<'_>, first: usize) -> rusqlite::Result<RoomAffiliation>
     })
 }
 
-fn memberships_sql(selection: &str) -> String {
+pub(super) fn memberships_sql(selection: &str) -> String {
     memberships(
         "(SELECT max(pos) FROM archive WHERE owner = r.id)",
         selection,
@@ -63,7 +64,7 @@ fn memberships_sql(selection: &str) -> String {
 
 /// Reads a row of the `memberships` statement: the room, the affiliation, the room's address, the newest position of its archive,
 /// the newest position that retention has deleted, and `delivered`.
-fn membership(row: &Row<'_>) -> rusqlite::Result<RoomMembership> {
+pub(super) fn membership(row: &Row<'_>) -> rusqlite::Result<RoomMembership> {
     Ok(RoomMembership {
         room: record(row)?,
         entry: affiliation(row, 7)?,
@@ -80,8 +81,8 @@ fn write_occupants(
     occupants: &[RoomOccupant],
 ) -> Result<(), Error> {
     // Selecting the id from `room` inserts nothing if the room has been destroyed meanwhile.
-    let sql = "INSERT OR REPLACE INTO room_occupant (room, jid, nick, role, presence, heard, live)
-               SELECT id, ?2, ?3, ?4, ?5, ?6, ?7 FROM room WHERE id = ?1";
+    let sql = "INSERT OR REPLACE INTO room_occupant (room, jid, nick, role, presence, heard, live, arrival, known_below)
+               SELECT id, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9 FROM room WHERE id = ?1";
     for new in occupants {
         let values = params![
             room.0,
@@ -90,7 +91,9 @@ fn write_occupants(
             new.role,
             &new.presence[..],
             new.sent_up_to.0,
-            new.knows_occupants
+            new.knows_occupants,
+            new.arrival,
+            new.known_below
         ];
         execute(connection, sql, values)?;
     }
@@ -105,6 +108,8 @@ fn occupant(row: &Row<'_>) -> rusqlite::Result<RoomOccupant> {
         presence: blob(row, 3)?.into(),
         sent_up_to: Position(row.get(4)?),
         knows_occupants: row.get(5)?,
+        arrival: row.get(6)?,
+        known_below: row.get(7)?,
     })
 }
 
@@ -137,7 +142,8 @@ fn find(
                FROM room_affiliation WHERE room = ?1 ORDER BY jid";
     let affiliations = all(connection, sql, [room.id.0], |row| affiliation(row, 0))?;
     // `heard` and `live` are the fields `sent_up_to` and `knows_occupants`.
-    let sql = "SELECT jid, nick, role, presence, heard, live FROM room_occupant WHERE room = ?1 ORDER BY jid";
+    let sql = "SELECT jid, nick, role, presence, heard, live, arrival, known_below
+               FROM room_occupant WHERE room = ?1 ORDER BY jid";
     let occupants = all(connection, sql, [room.id.0], occupant)?;
     Ok(Some(RoomFound::Room(room, affiliations, occupants)))
 }
@@ -285,6 +291,18 @@ impl Rooms for Sqlite {
             Some(RoomFound::Gone(_)) | None => Position(0),
         };
         Ok(found.map(|found| (found, last)))
+    }
+
+    async fn room_last_positions(
+        &self,
+        service: &str,
+        names: &[String],
+    ) -> Result<Vec<(String, Position)>, Error> {
+        let sql = "SELECT r.name, coalesce((SELECT max(pos) FROM archive WHERE owner = r.id), o.pos_floor)
+                   FROM room r JOIN archive_owner o ON o.owner = r.id
+                   WHERE r.service = $1 AND r.name IN (SELECT value FROM json_each($2))";
+        let rows = self.select(statement!(sql, service, names)).await?;
+        rows.all(|row| Ok((row.get(0)?, Position(row.get(1)?))))
     }
 
     async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error> {

@@ -2,6 +2,8 @@
 //! as a displayed marker (XEP-0490), and a room's pin and notifications in its bookmark (XEP-0469, XEP-0492), so that standard
 //! clients see these changes.
 
+use std::collections::HashSet;
+
 use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::{Change, Conversation, Target};
 use eider_core::messages::deletion::delete_chat;
@@ -97,7 +99,7 @@ impl Inbox {
         }
     }
 
-    /// Finds a conversation in the account's list, even if the user has deleted it. Computing the list reads archives, so it
+    /// Finds a conversation in the account's list, even if the user has deleted it. Computing its entry reads archives, so it
     /// counts towards the account's limit on concurrent archive queries. A room without an archive is not found, because no
     /// message would end its marks. The result is `None` for a deleted chat that has no messages left.
     async fn find(
@@ -110,12 +112,11 @@ impl Inbox {
             .archives
             .turn(&request.config, account.id, request.to.as_str());
         let _turn = turn.await?;
-        let service = &self.conversations;
-        let listing = if groups::is_requested(&request.payload) {
-            service.list_with_groups(&request.config, account, account.states())
-        } else {
-            service.list_with_deleted(&request.config, account, account.states())
-        };
+        let addresses = HashSet::from([chat.as_str().to_owned()]);
+        let has_all_groups = groups::is_requested(&request.payload);
+        let listing =
+            self.conversations
+                .select(&request.config, account, &addresses, has_all_groups);
         let listed = listing.await.map_err(|error| storage_error(&error))?;
         let found = listed
             .items

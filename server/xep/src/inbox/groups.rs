@@ -1,6 +1,8 @@
 //! The list with all groups, which a client requests with the attribute `groups='all'`. Each room of the account then has an
 //! entry that says how the account takes part, even if it has no message. XEP-0430 has no such entries.
 
+use std::collections::HashSet;
+
 use eider_core::account::cache::CachedAccount;
 use eider_core::added_by::AddedBy;
 use eider_core::conversations::{Conversation, Group, Listed};
@@ -71,16 +73,22 @@ pub(super) fn with_sender(
 }
 
 impl Inbox {
-    /// Computes the list that a client shows. With all groups, the session gets reports about their changes from now on.
+    /// Computes the list that a client shows, or `only` some entries. With all groups, the session gets reports about their changes
+    /// from now on.
     pub(super) async fn list(
         &self,
         request: &Request,
         account: &CachedAccount,
+        only: Option<&HashSet<String>>,
         has_all_groups: bool,
     ) -> Result<Listed<Conversation>, StanzaError> {
         let service = &self.conversations;
-        let listing = if has_all_groups {
+        if has_all_groups {
             request.own_session()?.set_follows_groups();
+        }
+        let listing = if let Some(addresses) = only {
+            service.select(&request.config, account, addresses, has_all_groups)
+        } else if has_all_groups {
             service.list_with_groups(&request.config, account, account.states())
         } else {
             service.list(&request.config, account, account.states())

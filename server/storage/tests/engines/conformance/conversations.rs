@@ -1,6 +1,6 @@
 //! Account isolation of the calls for conversation lists.
 
-use eider_storage::{Cause, Direction, NewMessage, Window};
+use eider_storage::{ArchiveHead, Cause, Direction, NewMessage, Window};
 
 use super::*;
 
@@ -9,7 +9,7 @@ pub async fn as_stranger(
     s: &Arc<dyn Storage>,
     owner: AccountId,
     stranger: AccountId,
-) -> [(&'static str, bool); 9] {
+) -> [(&'static str, bool); 11] {
     let window = |owner| Window {
         owner,
         peer: None,
@@ -22,11 +22,28 @@ pub async fn as_stranger(
         .await
         .unwrap();
     assert!(pages[1].rows.len() == 2 && !pages[1].complete, "{pages:?}");
-    let heads = s.conversation_heads(&[stranger]).await.unwrap();
+    let unknown = |owner| ArchiveHead {
+        owner,
+        last: Position(-1),
+        floor: Position(0),
+        next_imported: Position(0),
+    };
+    let heads = s.conversation_heads(&[unknown(stranger)]).await.unwrap();
+    assert_eq!(s.conversation_heads(&heads).await.unwrap(), []);
     s.conversation_cache_put(owner, b"own").await.unwrap();
     let cached = s.conversation_cache(stranger).await.unwrap();
     s.conversation_cache_put(stranger, b"other").await.unwrap();
     let kept = s.conversation_cache(owner).await.unwrap();
+    let lists = vec![
+        (stranger, b"long list".to_vec()),
+        (AccountId(-1), Vec::new()),
+    ];
+    s.conversation_caches_put(lists).await.unwrap();
+    let short = s.conversation_caches(&[owner], 3).await.unwrap();
+    let long = s
+        .conversation_caches(&[stranger, AccountId(-1)], 3)
+        .await
+        .unwrap();
 
     let message = |text: &'static str| NewMessage {
         bytes: text.into(),
@@ -60,8 +77,10 @@ pub async fn as_stranger(
         ("conversation_rows", pages[0].rows.is_empty()),
         (
             "conversation_heads",
-            heads.iter().all(|head| head.last == Position(0)),
+            heads.len() == 1 && heads[0].last == Position(0),
         ),
+        ("conversation_caches", long == [(stranger, None)]),
+        ("conversation_caches_put", short == [(owner, kept.clone())]),
         ("conversation_cache", cached.is_none()),
         ("conversation_cache_put", kept == Some(b"own".to_vec())),
     ]
