@@ -15,8 +15,10 @@ use eider_xep::archive::Senders;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
 use eider_xmpp::payload::muc::admin::{self, Entry as ListEntry, List};
 use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::payload::rsm;
 
 use crate::affiliation::Entry;
 use crate::change::{Change, NO_LONGER_MEMBER, NewRole, RankChanges, Update};
@@ -24,9 +26,31 @@ use crate::role::Rank;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{affiliation, nick, refuse, role};
 
+/// The most entries on one page of a list.
+const PAGE_ENTRIES: usize = 1_000;
+
+/// The reply with a whole list, or with a page of it if the query asks for one (XEP-0059). `id` returns an entry's id for paging.
+fn list_reply<'a>(
+    query: &Element,
+    entries: impl Iterator<Item = ListEntry<'a>>,
+    id: fn(&ListEntry<'a>) -> Option<&'a str>,
+) -> Result<Element, StanzaError> {
+    let Some(set) = query.child("set", ns::RSM) else {
+        return Ok(admin::answer(entries));
+    };
+    let request = rsm::Request::parse(set)
+        .map_err(|error| refuse(StanzaCondition::BadRequest).text(error.to_string()))?;
+
+    let mut all: Vec<_> = entries.collect();
+    all.sort_by_key(id);
+    let (range, set) =
+        request.page_of_sorted(&all, PAGE_ENTRIES, |entry| id(entry).unwrap_or_default());
+    Ok(admin::answer(all[range].iter().copied()).with_child(set.to_element()))
+}
+
 fn malformed(error: admin::Error) -> StanzaError {
     let condition = match error {
-        admin::Error::Malformed => StanzaCondition::BadRequest,
+        admin::Error::Malformed | admin::Error::TooMany => StanzaCondition::BadRequest,
         admin::Error::Jid => StanzaCondition::JidMalformed,
     };
     refuse(condition).text(error.to_string())
@@ -64,14 +88,14 @@ impl Room {
                 }
                 let all = self.occupants.iter().map(|(_, occupant)| occupant);
                 let shown = all.filter(|occupant| occupant.role == role);
-                let answer = admin::answer(shown.map(|occupant| ListEntry {
+                let entries = shown.map(|occupant| ListEntry {
                     jid: Some(occupant.newest().handle.full.as_str()),
                     affiliation: occupant.affiliation,
                     role: Some(role),
                     nick: Some(occupant.nick()),
                     reason: None,
-                }));
-                out.result(input, Some(answer));
+                });
+                out.result(input, Some(list_reply(query, entries, |entry| entry.nick)?));
             }
             List::Affiliation(affiliation) => {
                 if !self.may_see(requester, affiliation) {
@@ -81,14 +105,14 @@ impl Room {
                 // only to a requester who may see the real sender of every archived message.
                 let shows_nicks = self.visible_senders(input) == Senders::All;
                 let shown = self.listed(affiliation);
-                let answer = admin::answer(shown.map(|(jid, entry)| ListEntry {
+                let entries = shown.map(|(jid, entry)| ListEntry {
                     jid: Some(jid),
                     affiliation,
                     role: (entry.is_muted && shows_nicks).then_some(Role::Visitor),
                     nick: entry.nick.as_deref().filter(|_| shows_nicks),
                     reason: entry.reason.as_deref(),
-                }));
-                out.result(input, Some(answer));
+                });
+                out.result(input, Some(list_reply(query, entries, |entry| entry.jid)?));
             }
         }
         Ok(())

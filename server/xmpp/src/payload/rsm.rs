@@ -79,10 +79,40 @@ impl Request {
         limit: usize,
         id: impl Fn(&'a T) -> &'a str,
     ) -> Option<Cut<'a>> {
+        let find = |wanted: &str| {
+            let at = items.iter().position(|item| id(item) == wanted)?;
+            Some(at..at + 1)
+        };
+        self.cut(items, limit, &id, find)
+    }
+
+    /// Like [`Request::page_of`], for `items` that are sorted by their ids. An id that is no longer in the list still marks a
+    /// place in it, so that a reader can continue while the list changes.
+    pub fn page_of_sorted<'a, T>(
+        &self,
+        items: &'a [T],
+        limit: usize,
+        id: impl Fn(&'a T) -> &'a str,
+    ) -> Cut<'a> {
+        let find = |wanted: &str| {
+            let start = items.iter().take_while(|item| id(item) < wanted).count();
+            let is_present = items.get(start).is_some_and(|item| id(item) == wanted);
+            Some(start..start + usize::from(is_present))
+        };
+        self.cut(items, limit, &id, find).unwrap_or_default()
+    }
+
+    /// `find` returns the range that the item with an id takes in the list.
+    fn cut<'a, T>(
+        &self,
+        items: &'a [T],
+        limit: usize,
+        id: &impl Fn(&'a T) -> &'a str,
+        find: impl Fn(&str) -> Option<Range<usize>>,
+    ) -> Option<Cut<'a>> {
         let max = self.max.map_or(limit, |max| limit.min(max as usize));
-        let find = |wanted: &str| items.iter().position(|item| id(item) == wanted);
         let end = match &self.until {
-            Some(until) => find(until)?,
+            Some(until) => find(until)?.start,
             None => items.len(),
         };
         let page_from = |start: usize| {
@@ -91,10 +121,10 @@ impl Request {
         };
         let range = match &self.position {
             Position::First => page_from(0),
-            Position::After(after) => page_from(find(after)? + 1),
+            Position::After(after) => page_from(find(after)?.end),
             Position::Index(index) => page_from(*index as usize),
             Position::Before(before) => {
-                let end = find(before)?;
+                let end = find(before)?.start;
                 end.saturating_sub(max)..end
             }
             Position::Last => end.saturating_sub(max)..end,

@@ -52,6 +52,11 @@ pub enum Error {
     /// The address is not a valid JID: `jid-malformed`.
     #[error("this change needs a valid JID")]
     Jid,
+    /// More changes than one request may have: `bad-request`.
+    #[error(
+        "a request can change at most {ITEMS_MAX} roles or affiliations; send several requests"
+    )]
+    TooMany,
 }
 
 fn role(item: &Element) -> Result<Option<Role>, Error> {
@@ -89,8 +94,11 @@ pub fn list(query: &Element) -> Result<List, Error> {
 /// Returns an [`Error`] if there are no items or too many, or an item is not a valid change of a role or an affiliation.
 pub fn changes(query: &Element) -> Result<Vec<Change>, Error> {
     let changes: Vec<Change> = items(query).map(change).collect::<Result<_, _>>()?;
-    if changes.is_empty() || changes.len() > ITEMS_MAX {
+    if changes.is_empty() {
         return Err(Error::Malformed);
+    }
+    if changes.len() > ITEMS_MAX {
+        return Err(Error::TooMany);
     }
     Ok(changes)
 }
@@ -186,7 +194,7 @@ mod tests {
         }
         assert_eq!(read("<item affiliation='member'/>"), Err(Error::Jid));
         let many = "<item nick='a' role='none'/>".repeat(ITEMS_MAX + 1);
-        assert_eq!(read(&many), Err(Error::Malformed));
+        assert_eq!(read(&many), Err(Error::TooMany));
     }
 
     #[test]
