@@ -3,8 +3,8 @@
 use clap::{Args, Subcommand};
 use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::rooms::{
-    AffiliationInfo, MuteInfo, OccupantInfo, RoomAffiliations, RoomCreate, RoomDestroy, RoomInfo,
-    RoomList, RoomMute, RoomOccupants, RoomSet, RoomShow, RoomUnmute,
+    AffiliationInfo, MuteInfo, OccupantInfo, RoomAffiliate, RoomAffiliations, RoomCreate,
+    RoomDestroy, RoomInfo, RoomList, RoomMute, RoomOccupants, RoomSet, RoomShow, RoomUnmute,
 };
 use eider_admin::protocol::{Failure, FailureKind};
 
@@ -38,7 +38,7 @@ pub enum Room {
         /// The room, for example team@conference.example.org
         room: String,
     },
-    /// List a room's owners, admins, members and banned users; `eider room set` changes them
+    /// List a room's owners, admins, members and banned users; `eider room affiliate` changes them
     Affiliations {
         /// The room, for example team@conference.example.org
         room: String,
@@ -66,14 +66,19 @@ pub enum Room {
     Set {
         /// The room, for example team@conference.example.org
         room: String,
-        /// Make an account an owner
-        #[arg(long, value_name = "ACCOUNT")]
-        owner: Vec<String>,
-        /// Remove an account's affiliation; this also lifts a ban
-        #[arg(long, value_name = "ACCOUNT")]
-        none: Vec<String>,
+        #[command(flatten)]
+        others: OtherAffiliations,
         #[command(flatten)]
         change: Change,
+    },
+    /// Change some of a room's affiliations, and show only those
+    Affiliate {
+        /// The room, for example team@conference.example.org
+        room: String,
+        #[command(flatten)]
+        others: OtherAffiliations,
+        #[command(flatten)]
+        members: Members,
     },
     /// Mute a user in a room, whether or not the user is a member or is in the room now
     Mute {
@@ -114,6 +119,27 @@ pub enum Room {
 pub struct Change {
     /// Fields of the room's configuration form, for example `roomname="Our team" membersonly=1`
     fields: Vec<String>,
+    #[command(flatten)]
+    members: Members,
+    /// A JSON object of up to 2,048 bytes, which the members' conversation lists carry; {} removes it
+    #[arg(long, value_name = "JSON")]
+    data: Option<String>,
+}
+
+/// The affiliations that only an existing room can be given.
+#[derive(Debug, Default, Args)]
+pub struct OtherAffiliations {
+    /// Make an account an owner
+    #[arg(long, value_name = "ACCOUNT")]
+    owner: Vec<String>,
+    /// Remove an account's affiliation; this also lifts a ban
+    #[arg(long, value_name = "ACCOUNT")]
+    none: Vec<String>,
+}
+
+/// The affiliations that a new room can be given too.
+#[derive(Debug, Args)]
+pub struct Members {
     /// Make an account an admin
     #[arg(long, value_name = "ACCOUNT")]
     admin: Vec<String>,
@@ -126,23 +152,22 @@ pub struct Change {
     /// Subscribe the named owners, admins and members (MUC/Sub), so that they get messages without joining
     #[arg(long)]
     subscribe: bool,
-    /// A JSON object of up to 2,048 bytes, which the members' conversation lists carry; {} removes it
-    #[arg(long, value_name = "JSON")]
-    data: Option<String>,
 }
 
 impl Change {
     fn fields(&self) -> Result<Vec<(String, String)>, Failure> {
         self.fields.iter().map(|text| field(text)).collect()
     }
+}
 
-    fn affiliations(&self, owner: &[String], none: &[String]) -> Vec<(String, String)> {
+impl Members {
+    fn affiliations(&self, others: &OtherAffiliations) -> Vec<(String, String)> {
         let mut pairs = Vec::new();
         for (affiliation, jids) in [
-            ("owner", owner),
+            ("owner", others.owner.as_slice()),
             ("admin", self.admin.as_slice()),
             ("member", self.member.as_slice()),
-            ("none", none),
+            ("none", others.none.as_slice()),
             ("outcast", self.outcast.as_slice()),
         ] {
             pairs.extend(jids.iter().map(|jid| (jid.clone(), affiliation.to_owned())));
@@ -194,27 +219,31 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                 room,
                 owner,
                 fields: change.fields()?,
-                affiliations: change.affiliations(&[], &[]),
-                subscribe: change.subscribe.then_some(true),
+                affiliations: change.members.affiliations(&OtherAffiliations::default()),
+                subscribe: change.members.subscribe.then_some(true),
                 data: input::data(change.data.as_deref())?,
             };
             show(global, &ask(global, request).await?);
         }
         Room::Set {
             room,
-            owner,
-            none,
+            others,
             change,
         } => {
             let request = RoomSet {
                 room,
                 fields: change.fields()?,
-                affiliations: change.affiliations(&owner, &none),
-                subscribe: change.subscribe.then_some(true),
+                affiliations: change.members.affiliations(&others),
+                subscribe: change.members.subscribe.then_some(true),
                 data: input::data(change.data.as_deref())?,
             };
             show(global, &ask(global, request).await?);
         }
+        Room::Affiliate {
+            room,
+            others,
+            members,
+        } => affiliate(global, room, &others, &members).await?,
         Room::Mute { room, jid } => show_mute(global, &ask(global, RoomMute { room, jid }).await?),
         Room::Unmute { room, jid } => {
             show_mute(global, &ask(global, RoomUnmute { room, jid }).await?);
@@ -274,6 +303,36 @@ async fn affiliations(global: &Global, room: String, page: &Page) -> Result<(), 
         all.iter().for_each(output::json);
         return Ok(());
     }
+    affiliations_table(all);
+    Ok(())
+}
+
+async fn affiliate(
+    global: &Global,
+    room: String,
+    others: &OtherAffiliations,
+    members: &Members,
+) -> Result<(), Failure> {
+    let request = RoomAffiliate {
+        room,
+        affiliations: members.affiliations(others),
+        subscribe: members.subscribe.then_some(true),
+    };
+    if request.affiliations.is_empty() {
+        let hint = "give --owner, --admin, --member, --none or --outcast";
+        return Err(Failure::new(FailureKind::Usage, "no affiliation is named").hint(hint));
+    }
+
+    let changed = ask(global, request).await?;
+    if global.json {
+        output::json(&changed);
+    } else {
+        affiliations_table(changed.affiliations);
+    }
+    Ok(())
+}
+
+fn affiliations_table(all: Vec<AffiliationInfo>) {
     let row = |one: AffiliationInfo| {
         let nick = one.nick.unwrap_or_default();
         let mute = if one.muted { "muted" } else { "" };
@@ -285,7 +344,6 @@ async fn affiliations(global: &Global, room: String, page: &Page) -> Result<(), 
         &rows,
         "no affiliations",
     );
-    Ok(())
 }
 
 async fn occupants(global: &Global, room: String, page: &Page) -> Result<(), Failure> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use eider_base::errors::storage_error;
 use eider_config::Feature;
+use eider_core::account::changes::exclude_from_links;
 use eider_core::presence::{InvitableRoom, RoomChange, RoomOrder, RoomPresence as _};
 use eider_storage::{AccountId, Error, MembershipFilter, RoomMembership};
 use eider_xmpp::element::Element;
@@ -89,8 +90,7 @@ impl Room {
 }
 
 impl Shared {
-    /// Keeps the members whom a change removes from returning by an earlier link. One who leaves by herself may return. After a
-    /// new ban, the earlier links admit nobody. This precedes the change, so that a crash cannot leave such a link usable.
+    /// Applies [`exclude_from_links`] to a change that is about to be stored.
     pub(crate) async fn exclude_from_links(
         &self,
         room: &Room,
@@ -100,23 +100,14 @@ impl Shared {
             return Ok(());
         };
         let requester = ranks.by.as_ref().map(|by| by.from.bare.as_str());
-        let mut removed = Vec::new();
-        let mut has_ban = false;
-        for new in &ranks.affiliations {
-            let old = room.affiliations.own(&new.jid);
-            has_ban |= new.is_banned() && old != Affiliation::Outcast;
-            let was_member = old >= Affiliation::Member;
-            if was_member && !new.is_member() && requester != Some(new.jid.as_str()) {
-                removed.push(new.jid.as_str());
-            }
-        }
-        if removed.is_empty() && !has_ban {
-            return Ok(());
-        }
-
-        let excluded = self
-            .storage
-            .invitation_exclude(room.id(), &removed, has_ban);
+        let before = |jid: &str| room.affiliations.row(jid);
+        let excluded = exclude_from_links(
+            &*self.storage,
+            room.id(),
+            &ranks.affiliations,
+            before,
+            requester,
+        );
         excluded.await.map_err(|error| storage_error(&error))
     }
 }

@@ -22,6 +22,15 @@ pub struct LastItem {
     pub has_relation: bool,
 }
 
+/// A result of [`PubsubLastItems::pubsub_first_items_among`].
+#[derive(Debug, Clone)]
+pub struct FirstItem {
+    pub service: String,
+    pub id: String,
+    /// `None` if it is large, and must be read by itself.
+    pub payload: Option<Bytes>,
+}
+
 #[async_trait]
 pub trait PubsubLastItems: Sql {
     /// The nodes of `services` with one of the `names` and an id above `after`, in the order of their ids. `viewer` is a bare JID.
@@ -52,6 +61,32 @@ pub trait PubsubLastItems: Sql {
         );
         let rows = self.select(statement!(sql, services, names, viewer, after));
         rows.await?.all(last_item)
+    }
+
+    /// For each of `services` whose node `name` has an item with one of the `ids`, the first such item in the order of ids.
+    async fn pubsub_first_items_among(
+        &self,
+        services: &[String],
+        name: &str,
+        ids: &[String],
+    ) -> Result<Vec<FirstItem>, Error> {
+        let dialect = self.dialect();
+        let sql = format!(
+            "SELECT n.service, i.id, CASE WHEN length(i.payload) <= {PAYLOAD_BYTES_MAX} THEN i.payload END
+             FROM pubsub_node n
+             JOIN pubsub_item i ON i.node = n.id AND i.id = (SELECT min(id) FROM pubsub_item WHERE node = n.id AND id {})
+             WHERE n.service {} AND n.node = $2",
+            dialect.is_among("$3"),
+            dialect.is_among("$1")
+        );
+        let rows = self.select(statement!(sql, services, name, ids)).await?;
+        rows.all(|row| {
+            Ok(FirstItem {
+                service: row.get(0)?,
+                id: row.get(1)?,
+                payload: row.get::<Option<Vec<u8>>>(2)?.map(Bytes::from),
+            })
+        })
     }
 }
 

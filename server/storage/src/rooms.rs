@@ -161,6 +161,10 @@ pub struct RoomOccupant {
     pub sent_up_to: Position,
     /// Whether the occupant was also sent all joins and leaves.
     pub knows_occupants: bool,
+    /// Its number among the clients that have joined since the room became large, or 0.
+    pub arrival: i64,
+    /// The clients whose `arrival` is less than this were sent its presence.
+    pub known_below: i64,
 }
 
 /// The temporarily reserved name of a destroyed room.
@@ -219,7 +223,8 @@ pub enum RoomsListed {
 /// transaction.
 #[async_trait]
 pub trait Rooms: Sql {
-    /// Finds a room, or the reservation of a destroyed room's name. Returns `None` if the name is free.
+    /// Finds a room with all its rows, or the reservation of a destroyed room's name. Returns `None` if the name is free. A room
+    /// can have tens of thousands of rows, so prefer [`Rooms::room_record`] and the queries for some of them.
     async fn room_find(
         &self,
         service: &str,
@@ -234,6 +239,71 @@ pub trait Rooms: Sql {
         name: &str,
         now: Timestamp,
     ) -> Result<Option<(RoomFound, Position)>, Error>;
+
+    /// Finds a room, without its affiliations and occupants.
+    async fn room_record(&self, service: &str, name: &str) -> Result<Option<RoomRecord>, Error> {
+        let sql = "SELECT id, name, config, subject, public, persistent, created_at FROM room WHERE service = $1 AND name = $2";
+        let rows = self.select(statement!(sql, service, name)).await?;
+        rows.first(read_record)
+    }
+
+    /// The rows that these JIDs have in a room, in JID order.
+    async fn room_rows_of(
+        &self,
+        room: AccountId,
+        jids: &[String],
+    ) -> Result<Vec<RoomAffiliation>, Error> {
+        if jids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let is_named = self.dialect().is_among("$2");
+        let sql = format!("{AFFILIATIONS} WHERE room = $1 AND jid {is_named} ORDER BY jid");
+        let rows = self.select(statement!(sql, room, jids)).await?;
+        rows.all(read_affiliation)
+    }
+
+    /// A room's rows in JID order after `after`, at most `limit`.
+    async fn room_rows_page(
+        &self,
+        room: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<RoomAffiliation>, Error> {
+        let sql = format!("{AFFILIATIONS} WHERE room = $1 AND jid > $2 ORDER BY jid LIMIT $3");
+        let rows = self.select(statement!(sql, room, after, limit)).await?;
+        rows.all(read_affiliation)
+    }
+
+    /// The rows of the owners, admins, members and subscribers on `hosts`, in those `rooms` that have at most `members_max` of
+    /// them.
+    async fn room_members_if_few(
+        &self,
+        rooms: &[AccountId],
+        hosts: &[String],
+        members_max: u32,
+    ) -> Result<Vec<(AccountId, RoomAffiliation)>, Error> {
+        let dialect = self.dialect();
+        let at = format!("{}(jid, '@')", dialect.find());
+        let is_member = format!(
+            "(nodes IS NOT NULL OR affiliation IN ('owner', 'admin', 'member')) AND {at} > 0 AND substr(jid, {at} + 1) {}",
+            dialect.is_among("$2")
+        );
+        let sql = format!(
+            "{AFFILIATIONS} WHERE {is_member} AND room IN (SELECT r.id FROM room r WHERE r.id {} AND
+             (SELECT count(*) FROM (SELECT 1 FROM room_affiliation WHERE room = r.id AND {is_member} LIMIT $3 + 1) few) <= $3)",
+            dialect.is_among("$1")
+        );
+        let query = statement!(sql, rooms, hosts, members_max);
+        let rows = self.select_as(Workload::Slow, query).await?;
+        rows.all(|row| Ok((row.get(0)?, read_affiliation(row)?)))
+    }
+
+    /// [`RoomMembership::last`] of each of these rooms that exists, with its name.
+    async fn room_last_positions(
+        &self,
+        service: &str,
+        names: &[String],
+    ) -> Result<Vec<(String, Position)>, Error>;
 
     /// A room without its affiliations and occupants, or `None` if it has been destroyed.
     async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error>;
@@ -359,8 +429,7 @@ pub trait Rooms: Sql {
         domain: &str,
     ) -> Result<Vec<(AccountId, RoomAffiliation)>, Error> {
         let sql = format!(
-            "SELECT room, jid, affiliation, nick, reason, hats, since, nodes, subscribed_after
-             FROM room_affiliation WHERE (affiliation = 'owner' OR jid = $1) AND room {}",
+            "{AFFILIATIONS} WHERE (affiliation = 'owner' OR jid = $1) AND room {}",
             self.dialect().is_among("$2")
         );
         let rows = self.select(statement!(sql, domain, rooms)).await?;
@@ -406,8 +475,9 @@ pub trait Rooms: Sql {
         name: &str,
         jid: &str,
     ) -> Result<Option<RoomAffiliation>, Error> {
-        let sql = "SELECT room, jid, affiliation, nick, reason, hats, since, nodes, subscribed_after FROM room_affiliation
-                   WHERE room = (SELECT id FROM room WHERE service = $1 AND name = $2) AND jid = $3";
+        let sql = format!(
+            "{AFFILIATIONS} WHERE room = (SELECT id FROM room WHERE service = $1 AND name = $2) AND jid = $3"
+        );
         let rows = self.select(statement!(sql, service, name, jid)).await?;
         rows.first(read_affiliation)
     }
@@ -429,6 +499,23 @@ pub trait Rooms: Sql {
 }
 
 pub(crate) const NO_ROOM: Error = Error::Conflict("the room no longer exists");
+
+fn read_record(row: &Row) -> Result<RoomRecord, Error> {
+    Ok(RoomRecord {
+        id: row.get(0)?,
+        name: row.get(1)?,
+        settings: RoomSettings {
+            config: row.get::<Vec<u8>>(2)?.into(),
+            subject: row.get::<Vec<u8>>(3)?.into(),
+            public: row.get(4)?,
+            persistent: row.get(5)?,
+        },
+        created_at: row.get(6)?,
+    })
+}
+
+/// The start of a query for [`read_affiliation`].
+const AFFILIATIONS: &str = "SELECT room, jid, affiliation, nick, reason, hats, since, nodes, subscribed_after FROM room_affiliation";
 
 fn read_affiliation(row: &Row) -> Result<RoomAffiliation, Error> {
     let nodes: Option<i64> = row.get(7)?;

@@ -17,9 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use eider_base::clock;
 use eider_config::Config;
 use eider_core::presence::RoomChange;
-use eider_storage::{
-    AccountId, Error, GroupProgress, RoomAffiliation, RoomFound, SharedGroup, Storage,
-};
+use eider_storage::{AccountId, Error, GroupProgress, GroupState, SharedGroup, Storage};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::bookmarks::{Bookmark, List};
 use serde::{Deserialize, Serialize};
@@ -29,24 +27,27 @@ use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
 /// Stands for the room's id in an export. An import stores the accounts before the rooms and the groups.
-const IMPORTED: i64 = 0;
+pub(super) const IMPORTED: i64 = 0;
 
 /// Records what a group gave an account in one room. The record is stored before the room is changed, so that the change can be
 /// undone even after a crash.
 #[derive(Default, Serialize, Deserialize)]
-struct Grant {
-    room: String,
+pub(super) struct Grant {
+    pub room: String,
     /// [`IMPORTED`] until the account is in a group with that room.
-    room_id: i64,
+    pub room_id: i64,
     /// Whether the group gave the affiliation, because the account had none.
-    affiliation: bool,
+    pub affiliation: bool,
     /// Whether the group added the bookmark, because the account had none.
-    bookmark: bool,
+    pub bookmark: bool,
     /// Whether the affiliation and the bookmark have been given. They are not given again if the user or an admin removes them.
-    is_done: bool,
+    pub is_done: bool,
     /// The name and the nickname that were last written to the bookmark. They are kept up to date unless the user replaces them.
-    name: Option<String>,
-    nick: Option<String>,
+    pub name: Option<String>,
+    pub nick: Option<String>,
+    /// The room's id again, if it is a channel for everybody. `channels.rs` searches the JSON for it, so it must come last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub channel: Option<i64>,
 }
 
 /// The changes that several accounts need in one room.
@@ -58,8 +59,12 @@ struct RoomUpdate {
     renamed: Option<(String, String)>,
 }
 
-fn decode(progress: &GroupProgress) -> Vec<Grant> {
-    serde_json::from_str(&progress.rooms).unwrap_or_default()
+pub(super) fn decode(progress: &GroupProgress) -> Vec<Grant> {
+    decode_text(&progress.rooms)
+}
+
+pub(super) fn decode_text(rooms: &str) -> Vec<Grant> {
+    serde_json::from_str(rooms).unwrap_or_default()
 }
 
 /// An account's grants. The imported ones get the ids of its groups' rooms.
@@ -79,7 +84,10 @@ fn grants_of(progress: &GroupProgress, groups: &[SharedGroup]) -> Vec<Grant> {
 pub async fn export_grants(storage: &dyn Storage, id: AccountId) -> Result<Option<String>, Error> {
     let progress = storage.group_progress(id).await?;
     let mut grants = progress.as_ref().map(decode).unwrap_or_default();
-    grants.iter_mut().for_each(|one| one.room_id = IMPORTED);
+    for grant in &mut grants {
+        grant.room_id = IMPORTED;
+        grant.channel = None;
+    }
     Ok((!grants.is_empty()).then(|| encode(&grants)))
 }
 
@@ -99,6 +107,7 @@ pub async fn import_grants(
         if grants.iter().all(|one| one.room != grant.room) {
             grants.push(Grant {
                 room_id: IMPORTED,
+                channel: None,
                 ..grant
             });
         }
@@ -116,7 +125,14 @@ fn group_of<'a>(grant: &Grant, groups: &'a [SharedGroup]) -> Option<&'a SharedGr
     })
 }
 
-fn encode(grants: &[Grant]) -> String {
+fn effective(affiliation: &str) -> String {
+    match affiliation {
+        "pending" => "none".to_owned(),
+        other => other.to_owned(),
+    }
+}
+
+pub(super) fn encode(grants: &[Grant]) -> String {
     serde_json::to_string(grants).expect("grants have a JSON form")
 }
 
@@ -147,22 +163,25 @@ pub async fn open(
         return Err(Failure::new(FailureKind::Usage, what));
     };
     let now = clock::timestamp();
-    let is_itself = |one: &RoomAffiliation| one.jid == room.as_str() && one.affiliation == "owner";
-    let id = match storage.room_find(&service, name, now).await? {
-        Some(RoomFound::Room(_, all, _)) if !all.iter().any(is_itself) => {
+    let own_row = storage
+        .room_affiliation_of(&service, name, room.as_str())
+        .await?;
+    let owns_itself = own_row.is_some_and(|row| row.affiliation == "owner");
+    let id = match storage.room_record(&service, name).await? {
+        Some(_) if !owns_itself => {
             let what = format!("{room} exists already, and does not accept shared groups");
             let hint = format!("to allow it, run: eider room set {room} --owner {room}");
             return Err(Failure::new(FailureKind::Failed, what).hint(hint));
         }
-        Some(RoomFound::Room(found, ..)) if found.settings.persistent => found.id,
-        Some(RoomFound::Room(..)) => {
+        Some(found) if found.settings.persistent => found.id,
+        Some(_) => {
             let hint = format!("eider room set {room} persistentroom=1");
             return Err(
                 Failure::new(FailureKind::Failed, format!("{room} is a temporary room")).hint(hint),
             );
         }
         // A room needs an owner. The room's own address is used, because it gives nobody any rights.
-        _ => {
+        None => {
             let settings = eider_muc::settings_of_group(&host, group);
             storage
                 .room_create(&service, name, &settings, room.as_str(), u32::MAX, now, &[])
@@ -173,16 +192,22 @@ pub async fn open(
 }
 
 impl SharedGroups {
-    /// Changes the affiliations of many accounts with one request per room, because each request reads all affiliations. A room
+    /// Changes the affiliations of many accounts with one request per room, which is one transaction. A room
     /// that is named after its group is renamed with it.
     pub(super) async fn prepare_rooms(
         &self,
         accounts: &[(AccountId, BareJid)],
     ) -> Result<(), Failure> {
         let mut updates = BTreeMap::new();
-        for (id, account) in accounts {
-            self.plan_rooms(account, *id, &mut updates).await?;
+        let mut grants = Vec::new();
+        let addresses = BTreeMap::from_iter(accounts.iter().map(|(id, jid)| (*id, jid)));
+        let ids = Vec::from_iter(addresses.keys().copied());
+        for state in self.storage.group_states(&ids).await? {
+            let new = self.plan_rooms(addresses[&state.account], &state, &mut updates);
+            grants.extend(new.await?.map(|new| (state.account, new)));
         }
+        self.storage.group_rooms_put(&grants).await?;
+
         let (storage, config) = (&*self.storage, self.config.borrow().clone());
         for (room, update) in updates {
             let room = crate::acting::address(&room)?.bare();
@@ -191,7 +216,7 @@ impl SharedGroups {
                 ..RoomChange::default()
             };
             if let Some((old, new)) = update.renamed
-                && rooms::show(storage, &room).await?.name == old
+                && rooms::show_settings(storage, &room).await?.name == old
             {
                 change.fields.push(("roomname".to_owned(), new));
             }
@@ -200,21 +225,21 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// Adds the room changes that one account needs to `updates`, and records its new grants.
+    /// Adds the room changes that one account needs to `updates`. Returns its grants if there are new ones, which must be stored
+    /// before the rooms are changed.
     async fn plan_rooms(
         &self,
         account: &BareJid,
-        id: AccountId,
+        state: &GroupState,
         updates: &mut BTreeMap<String, RoomUpdate>,
-    ) -> Result<(), Failure> {
-        let Some(progress) = self.storage.group_progress(id).await? else {
-            return Ok(());
-        };
-        let groups = self.storage.group_memberships(id).await?;
-        let mut grants = grants_of(&progress, &groups);
+    ) -> Result<Option<String>, Failure> {
+        let groups = self.groups_of(account, state).await?;
+        let mut grants = grants_of(&state.progress, &groups);
+        let known = grants.len();
         let change = |affiliation: &str| (account.as_str().to_owned(), affiliation.to_owned());
         for grant in &grants {
-            let Some(affiliation) = self.affiliation(account, grant.room_id).await? else {
+            let Some(affiliation) = self.affiliation_in(state, account, grant.room_id).await?
+            else {
                 continue;
             };
             match (group_of(grant, &groups), &grant.name) {
@@ -238,7 +263,11 @@ impl SharedGroups {
             // The account is new to the room, and has no affiliation there yet. A room's id has the type `AccountId` too.
             if let Some((room, AccountId(room_id))) = group.room
                 && grants.iter().all(|grant| grant.room_id != room_id)
-                && self.affiliation(account, room_id).await?.as_deref() == Some("none")
+                && self
+                    .affiliation_in(state, account, room_id)
+                    .await?
+                    .as_deref()
+                    == Some("none")
             {
                 updates
                     .entry(room.clone())
@@ -251,12 +280,9 @@ impl SharedGroups {
                     affiliation: true,
                     ..Grant::default()
                 });
-                self.storage
-                    .group_progress_put(id, progress.changed - 1, &encode(&grants))
-                    .await?;
             }
         }
-        Ok(())
+        Ok((grants.len() > known).then(|| encode(&grants)))
     }
 
     /// Takes back what the account has in the rooms of its former groups, and admits it to the new ones. Returns the new value of
@@ -264,11 +290,11 @@ impl SharedGroups {
     pub(super) async fn apply_rooms(
         &self,
         account: &BareJid,
-        id: AccountId,
+        state: &GroupState,
         groups: &[SharedGroup],
-        progress: &GroupProgress,
         nick: Option<String>,
     ) -> Result<String, Failure> {
+        let (id, progress) = (state.account, &state.progress);
         let (mut grants, mut seen) = (Vec::<Grant>::new(), BTreeSet::new());
         for grant in grants_of(progress, groups) {
             if grant.room_id == IMPORTED || group_of(&grant, groups).is_some() {
@@ -285,7 +311,11 @@ impl SharedGroups {
                 continue;
             };
             // Nothing is granted if the room was destroyed, or if the account is banned from it.
-            let affiliation = self.affiliation(account, room_id).await?;
+            let mut affiliation = self.affiliation_in(state, account, room_id).await?;
+            // Admitting the account must not undo a ban that is newer than `state`.
+            if affiliation.as_deref() == Some("none") {
+                affiliation = self.affiliation(account, room_id).await?;
+            }
             let Some(affiliation) = affiliation.filter(|one| one != "outcast") else {
                 continue;
             };
@@ -388,13 +418,23 @@ impl SharedGroups {
             .storage
             .group_affiliation(AccountId(room_id), account.as_str())
             .await?;
-        Ok(stored.map(|name| match name.as_str() {
-            "pending" => "none".to_owned(),
-            _ => name,
-        }))
+        Ok(stored.as_deref().map(effective))
     }
 
-    /// Sets one account's affiliation to `member` or `none`, and checks the result in the room's list of members.
+    /// Like `affiliation`, without a query for the room of one of the groups in `state`.
+    async fn affiliation_in(
+        &self,
+        state: &GroupState,
+        account: &BareJid,
+        room_id: i64,
+    ) -> Result<Option<String>, Failure> {
+        match state.affiliations.iter().find(|(id, _)| id.0 == room_id) {
+            Some((_, stored)) => Ok(Some(effective(stored))),
+            None => self.affiliation(account, room_id).await,
+        }
+    }
+
+    /// Sets one account's affiliation to `member` or `none`, and checks the stored result.
     async fn affiliate(
         &self,
         account: &BareJid,
@@ -407,9 +447,14 @@ impl SharedGroups {
             affiliations: vec![(account.as_str().to_owned(), affiliation.to_owned())],
             ..RoomChange::default()
         };
-        let info = rooms::set(&*self.storage, &config, &self.changes, &room, change).await?;
+        rooms::set(&*self.storage, &config, &self.changes, &room, change).await?;
         // The room's home may have failed before it stored the change.
-        if info.members.iter().any(|one| one == account.as_str()) != (affiliation == "member") {
+        let name = room.localpart().unwrap_or_default();
+        let row = self
+            .storage
+            .room_affiliation_of(room.domain(), name, account.as_str())
+            .await?;
+        if row.is_some_and(|row| row.affiliation == "member") != (affiliation == "member") {
             let what = format!("{room} has not stored the affiliation");
             return Err(Failure::new(FailureKind::Failed, what));
         }

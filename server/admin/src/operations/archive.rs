@@ -110,7 +110,7 @@ impl Operation for ArchiveMessages {
         let owner = match rooms::named(&self.account, &context.config) {
             Ok(room) => {
                 check_access(context, &self.reason)?;
-                rooms::find(context.storage(), &room).await?.0.id
+                rooms::record(context.storage(), &room).await?.id
             }
             Err(_) => open(context, &self.account, &self.reason).await?,
         };

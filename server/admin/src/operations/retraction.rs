@@ -1,11 +1,10 @@
 //! The operations that retract messages in rooms: one message, or all of one sender.
 
-use eider_base::clock;
 use eider_base::text::is_printable;
 use eider_config::Config;
 use eider_core::peers::messages::RetractMessage;
 use eider_muc::Rooms;
-use eider_storage::{RoomFound, Storage};
+use eider_storage::Storage;
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -83,10 +82,7 @@ impl Operation for RoomModerate {
             )
         };
         let name = room.localpart().unwrap_or_default();
-        let Some(RoomFound::Room(record, ..)) = storage
-            .room_find(room.domain(), name, clock::timestamp())
-            .await?
-        else {
+        let Some(record) = storage.room_record(room.domain(), name).await? else {
             return Err(missing());
         };
         // PostgreSQL rejects a text with NUL.

@@ -1,25 +1,35 @@
 //! Operations on group chat rooms.
 
+mod affiliations;
 mod members;
 
 use std::collections::BTreeMap;
 
 use eider_base::{clock, tasks};
 use eider_config::{Config, Host};
-use eider_core::account::changes::AccountChanges;
+use eider_core::account::changes::{AccountChanges, ChangedRoom};
 use eider_core::conversations;
 use eider_core::hooks::room_members;
+use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
 use eider_muc::RoomConfig;
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
 use eider_xmpp::payload::data_forms::{Field, FieldKind};
+use futures_util::TryFutureExt as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement, data};
+pub use self::affiliations::{
+    AffiliationInfo, ChangedAffiliations, RoomAffiliate, RoomAffiliations,
+};
+use super::{
+    AddressField, Context, Declaration, Entry, Input, Needs, Operation, Paging, Placement, Request,
+    addresses_in, data,
+};
 use crate::accounts::{date, hosts_for_hint};
 use crate::acting;
+use crate::groups::channels;
 use crate::paging::{Page, slice};
 use crate::protocol::{Failure, FailureKind};
 
@@ -30,6 +40,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<RoomOccupants>(),
     Entry::of::<RoomCreate>(),
     Entry::of::<RoomSet>(),
+    Entry::of::<RoomAffiliate>(),
     Entry::of::<RoomMute>(),
     Entry::of::<RoomUnmute>(),
     Entry::of::<RoomDestroy>(),
@@ -55,16 +66,6 @@ inputs! {
     pub struct RoomShow {
         /// The room's address.
         pub room: String,
-    }
-
-    /// Lists the owners, admins, members, and banned and muted users of a room.
-    pub struct RoomAffiliations {
-        /// The room's address.
-        pub room: String,
-        /// Continues after this address, the last of the previous page.
-        pub after: Option<String>,
-        /// The maximum number to list; by default, all.
-        pub limit: Option<u32>,
     }
 
     /// Lists the users who have joined a room and are in it now.
@@ -176,23 +177,6 @@ impl Operation for RoomShow {
     }
 }
 
-impl Operation for RoomAffiliations {
-    type Output = Vec<AffiliationInfo>;
-    const DECLARATION: Declaration = Declaration::reads("rooms", "room-affiliations")
-        .paged(Paging::By("jid"))
-        .needs(Needs::Database);
-    concerns!(room);
-    audit!(room);
-
-    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let room = named(&self.room, &context.config)?;
-        let all = affiliations(context.storage(), &room).await?;
-        Ok(slice(all, self.after.as_deref(), self.limit, |one| {
-            &one.jid
-        }))
-    }
-}
-
 impl Operation for RoomOccupants {
     type Output = Vec<OccupantInfo>;
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-occupants")
@@ -205,7 +189,7 @@ impl Operation for RoomOccupants {
         let room = named(&self.room, &context.config)?;
         let Some(occupants) = context.live()?.rooms.occupants_of(&room).await else {
             // If the room does not exist at all, report that instead.
-            find(context.storage(), &room).await?;
+            record(context.storage(), &room).await?;
             let what = format!("{room} is not running on this server now");
             return Err(Failure::new(FailureKind::Failed, what).hint("try again"));
         };
@@ -232,6 +216,10 @@ impl Operation for RoomCreate {
         .success("The room was created.");
     concerns!(room, owner);
 
+    fn needed_level(&self) -> Option<FeatureLevel> {
+        channels::needed_level(&self.fields)
+    }
+
     fn audit(&self) -> Value {
         let mut arguments =
             audited_change(&self.room, &self.fields, &self.affiliations, self.subscribe);
@@ -242,6 +230,7 @@ impl Operation for RoomCreate {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = acting::any_account(context, &self.owner).await?.to_string();
         let room = named(&self.room, &context.config)?;
+        let changes_channel = self.needed_level().is_some();
         let mut change = RoomChange {
             fields: self.fields,
             affiliations: self.affiliations,
@@ -256,7 +245,18 @@ impl Operation for RoomCreate {
         let added = members::prepare(context, &room, &[], &mut change, self.subscribe).await?;
         let info = create(context, &room, &owner, &change).await?;
         members::invite(context, &room, &info, &added, Some(&owner)).await;
+        if changes_channel {
+            wait_for_channel(context, &room).await;
+        }
         Ok(info)
+    }
+}
+
+/// Waits until a channel for everybody has its members. A server that is stopped adds them when it starts.
+async fn wait_for_channel(context: &Context, room: &BareJid) {
+    if let Ok(live) = context.live() {
+        let host = host_of(&context.config, room);
+        live.groups.wait_for_channel(&host.name, room).await;
     }
 }
 
@@ -286,6 +286,10 @@ impl Operation for RoomSet {
         .success("The room was changed.");
     concerns!(room);
 
+    fn needed_level(&self) -> Option<FeatureLevel> {
+        channels::needed_level(&self.fields)
+    }
+
     fn audit(&self) -> Value {
         let mut arguments =
             audited_change(&self.room, &self.fields, &self.affiliations, self.subscribe);
@@ -297,6 +301,7 @@ impl Operation for RoomSet {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = named(&self.room, &context.config)?;
+        let changes_channel = self.needed_level().is_some();
         let mut change = RoomChange {
             fields: self.fields,
             affiliations: self.affiliations,
@@ -304,9 +309,16 @@ impl Operation for RoomSet {
             ..RoomChange::default()
         };
         let (storage, changes) = (context.storage(), context.accounts());
-        let (_, known) = find(storage, &room).await?;
-        let added = members::prepare(context, &room, &known, &mut change, self.subscribe).await?;
-        let info = set(storage, &context.config, &changes, &room, change).await?;
+        let excerpt = Excerpt::read(storage, &room, &change).await?;
+        let added =
+            members::prepare(context, &room, &excerpt.rows, &mut change, self.subscribe).await?;
+        excerpt
+            .apply(storage, &context.config, &changes, &room, change)
+            .await?;
+        if changes_channel {
+            wait_for_channel(context, &room).await;
+        }
+        let info = show(storage, &room).await?;
         members::invite(context, &room, &info, &added, None).await;
         tracing::info!(%room, "room changed by command");
         Ok(info)
@@ -357,9 +369,9 @@ async fn set_mute(
         mutes: vec![(jid.clone(), muted)],
         ..RoomChange::default()
     };
-    let info = set(context.storage(), &context.config, &accounts, &room, change).await?;
+    set(context.storage(), &context.config, &accounts, &room, change).await?;
     Ok(MuteInfo {
-        room: info.room,
+        room: room.to_string(),
         jid,
         muted,
     })
@@ -472,24 +484,6 @@ pub struct OccupantInfo {
     pub muted: bool,
 }
 
-/// The affiliation of a user or a domain with a room.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
-pub struct AffiliationInfo {
-    /// A bare JID or a domain.
-    pub jid: String,
-    /// `owner`, `admin`, `member`, `outcast`, `pending` for an unapproved request, or `none` for a subscriber, a
-    /// reserved nickname or a muted user.
-    pub affiliation: String,
-    /// The nickname that is reserved for it.
-    pub nick: Option<String>,
-    /// Whether it gets the room's events without joining (MUC/Sub).
-    #[serde(default)]
-    pub subscribed: bool,
-    /// Whether it is muted in the room.
-    #[serde(default)]
-    pub muted: bool,
-}
-
 /// Whether a user is muted in a room.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct MuteInfo {
@@ -563,37 +557,38 @@ fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> R
 
 pub(crate) async fn show(storage: &dyn Storage, room: &BareJid) -> Result<RoomInfo, Failure> {
     let (record, affiliations) = find(storage, room).await?;
-    let fields = eider_muc::fields_of(&record.settings);
-    let config: RoomConfig = serde_json::from_slice(&record.settings.config).unwrap_or_default();
-    Ok(RoomInfo {
-        settings: fields.into_iter().map(RoomSetting::from).collect(),
-        data: serde_json::from_str(&config.data).ok(),
-        ..info(&record, room.domain(), &affiliations)
-    })
+    Ok(details(&record, room, &affiliations))
 }
 
-/// A room's affiliations in the order of their addresses.
-async fn affiliations(
+/// Like [`show`], without the lists of addresses.
+pub(crate) async fn show_settings(
     storage: &dyn Storage,
     room: &BareJid,
-) -> Result<Vec<AffiliationInfo>, Failure> {
-    let (_, mut all) = find(storage, room).await?;
-    all.retain(|one| {
-        one.affiliation != "none"
-            || one.subscription.is_some()
-            || one.nick.is_some()
-            || eider_muc::is_muted(one)
-    });
-    let info = |one: RoomAffiliation| AffiliationInfo {
-        muted: eider_muc::is_muted(&one),
-        jid: one.jid,
-        affiliation: one.affiliation,
-        nick: one.nick,
-        subscribed: one.subscription.is_some(),
-    };
-    Ok(all.into_iter().map(info).collect())
+) -> Result<RoomInfo, Failure> {
+    Ok(details(&record(storage, room).await?, room, &[]))
 }
 
+fn details(record: &RoomRecord, room: &BareJid, affiliations: &[RoomAffiliation]) -> RoomInfo {
+    let fields = eider_muc::fields_of(&record.settings);
+    let config: RoomConfig = serde_json::from_slice(&record.settings.config).unwrap_or_default();
+    RoomInfo {
+        settings: fields.into_iter().map(RoomSetting::from).collect(),
+        data: serde_json::from_str(&config.data).ok(),
+        ..info(record, room.domain(), affiliations)
+    }
+}
+
+fn no_room(room: &BareJid) -> Failure {
+    Failure::new(FailureKind::NotFound, format!("there is no room {room}")).hint("eider room list")
+}
+
+pub(super) async fn record(storage: &dyn Storage, room: &BareJid) -> Result<RoomRecord, Failure> {
+    let name = room.localpart().unwrap_or_default();
+    let found = storage.room_record(room.domain(), name).await?;
+    found.ok_or_else(|| no_room(room))
+}
+
+/// A room with all its rows.
 pub(super) async fn find(
     storage: &dyn Storage,
     room: &BareJid,
@@ -604,10 +599,7 @@ pub(super) async fn find(
         .await?;
     match found {
         Some(RoomFound::Room(record, affiliations, _)) => Ok((record, affiliations)),
-        _ => Err(
-            Failure::new(FailureKind::NotFound, format!("there is no room {room}"))
-                .hint("eider room list"),
-        ),
+        _ => Err(no_room(room)),
     }
 }
 
@@ -623,6 +615,77 @@ async fn changed(
     tasks::compute(work).await.map_err(Failure::usage)
 }
 
+/// A stored room with only the rows of the addresses that a change names.
+struct Excerpt {
+    record: RoomRecord,
+    rows: Vec<RoomAffiliation>,
+}
+
+/// The bare JIDs and domains whose rows a change names, in their normal form and order.
+fn named_in(change: &RoomChange) -> Vec<String> {
+    let affiliated = change.affiliations.iter().map(|(jid, _)| jid);
+    let subscribed = change.subscriptions.iter().map(|(jid, _)| jid);
+    let muted = change.mutes.iter().map(|(jid, _)| jid);
+    let all = affiliated.chain(subscribed).chain(muted);
+    let mut jids =
+        Vec::from_iter(all.filter_map(|jid| Some(BareJid::parse(jid).ok()?.to_string())));
+    jids.sort();
+    jids.dedup();
+    jids
+}
+
+impl Excerpt {
+    async fn read(
+        storage: &dyn Storage,
+        room: &BareJid,
+        change: &RoomChange,
+    ) -> Result<Excerpt, Failure> {
+        let record = record(storage, room).await?;
+        let rows = storage.room_rows_of(record.id, &named_in(change)).await?;
+        Ok(Excerpt { record, rows })
+    }
+
+    /// Applies a change. The running room checks it against all its rows, which it has in memory, so the excerpt only has to
+    /// predict the result. All rows are read if that fails, to report why the change is invalid or to store it without a server.
+    async fn apply(
+        self,
+        storage: &dyn Storage,
+        config: &Config,
+        accounts: &AccountChanges,
+        room: &BareJid,
+        change: RoomChange,
+    ) -> Result<(), Failure> {
+        let archives = host_of(config, room).archives();
+        let plan = |record: RoomRecord, known| {
+            let changing = changed(record.settings, known, change.clone(), archives);
+            changing.map_ok(move |(settings, rows)| ChangedRoom {
+                id: record.id,
+                settings,
+                rows,
+                complete: eider_muc::with_private_past,
+            })
+        };
+
+        let expected = match plan(self.record, self.rows).await {
+            Ok(expected) => expected,
+            // For example, the excerpt lacks the other owners of a room.
+            Err(_) => {
+                let (record, all) = find(storage, room).await?;
+                plan(record, all).await?
+            }
+        };
+        if accounts.order_room_change(room, &change, expected).await? {
+            return Ok(());
+        }
+
+        let (record, all) = find(storage, room).await?;
+        let planned = plan(record, all).await?;
+        Ok(accounts
+            .store_room_change(config, room, &change, planned)
+            .await?)
+    }
+}
+
 /// Changes a room.
 ///
 /// # Errors
@@ -633,21 +696,9 @@ pub async fn set(
     accounts: &AccountChanges,
     room: &BareJid,
     change: RoomChange,
-) -> Result<RoomInfo, Failure> {
-    let name = room.localpart().unwrap_or_default();
-    let now = clock::timestamp();
-    if let Some(RoomFound::Room(found, known, _)) =
-        storage.room_find(room.domain(), name, now).await?
-    {
-        let archives = host_of(config, room).archives();
-        let stored = changed(found.settings, known, change.clone(), archives).await?;
-        let complete = eider_muc::with_private_past;
-        accounts
-            .change_room(config, room, found.id, change, stored, complete)
-            .await?;
-    }
-    // This also reports a room that does not exist.
-    show(storage, room).await
+) -> Result<(), Failure> {
+    let excerpt = Excerpt::read(storage, room, &change).await?;
+    excerpt.apply(storage, config, accounts, room, change).await
 }
 
 /// Lists the rooms of one host or of all, without their affiliations.

@@ -106,6 +106,7 @@ room-create {"request":"room","wanted":"create","room":"r@conference.one.example
 room-occupants {"request":"room-occupants","room":"r@conference.one.example","after":"a","limit":5}
 room-set {"request":"room","wanted":"set","room":"r@conference.one.example","fields":[["roomsecret","hunter2"]],"affiliations":[["b@x","member"]]}
 room-set {"request":"room","wanted":"set","room":"r@conference.one.example","fields":[],"affiliations":[],"data":{"a":"hunter2"}}
+room-affiliate {"request":"room-affiliate","room":"r@conference.one.example","affiliations":[["b@x","member"]],"subscribe":true}
 room-mute {"request":"room-mute","room":"r@conference.one.example","jid":"b@x"}
 room-unmute {"request":"room-unmute","room":"r@conference.one.example","jid":"b@x"}
 room-moderate {"request":"room-moderate","room":"r@conference.one.example","id":"1"}

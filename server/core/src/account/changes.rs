@@ -27,6 +27,7 @@ use tokio::sync::{Semaphore, watch};
 
 use self::create::create;
 pub use self::names::Mark;
+pub use self::rooms::{ChangedRoom, exclude_from_links};
 use crate::account::cache::AccountCache;
 use crate::account::leftovers;
 use crate::hooks::account_events;

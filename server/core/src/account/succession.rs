@@ -7,7 +7,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::Affiliation;
 use serde_json::json;
 
-use super::changes::AccountChanges;
+use super::changes::{AccountChanges, ChangedRoom};
 use crate::automatic;
 use crate::presence::RoomChange;
 
@@ -57,13 +57,14 @@ pub async fn successor(
 /// If a query fails.
 pub async fn owners(storage: &dyn Storage, room: &BareJid) -> Result<Option<Vec<String>>, Error> {
     let name = room.localpart().unwrap_or_default();
-    let now = eider_base::clock::timestamp();
-    let Some(RoomFound::Room(_, rows, _)) = storage.room_find(room.domain(), name, now).await?
-    else {
+    let Some(record) = storage.room_record(room.domain(), name).await? else {
         return Ok(None);
     };
-    let owners = rows.into_iter().filter(|row| row.affiliation == OWNER);
-    Ok(Some(owners.map(|row| row.jid).collect()))
+    // No domain has the empty name.
+    let rows = storage.room_owners_and_domain(&[record.id], "").await?;
+    let mut owners = Vec::from_iter(rows.into_iter().map(|(_, row)| row.jid));
+    owners.sort();
+    Ok(Some(owners))
 }
 
 /// The rooms of which an account is the only owner.
@@ -145,13 +146,25 @@ async fn hand_over_room(
         affiliations: vec![(owner.clone(), OWNER.to_owned())],
         ..RoomChange::default()
     };
-    let stored = (record.settings, vec![row]);
-    // The settings stay as they are, even if somebody has changed them meanwhile.
-    let unchanged = |current: &RoomSettings, _, _| current.clone();
-    match changes
-        .change_room(config, room, record.id, change, stored, unchanged)
+    let changed = ChangedRoom {
+        id: record.id,
+        settings: record.settings,
+        rows: vec![row],
+        // The settings stay as they are, even if somebody has changed them meanwhile.
+        complete: |current: &RoomSettings, _, _| current.clone(),
+    };
+    let stored = match changes
+        .order_room_change(room, &change, changed.clone())
         .await
     {
+        Ok(false) => {
+            changes
+                .store_room_change(config, room, &change, changed)
+                .await
+        }
+        other => other.map(drop),
+    };
+    match stored {
         Ok(()) => {
             tracing::info!(%room, owner, "room has a new owner because its last one's account is removed");
             record_succession(storage, config, room, Some(&owner)).await;

@@ -62,36 +62,27 @@ fn row(jid: &str, affiliation: &str) -> RoomAffiliation {
     }
 }
 
-/// The events for a change of a room. `changes` returns the new rows for the room's current members.
-async fn compare(
-    storage: &dyn Storage,
+/// The events for `rows`, given which of their JIDs are `members` so far.
+fn compare(
+    hooks: &[Definition],
     config: &Config,
     room: &BareJid,
-    changes: impl FnOnce(&HashSet<String>) -> Vec<RoomAffiliation>,
-) -> Result<Vec<HookEvent>, Error> {
-    let hooks = hooks(storage, config).await?;
-    if hooks.is_empty() {
-        return Ok(Vec::new());
-    }
-    let name = room.localpart().unwrap_or_default();
-    let mut members = HashSet::new();
-    let found = storage.room_find(room.domain(), name, clock::timestamp());
-    if let Some(RoomFound::Room(_, rows, _)) = found.await? {
-        members.extend(
-            rows.into_iter()
-                .filter(RoomAffiliation::takes_part)
-                .map(|row| row.jid),
-        );
-    }
-    let changes = changes(&members);
+    members: &HashSet<String>,
+    rows: &[RoomAffiliation],
+) -> Vec<HookEvent> {
     // As in the database, the last row for each JID wins.
-    let last: BTreeMap<_, _> = changes.iter().map(|new| (&new.jid, new)).collect();
+    let last: BTreeMap<_, _> = rows.iter().map(|new| (&new.jid, new)).collect();
     let changed = last
         .into_values()
         .filter(|new| new.takes_part() != members.contains(&new.jid));
-    Ok(changed
-        .flat_map(|new| events_for(&hooks, config, room, new))
-        .collect())
+    changed
+        .flat_map(|new| events_for(hooks, config, room, new))
+        .collect()
+}
+
+fn members_among(rows: Vec<RoomAffiliation>) -> HashSet<String> {
+    let members = rows.into_iter().filter(RoomAffiliation::takes_part);
+    members.map(|row| row.jid).collect()
 }
 
 /// The events for a new room, with its first owner and further affiliations.
@@ -123,7 +114,18 @@ pub async fn changed(
     if rows.is_empty() {
         return Ok(Vec::new());
     }
-    compare(storage, config, room, |_| rows.to_vec()).await
+    let hooks = hooks(storage, config).await?;
+    if hooks.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let name = room.localpart().unwrap_or_default();
+    let mut stored = Vec::new();
+    if let Some(record) = storage.room_record(room.domain(), name).await? {
+        let jids = Vec::from_iter(rows.iter().map(|row| row.jid.clone()));
+        stored = storage.room_rows_of(record.id, &jids).await?;
+    }
+    Ok(compare(&hooks, config, room, &members_among(stored), rows))
 }
 
 /// The events for the destruction of a room.
@@ -135,10 +137,19 @@ pub async fn destroyed(
     config: &Config,
     room: &BareJid,
 ) -> Result<Vec<HookEvent>, Error> {
-    compare(storage, config, room, |members| {
-        members.iter().map(|jid| row(jid, "none")).collect()
-    })
-    .await
+    let hooks = hooks(storage, config).await?;
+    if hooks.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let name = room.localpart().unwrap_or_default();
+    let found = storage.room_find(room.domain(), name, clock::timestamp());
+    let Some(RoomFound::Room(_, stored, _)) = found.await? else {
+        return Ok(Vec::new());
+    };
+    let members = members_among(stored);
+    let rows = Vec::from_iter(members.iter().map(|jid| row(jid, "none")));
+    Ok(compare(&hooks, config, room, &members, &rows))
 }
 
 /// The events for the removal of an account, which deletes its rows in all rooms.

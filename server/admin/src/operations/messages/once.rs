@@ -160,7 +160,9 @@ impl Route {
             return Ok(true);
         }
         let room = self.to.bare();
-        let settings = rooms::show(context.storage(), &room).await?.settings;
+        let settings = rooms::show_settings(context.storage(), &room)
+            .await?
+            .settings;
         let mut settings = settings.iter();
         Ok(rooms::host_of(&context.config, &room).archives()
             && settings.any(|one| one.name == "enablearchiving" && one.values == ["1"]))

@@ -3,8 +3,11 @@
 //! A *member* here is an account with the affiliation owner, admin or member. A member who is also *subscribed* (MUC/Sub) gets
 //! the room's messages without joining it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
+use eider_config::Host;
+use eider_core::account::changes::AccountChanges;
+use eider_core::account::succession;
 use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
 use eider_storage::{MembershipFilter, RoomAffiliation};
@@ -18,6 +21,7 @@ use crate::protocol::{Failure, FailureKind};
 use crate::{acting, grant};
 
 const INVITATIONS_AT_ONCE: usize = 64;
+const ACCOUNTS_PER_QUERY: usize = 500;
 const ROOMS_PER_QUERY: u32 = 500;
 
 fn is_membership(affiliation: &str) -> bool {
@@ -28,6 +32,7 @@ fn is_membership(affiliation: &str) -> bool {
 /// the real caller, so the operation must not be forwarded to another member.
 async fn invite_outsiders(
     context: &Context,
+    room: &BareJid,
     known: &HashMap<&str, &RoomAffiliation>,
     change: &mut RoomChange,
 ) -> Result<Vec<BareJid>, Failure> {
@@ -53,7 +58,7 @@ async fn invite_outsiders(
         return Ok(outsiders);
     }
 
-    let inviters = inviters(context, known, change);
+    let inviters = inviters(context, room, change).await?;
     for outsider in &outsiders {
         // Somebody who has registered or subscribed has asked for it.
         let has_asked = known
@@ -74,26 +79,27 @@ async fn invite_outsiders(
 }
 
 /// The users on whose behalf the caller adds members: its own account, or else the room's owners on its hosts.
-fn inviters(
+async fn inviters(
     context: &Context,
-    known: &HashMap<&str, &RoomAffiliation>,
+    room: &BareJid,
     change: &RoomChange,
-) -> Vec<BareJid> {
+) -> Result<Vec<BareJid>, Failure> {
     if let Some(account) = grant::own_account(&context.caller) {
-        return vec![account];
+        return Ok(vec![account]);
     }
-    let stored = known.values().map(|row| (&row.jid, &row.affiliation));
-    let changed = change.affiliations.iter().map(|(jid, to)| (jid, to));
+    let stored = succession::owners(context.storage(), room)
+        .await?
+        .unwrap_or_default();
+    let changed = change.affiliations.iter().filter(|(_, to)| to == "owner");
     let mut owners = Vec::new();
-    for (jid, affiliation) in stored.chain(changed) {
-        if affiliation == "owner"
-            && let Ok(owner) = BareJid::parse(jid)
+    for jid in stored.iter().chain(changed.map(|(jid, _)| jid)) {
+        if let Ok(owner) = BareJid::parse(jid)
             && context.caller.hosts.allows(owner.domain())
         {
             owners.push(owner);
         }
     }
-    owners
+    Ok(owners)
 }
 
 /// Refuses an account that none of the `inviters` could invite, because members get mention and push notifications.
@@ -116,10 +122,37 @@ async fn check_invitation(
         .hint("ask an administrator of that account's host"))
 }
 
+/// The names of the host's accounts in a change that exist, and that no account source manages.
+async fn local_accounts(
+    context: &Context,
+    host: &Host,
+    change: &RoomChange,
+) -> Result<HashSet<String>, Failure> {
+    let accounts = change
+        .affiliations
+        .iter()
+        .filter_map(|(jid, _)| BareJid::parse(jid).ok());
+    let names = accounts
+        .filter(|account| account.domain() == host.name)
+        .filter_map(|account| account.localpart().map(str::to_owned));
+    let names = Vec::from_iter(names.filter(|name| !host.is_from_source(name)));
+
+    let mut existing = HashSet::new();
+    for page in names.chunks(ACCOUNTS_PER_QUERY) {
+        let records = context.storage().account_logins(&host.name, page).await?;
+        let found = page
+            .iter()
+            .zip(records)
+            .filter(|(_, record)| record.is_some());
+        existing.extend(found.map(|(name, _)| name.clone()));
+    }
+    Ok(existing)
+}
+
 /// Checks a change, and adds its subscriptions. Returns the new members to invite: those of the room's host, and those of hosts
 /// that the caller does not administer. Only the former can be subscribed.
 ///
-/// `known` has the room's affiliations before the change. If `subscribe` is true, each member that the change names is
+/// `known` has the current rows of the addresses in the change. If `subscribe` is true, each member that the change names is
 /// subscribed, under its stored nickname or else its user name. If it is false, their subscriptions end. `None` leaves them as
 /// they are.
 pub(super) async fn prepare(
@@ -137,7 +170,11 @@ pub(super) async fn prepare(
     }
     let known: HashMap<&str, &RoomAffiliation> =
         known.iter().map(|one| (one.jid.as_str(), one)).collect();
-    let mut added = invite_outsiders(context, &known, change).await?;
+    let mut added = invite_outsiders(context, room, &known, change).await?;
+    let mut existing = HashSet::new();
+    if subscribe == Some(true) {
+        existing = local_accounts(context, &host, change).await?;
+    }
     for (jid, affiliation) in &change.affiliations {
         let Ok(account) = BareJid::parse(jid) else {
             continue;
@@ -151,7 +188,9 @@ pub(super) async fn prepare(
         let before = known.get(account.as_str());
         if subscribe == Some(true) {
             // This fails unless the account exists. A user whom only the host's account source knows gets an account now.
-            acting::any_account(context, jid).await?;
+            if !existing.contains(name) {
+                acting::any_account(context, jid).await?;
+            }
             let nick = before
                 .and_then(|before| before.nick.as_deref())
                 .unwrap_or(name);
@@ -187,6 +226,7 @@ pub(super) async fn invite(
         return;
     };
     for chunk in added.chunks(INVITATIONS_AT_ONCE) {
+        read_invitees(&live.accounts, chunk).await;
         let mut invitations = Vec::new();
         for member in chunk {
             let is_creator = creator == Some(member.as_str());
@@ -201,6 +241,15 @@ pub(super) async fn invite(
         }
         join_all(invitations).await;
     }
+}
+
+/// Reads with a few statements what storing the invitations would read for each account. After an error, it still does.
+async fn read_invitees(accounts: &AccountChanges, invitees: &[BareJid]) {
+    let peers = &accounts.sessions.peers;
+    let is_served = |account: &&BareJid| peers.remote_slot(&account.to_jid()).is_none();
+    let served = Vec::from_iter(invitees.iter().filter(is_served).cloned());
+    accounts.cache.preload_local(served.clone()).await;
+    let _ = accounts.cache.read_recipients(served).await;
 }
 
 /// One page of a user's rooms on each requested host, in the order of their addresses. `page` supplies the prefix that a room's

@@ -3,15 +3,58 @@
 //! Each function first sends a `RoomOrder` to the room service, which does nothing if no server is running. It then reads the
 //! room from the database, and stores the change itself if it is not there yet.
 
+use std::collections::HashMap;
+
 use eider_config::Config;
 use eider_storage::{
-    AccountId, Cause, Position, RoomAffiliation, RoomFound, RoomGone, RoomSettings, Timestamp,
+    AccountId, Cause, Position, RoomAffiliation, RoomGone, RoomSettings, Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 
 use super::{AccountChanges, ROOM_HELD_MICROS};
 use crate::hooks::room_members;
 use crate::presence::{RoomChange, RoomOrder};
+
+/// The result of applying a change to a stored room.
+#[derive(Clone)]
+pub struct ChangedRoom {
+    pub id: AccountId,
+    pub settings: RoomSettings,
+    /// The rows that the change writes.
+    pub rows: Vec<RoomAffiliation>,
+    /// Adds to `settings` what depends on the moment of the change. It gets the settings that they replace, and the end of the
+    /// room's archive.
+    pub complete: fn(&RoomSettings, RoomSettings, Position) -> RoomSettings,
+}
+
+/// Keeps the members whom `rows` remove from returning by an earlier invitation link. A `requester` who leaves by herself may
+/// return. After a new ban, the earlier links admit nobody. `before` returns a JID's current row.
+///
+/// This must precede the change, so that a crash cannot leave such a link usable.
+///
+/// # Errors
+/// If the database fails.
+pub async fn exclude_from_links(
+    storage: &dyn Storage,
+    room: AccountId,
+    rows: &[RoomAffiliation],
+    before: impl Fn(&str) -> Option<RoomAffiliation>,
+    requester: Option<&str>,
+) -> Result<(), eider_storage::Error> {
+    let mut removed = Vec::new();
+    let mut has_ban = false;
+    for new in rows.iter().filter(|new| !new.is_member()) {
+        let old = before(&new.jid).unwrap_or_default();
+        has_ban |= new.is_banned() && !old.is_banned();
+        if old.is_member() && requester != Some(new.jid.as_str()) {
+            removed.push(new.jid.as_str());
+        }
+    }
+    if removed.is_empty() && !has_ban {
+        return Ok(());
+    }
+    storage.invitation_exclude(room, &removed, has_ban).await
+}
 
 impl AccountChanges {
     /// Destroys a room, with or without a running server. `address` is that of a room that replaces it.
@@ -37,70 +80,89 @@ impl AccountChanges {
         // The room still exists if no server is running, or if the running room failed to store the change. Destroy it in the
         // database, so that any error reaches the caller.
         let name = room.localpart().unwrap_or_default();
-        match self.storage.room_find(room.domain(), name, now).await? {
-            Some(RoomFound::Room(found, ..)) => {
+        match self.storage.room_record(room.domain(), name).await? {
+            Some(found) => {
                 let events = room_members::destroyed(&*self.storage, config, room).await?;
                 let destroyed =
                     self.storage
                         .room_destroy(found.id, Some(&gone), &events, Cause::Consequence);
                 destroyed.await.map(drop)
             }
-            _ => Ok(()),
+            None => Ok(()),
         }
     }
 
-    /// Changes a room, with or without a running server. `stored` is the result of applying the change to the stored room.
-    /// `complete` adds to those settings what depends on the moment of the change. It gets the settings that they replace, and the
-    /// end of the room's archive.
+    /// Asks the room service to apply a change, and returns whether the room then has the `expected` result. If not, no server is
+    /// running, or the room has refused the change or failed to store it. Continue with [`AccountChanges::store_room_change`].
     ///
     /// # Errors
     /// If the database fails.
-    pub async fn change_room(
+    pub async fn order_room_change(
+        &self,
+        room: &BareJid,
+        change: &RoomChange,
+        mut expected: ChangedRoom,
+    ) -> Result<bool, eider_storage::Error> {
+        let order = RoomOrder::Set(change.clone());
+        self.presence.order_room(room, order).await;
+        let is_stored = self.compare(&mut expected).await?.is_none();
+        if is_stored {
+            self.subscriptions_changed(room, change).await;
+        }
+        Ok(is_stored)
+    }
+
+    /// Stores a change that no running room has applied, and so reports any failure.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn store_room_change(
         &self,
         config: &Config,
         room: &BareJid,
-        id: AccountId,
-        change: RoomChange,
-        stored: (RoomSettings, Vec<RoomAffiliation>),
-        complete: fn(&RoomSettings, RoomSettings, Position) -> RoomSettings,
+        change: &RoomChange,
+        mut changed: ChangedRoom,
     ) -> Result<(), eider_storage::Error> {
-        let (mut settings, mut affiliations) = stored;
-        let storage = &self.storage;
-        let order = RoomOrder::Set(change.clone());
-        self.presence.order_room(room, order).await;
-        // A running room may have stored the change already. Otherwise store it here, which reports any failure.
-        let name = room.localpart().unwrap_or_default();
-        let now = eider_base::clock::timestamp();
-        let mut is_applied = false;
-        let mut removed = Vec::new();
-        let mut has_ban = false;
-        if let Some(RoomFound::Room(found, known, _)) =
-            storage.room_find(room.domain(), name, now).await?
-        {
-            let last = storage.archive_last_position(id).await?;
-            settings = complete(&found.settings, settings, last);
-            is_applied = found.settings.config == settings.config;
-            for new in &mut affiliations {
-                let old = known.iter().find(|one| one.jid == new.jid);
-                // New members and subscribers start at the end of the room's archive. Existing ones keep their positions.
-                new.set_positions(old, last);
-                is_applied &= old.map_or(new.is_none(), |old| *old == *new);
-                has_ban |= new.is_banned() && !old.is_some_and(RoomAffiliation::is_banned);
-                if old.is_some_and(RoomAffiliation::is_member) && !new.is_member() {
-                    removed.push(new.jid.clone());
-                }
-            }
-        }
-        if !is_applied {
-            let removed: Vec<&str> = removed.iter().map(String::as_str).collect();
-            storage.invitation_exclude(id, &removed, has_ban).await?;
-            let events = room_members::changed(&**storage, config, room, &affiliations).await?;
+        let storage = &*self.storage;
+        if let Some(stored) = self.compare(&mut changed).await? {
+            let ChangedRoom {
+                id, settings, rows, ..
+            } = changed;
+            exclude_from_links(storage, id, &rows, |jid| stored.get(jid).cloned(), None).await?;
+            let events = room_members::changed(storage, config, room, &rows).await?;
             storage
-                .room_change(id, Some(&settings), &affiliations, &events)
+                .room_change(id, Some(&settings), &rows, &events)
                 .await?;
         }
-        self.subscriptions_changed(room, &change).await;
+        self.subscriptions_changed(room, change).await;
         Ok(())
+    }
+
+    /// Completes `changed` from the stored room. Returns `None` if it is stored already, and otherwise the rows that it replaces.
+    async fn compare(
+        &self,
+        changed: &mut ChangedRoom,
+    ) -> Result<Option<HashMap<String, RoomAffiliation>>, eider_storage::Error> {
+        let Some(found) = self.storage.room_get(changed.id).await? else {
+            return Ok(Some(HashMap::new()));
+        };
+        let jids = Vec::from_iter(changed.rows.iter().map(|row| row.jid.clone()));
+        let stored = self.storage.room_rows_of(changed.id, &jids).await?;
+        let stored: HashMap<_, _> = stored
+            .into_iter()
+            .map(|row| (row.jid.clone(), row))
+            .collect();
+        let last = self.storage.archive_last_position(changed.id).await?;
+
+        changed.settings = (changed.complete)(&found.settings, changed.settings.clone(), last);
+        let mut is_stored = found.settings.config == changed.settings.config;
+        for new in &mut changed.rows {
+            let old = stored.get(&new.jid);
+            // New members and subscribers start at the end of the room's archive. Existing ones keep their positions.
+            new.set_positions(old, last);
+            is_stored &= old.map_or(new.is_none(), |old| *old == *new);
+        }
+        Ok((!is_stored).then_some(stored))
     }
 
     /// Applies the subscriptions of a stored change to the accounts' sessions, and waits until that is done.

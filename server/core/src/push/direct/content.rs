@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eider_base::clock;
 use eider_config::push_services::{PushDetail, PushTexts};
-use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, RoomFound, Timestamp};
+use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::calls::CallAnswer;
 use eider_xmpp::payload::preview::Preview;
@@ -305,14 +305,8 @@ impl Push {
             return room;
         }
         let (name, domain) = occupant.bare_str().split_once('@')?;
-        let found = self
-            .storage
-            .room_find(domain, name, clock::timestamp())
-            .await;
-        let room = match found.ok()? {
-            Some(RoomFound::Room(record, ..)) => Some(record.id),
-            _ => None,
-        };
+        let found = self.storage.room_record(domain, name).await.ok()?;
+        let room = found.map(|record| record.id);
         lookups.rooms.insert(key, room);
         room
     }

@@ -76,7 +76,7 @@ impl<'a> Search<'a> {
 
         let room = rooms::named(&request.account, &context.config).ok();
         let owner = match &room {
-            Some(room) => rooms::find(context.storage(), room).await?.0.id,
+            Some(room) => rooms::record(context.storage(), room).await?.id,
             None => {
                 let account = context.account(&request.account)?;
                 context.account_id(&account).await?

@@ -4,7 +4,7 @@ use eider_base::clock;
 use eider_core::destination::Destination;
 use eider_core::spec::Component;
 use eider_muc::is_withdrawn_mention;
-use eider_storage::{ArchiveFilter, MembershipFilter, PageRequest, RoomFound, Timestamp};
+use eider_storage::{ArchiveFilter, MembershipFilter, PageRequest, Timestamp};
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -139,14 +139,11 @@ impl Search<'_> {
             return Ok(None);
         };
         let storage = self.context.storage();
-        let found = storage.room_find(address.domain(), name, clock::timestamp());
-        Ok(match found.await? {
-            Some(RoomFound::Room(room, ..)) => Some(Archive {
-                owner: room.id,
-                address: address.clone(),
-            }),
-            _ => None,
-        })
+        let found = storage.room_record(address.domain(), name).await?;
+        Ok(found.map(|room| Archive {
+            owner: room.id,
+            address: address.clone(),
+        }))
     }
 
     async fn in_account(
