@@ -37,6 +37,14 @@ impl StatementCounts {
         sum.trim().parse().context("not a number")
     }
 
+    /// How many rows the statements that contain `text` have returned or changed since the last reset.
+    pub fn rows(&self, text: &str) -> Result<u64> {
+        let sum = self.sql(&format!(
+            "SELECT coalesce(sum(rows), 0) FROM pg_stat_statements WHERE strpos(query, '{text}') > 0"
+        ))?;
+        sum.trim().parse().context("not a number")
+    }
+
     fn sql(&self, sql: &str) -> Result<String> {
         Ok(block_in_place(|| self.database.sql("postgres", sql))?)
     }

@@ -176,6 +176,7 @@ impl Task {
     pub(crate) fn finish_loading(&mut self, effects: Effects) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.run_all_effects(effects, &mut None).await;
+            self.adopt_parked().await;
             for job in std::mem::take(&mut self.postponed) {
                 self.handle_job(job).await;
             }
@@ -332,7 +333,7 @@ impl Shared {
 }
 
 impl Rooms {
-    /// Passes a session's report that it is in a room to that room. Returns once the report is queued.
+    /// Passes a session's report that it is in a room to that room. Returns once the report is queued or parked.
     pub async fn report_rejoin(
         &self,
         session: Arc<SessionHandle>,
@@ -341,6 +342,9 @@ impl Rooms {
         step: Option<Step>,
     ) {
         let room = address.bare();
+        if address.is_bare() && self.0.park(&room, &session, position) {
+            return;
+        }
         let work = Work::Rejoin(SeatReport {
             session,
             address,

@@ -52,8 +52,11 @@ impl Rooms {
         }
     }
 
-    /// Tells the rooms that are loaded on this server that an account was removed.
+    /// Tells the rooms that are loaded or followed on this server that an account is being removed.
     pub async fn account_gone_locally(&self, account: &BareJid) {
+        if let Err(error) = self.0.load_rooms_of(account).await {
+            tracing::warn!(%account, %error, "cannot notify the subscribers of a removed account's rooms");
+        }
         for room in self.0.loaded(|_| true) {
             let work = Work::Event(Event::AccountGone(account.clone()));
             self.0.enqueue(&room, Job { work, done: None }).await;

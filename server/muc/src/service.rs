@@ -42,6 +42,7 @@ use crate::database_turns::DatabaseTurns;
 use crate::nick_lookups::NickLookups;
 use crate::rate_limit::RateLimiter;
 use crate::room::{AccountRequest, Event, HostLimits, Ids, Incoming, refusal};
+use crate::subscriptions::parked::{self, Parked};
 use crate::task::{Job, Task, Work};
 use crate::{Follow, abandoned_rooms, delivery, mentions};
 
@@ -94,6 +95,8 @@ pub struct Shared {
     /// The IQ handlers. The reference is weak because some of the handlers hold this service.
     routes: OnceLock<Weak<Routes>>,
     rooms: Mutex<HashMap<BareJid, Running, RandomState>>,
+    /// The followers of rooms that are not loaded.
+    pub(crate) parked: Parked,
     /// Limits how fast each account creates rooms.
     pub(crate) limiter: Mutex<RateLimiter>,
     /// Limits how many rooms use the database at once for background work.
@@ -153,6 +156,7 @@ impl Rooms {
             absence_notifiers: vec![Box::new(mentions::MentionNotifier)],
             routes: OnceLock::new(),
             rooms: Mutex::default(),
+            parked: Parked::default(),
             limiter: Mutex::default(),
             turns: DatabaseTurns::default(),
             nick_lookups: Mutex::default(),
@@ -204,6 +208,10 @@ impl Rooms {
             self.follow(&session, Follow::Restored);
         }
         self.0.tasks.spawn(abandoned_rooms::run(self.0.clone()));
+        let checking = parked::run(self.0.clone());
+        self.0
+            .tasks
+            .spawn(self.0.closing.clone().run_until_cancelled_owned(checking));
     }
 
     /// The rooms that have a task on this server.
@@ -284,12 +292,23 @@ impl Shared {
         is_here && !self.closing.is_cancelled()
     }
 
-    /// Unregisters the matching rooms and returns their job queues.
+    /// Parks a follower's report if the room is served here and has no task. Returns whether it did.
+    pub(crate) fn park(&self, room: &BareJid, session: &Arc<SessionHandle>, position: i64) -> bool {
+        let rooms = self.rooms.lock();
+        let is_parked = !rooms.contains_key(room) && self.is_served(room);
+        if is_parked {
+            self.parked.add(room, session.clone(), position);
+        }
+        is_parked
+    }
+
+    /// Unregisters the matching rooms, drops their parked followers, and returns their job queues.
     pub(crate) fn take_queues(
         &self,
         is_taken: impl Fn(&BareJid) -> bool,
     ) -> Vec<mpsc::Sender<Job>> {
         let mut rooms = self.rooms.lock();
+        self.parked.forget(&is_taken);
         let taken = rooms.extract_if(|room, _| is_taken(room));
         taken.map(|(_, running)| running.queue).collect()
     }

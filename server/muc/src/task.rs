@@ -22,6 +22,7 @@ use eider_base::errors::{storage_error, unconfirmed};
 use eider_config::ConfigWatch;
 use eider_core::messages::message::Message;
 use eider_core::messages::writer::Stored;
+use eider_core::peers::FeatureLevel;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::resumable::Lineage;
 use eider_storage::{RoomGone, RoomOccupant};
@@ -50,6 +51,7 @@ use crate::service::Shared;
 use crate::stored_occupants::StoredList;
 use crate::subscriptions::followers::{FollowerJob, Followers};
 use crate::unloading::StoredOccupants;
+use crate::unstored::{RecentUnstored, Unstored};
 
 /// Maximum number of messages that wait for their commit at once.
 pub(crate) const COMMITTING_MAX: usize = 256;
@@ -74,7 +76,7 @@ pub enum Work {
     Read(Arc<SessionHandle>, MissedPage),
     /// A session reports its seat (see `rejoin.rs`).
     Rejoin(SeatReport),
-    /// Tries again to load the room for its `postponed` jobs.
+    /// Loads the room for its `postponed` jobs or its parked followers, and is repeated until that succeeds.
     RetryLoad,
     /// Concerns the delivery to one session of a subscriber.
     Follower(FollowerJob),
@@ -121,6 +123,7 @@ pub(crate) struct Committing {
     pub(crate) stanza: Stanza,
     /// The earlier messages that this one retracts, if any.
     pub(crate) redaction: Redaction,
+    pub(crate) unstored: Option<Unstored>,
     pub(crate) done: Option<oneshot::Sender<Stored>>,
 }
 
@@ -180,6 +183,7 @@ pub struct Task {
     pub(crate) broadcast_start: Option<ReadPosition>,
     /// Recent messages of clients that may resend them, for duplicate detection.
     pub(crate) recent_messages: HashMap<SenderKey, Vec<ArchivedDigests>>,
+    pub(crate) unstored: RecentUnstored,
     pub(crate) stored_list: StoredList,
     /// The granted roles, which differ from those that the affiliations give, as they were last stored with the occupant list.
     pub(crate) stored_roles: Vec<RoomOccupant>,
@@ -215,6 +219,7 @@ impl Task {
             is_disabled: false,
             broadcast_start: None,
             recent_messages: HashMap::new(),
+            unstored: RecentUnstored::default(),
             stored_list: StoredList::Current,
             stored_roles: Vec::new(),
             sessions_to_readmit: HashMap::new(),
@@ -349,9 +354,17 @@ impl Task {
             return;
         };
         self.after_commit(&oldest, matches!(answer, Ok(Ok(_))));
-        let Committing { stanza, done, .. } = oldest;
+        let Committing {
+            stanza,
+            unstored,
+            done,
+            ..
+        } = oldest;
         match answer {
             Ok(Ok(position)) => {
+                if let Some(unstored) = unstored {
+                    self.unstored.add(unstored);
+                }
                 let work = Work::Event(Event::Committed(stanza, position));
                 self.handle_job(Job { work, done }).await;
                 self.since_trim += 1;
@@ -518,10 +531,18 @@ impl Task {
     }
 
     pub(crate) fn apply(&mut self, event: Event) -> Effects {
-        match self.room() {
-            Some(room) => room.apply(event, clock::timestamp()),
-            None => Effects::default(),
+        let RoomState::Room(room) = &mut self.state else {
+            return Effects::default();
+        };
+        let peers = &self.shared.sessions.peers;
+        room.occupants.must_stay_small = !peers.all_support(FeatureLevel::V0_7);
+        let was_large = room.occupants.is_large();
+        let out = room.apply(event, clock::timestamp());
+        // Every row records whom its client knows, and now that is everybody.
+        if was_large && !room.occupants.is_large() && self.stored_list.is_current() {
+            self.stored_list = StoredList::Stale;
         }
+        out
     }
 
     /// Carries out a job's effects, and then notifies `done`. An effect that finishes later, such as the commit of a message,
@@ -545,6 +566,7 @@ impl Task {
         }
         if self.last_message_at.elapsed() >= RESEND_WINDOW {
             self.recent_messages.clear();
+            self.unstored.forget_old();
             // No resend is expected any more, so trim even if only one message was added.
             self.trim(0).await;
         }

@@ -75,6 +75,11 @@ impl Publication {
     }
 }
 
+/// Whether a session has ended or moved, or was lost with its cluster member.
+pub(super) fn is_gone(session: &SessionHandle) -> bool {
+    session.mailbox.lost_since().is_some() || session.ended().is_cancelled()
+}
+
 /// The node of a broadcast. Affiliations are published separately, because occupants learn most of them from presence.
 fn node_of(frame: &Frame) -> Option<Node> {
     let stanza = &frame.forms.with_jid;
@@ -218,9 +223,8 @@ impl Task {
     /// Drops the followers whose session has moved, or was lost with its cluster member.
     pub(crate) fn prune_followers(&mut self) {
         self.check_followers();
-        self.followers.retain(|_, Follower { handle, .. }| {
-            handle.mailbox.lost_since().is_none() && !handle.ended().is_cancelled()
-        });
+        self.followers
+            .retain(|_, follower| !is_gone(&follower.handle));
     }
 
     /// Sends followers what has just been broadcast to the occupants.

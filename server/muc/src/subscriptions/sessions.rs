@@ -3,7 +3,7 @@
 //! A session keeps a [`Seat`] for each subscription, with the last message that it has received. It *reports* that position to
 //! the room, as an occupant does after a failover (`rejoin.rs`). The room then sends it the messages that it has missed (the
 //! *replay*), followed by new events. The session drops any message that it gets twice. Rooms therefore store nothing about these
-//! sessions.
+//! sessions. A room that has nothing to replay is not loaded for a report (`parked.rs`).
 //!
 //! Progress is measured in positions of the room's archive. A seat starts at `since`, and `heard` is the last message queued for
 //! the client; its `position` is the greater of the two. In a stored membership, `last` is the room's newest message, `floor` the
@@ -353,6 +353,7 @@ impl Rooms {
 
     /// Tells a room on this server that the session `key` wants no more events.
     pub async fn unfollow_locally(&self, room: &BareJid, key: u64) {
+        self.0.parked.remove(room, key);
         if self.0.is_loaded(room) {
             let work = Work::Follower(FollowerJob::Leave(key));
             self.0.enqueue(room, Job { work, done: None }).await;

@@ -4,27 +4,31 @@
 //! room, or subscribe her to it, so both users must have *accepted* the room, which their bookmarks show. An operator who adds a
 //! user accepts for her.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use eider_core::added_by::AddedBy;
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::mailbox::Delivery;
 use eider_pubsub::{Audience as _, Notice, Problem};
-use eider_storage::{Error, MembershipFilter, PubsubItem, RoomFound, RoomRecord};
+use eider_storage::{AccountId, Error, LastItem, MembershipFilter, RoomRecord};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::bookmarks::Bookmark;
-use eider_xmpp::stanza::Stanza;
 use futures_util::future::{BoxFuture, join_all};
 
 use super::audience::Accounts;
-use super::{Pep, now, token};
+use super::last_items::Relation;
+use super::{Pep, token};
 
 /// The most rooms of one account that are considered.
 const ROOMS_MAX: u32 = 200;
-/// The most members of all these rooms together. Each takes several queries. A room that has more by itself is ignored.
-const MEMBERS_MAX: usize = 300;
+/// The most members of all these rooms together. A room that has more by itself is ignored.
+const MEMBERS_MAX: u32 = 300;
+
+/// The ids of private rooms, by their addresses.
+type PrivateRooms = BTreeMap<String, AccountId>;
+/// The members of one room, each with the origin of her membership.
+type Members = BTreeMap<BareJid, Option<AddedBy>>;
 
 /// The rooms that an account has accepted, and of which another user is a member too.
 #[derive(Default)]
@@ -40,8 +44,8 @@ fn is_private(room: &RoomRecord) -> bool {
     config.is_ok_and(|config| config["members_only"] == true && config["shows_jids"] == true)
 }
 
-fn is_autojoin(bookmark: &PubsubItem) -> bool {
-    Element::parse_stored(&bookmark.payload).is_ok_and(|stored| Bookmark::parse(&stored).autojoin)
+fn is_autojoin(bookmark: &[u8]) -> bool {
+    Element::parse_stored(bookmark).is_ok_and(|stored| Bookmark::parse(&stored).autojoin)
 }
 
 fn list_event(owner: &BareJid, item_id: &str, list: Element) -> Element {
@@ -101,15 +105,26 @@ impl Pep {
         if self.device_list(account).await?.is_none() {
             return Ok(());
         }
-        let rooms = self.bookmarked_rooms(account, &[room.to_owned()]).await?;
+        let bookmarked = self.bookmarked_rooms(account, &[room.to_owned()]).await?;
+        let Some((name, service)) = bookmarked.first().and_then(|room| room.split_once('@')) else {
+            return Ok(());
+        };
+
+        let record = self
+            .parts
+            .cache
+            .storage()
+            .room_record(service, name)
+            .await?;
+        let rooms = PrivateRooms::from_iter(
+            record
+                .filter(is_private)
+                .map(|record| (room.to_owned(), record.id)),
+        );
         self.notify_members(account, &rooms).await
     }
 
-    async fn notify_members(
-        &self,
-        account: &BareJid,
-        rooms: &BTreeSet<String>,
-    ) -> Result<(), Error> {
+    async fn notify_members(&self, account: &BareJid, rooms: &PrivateRooms) -> Result<(), Error> {
         let accounts = self.accounts();
         let members = self.fellow_members(account, rooms).await?;
 
@@ -128,7 +143,7 @@ impl Pep {
                 .collect();
             if !interested.is_empty()
                 && self.has_accepted_any(member, shared).await?
-                && self.needs_list(member, account).await?
+                && self.needs_list(member, account, None).await?
             {
                 to.append(&mut interested);
             }
@@ -155,29 +170,40 @@ impl Pep {
             return Ok(());
         }
         let rooms = self.accepted_rooms(&to.bare).await?;
-        for (member, shared) in self.fellow_members(&to.bare, &rooms).await? {
-            if !self.has_accepted_any(&member, &shared).await?
-                || !self.needs_list(&to.bare, &member).await?
-                || self.blocks(&to.bare, &member).await?
-            {
-                continue;
-            }
-            // The list is read last, so that it is not older than a notification that has arrived meanwhile.
-            to.mailbox.half_empty().await;
-            let Some((item_id, list)) = self.device_list(&member).await? else {
-                continue;
-            };
-            let event = Stanza::from_element(&list_event(&member, &item_id, list))
-                .rewrite()
-                .to(to.full.clone())
-                .build();
-            to.mailbox.push_when_room(Delivery::copy(event)).await;
-        }
-        Ok(())
+        let members = self.fellow_members(&to.bare, &rooms).await?;
+        let members = self.those_who_accepted(members, &rooms).await?;
+        let nodes = [ns::OMEMO_OLD_DEVICES.to_owned()];
+        self.last_items(members, to, &nodes, Relation::FellowMember)
+            .await
     }
 
-    /// Whether `viewer` may read the list of `owner`, and does not already get it as a contact.
-    async fn needs_list(&self, viewer: &BareJid, owner: &BareJid) -> Result<bool, Error> {
+    /// The notification with the device list that was `found` for `owner`, if `viewer` needs it.
+    pub(super) async fn members_list_event(
+        &self,
+        viewer: &BareJid,
+        owner: &BareJid,
+        found: &LastItem,
+    ) -> Result<Option<Element>, Error> {
+        if !self.needs_list(viewer, owner, Some(found)).await? {
+            return Ok(None);
+        }
+        let list = match &found.item {
+            Some(item) => Element::parse_stored(&item.payload)
+                .ok()
+                .map(|list| (item.id.clone(), list)),
+            None => self.device_list(owner).await?,
+        };
+        Ok(list.map(|(item_id, list)| list_event(owner, &item_id, list)))
+    }
+
+    /// Whether `viewer` may read the list of `owner`, and does not already get it as a contact. `found` is its node, if that has
+    /// been read.
+    async fn needs_list(
+        &self,
+        viewer: &BareJid,
+        owner: &BareJid,
+        found: Option<&LastItem>,
+    ) -> Result<bool, Error> {
         let accounts = self.accounts();
         let contact = accounts.contact(owner, viewer).await?;
         if contact.sees_presence || contact.blocked {
@@ -185,30 +211,40 @@ impl Pep {
         }
         let from = viewer.to_jid();
         let call = self.call(owner, &from, false);
-        let is_shown = self.engine().shows(&call, ns::OMEMO_OLD_DEVICES).await;
+        let is_shown = match found {
+            Some(found) => self.engine().shows_found(&call, found).await,
+            None => self.engine().shows(&call, ns::OMEMO_OLD_DEVICES).await,
+        };
         is_shown.map_err(Problem::into_storage)
     }
 
     /// The private rooms that the account has accepted.
-    async fn accepted_rooms(&self, account: &BareJid) -> Result<BTreeSet<String>, Error> {
+    async fn accepted_rooms(&self, account: &BareJid) -> Result<PrivateRooms, Error> {
         let storage = self.parts.cache.storage();
         let memberships = storage
             .room_memberships(account.as_str(), MembershipFilter::All, "", ROOMS_MAX)
             .await?;
 
-        let mut accepted = BTreeSet::new();
-        let mut others = Vec::new();
+        let mut accepted = PrivateRooms::new();
+        let mut others = PrivateRooms::new();
         for membership in memberships {
             if !is_private(&membership.room) {
                 continue;
             }
             if AddedBy::of(&membership.entry) == Some(AddedBy::Operator) {
-                accepted.insert(membership.jid);
+                accepted.insert(membership.jid, membership.room.id);
             } else {
-                others.push(membership.jid);
+                others.insert(membership.jid, membership.room.id);
             }
         }
-        accepted.extend(self.bookmarked_rooms(account, &others).await?);
+
+        let addresses = Vec::from_iter(others.keys().cloned());
+        let bookmarked = self.bookmarked_rooms(account, &addresses).await?;
+        accepted.extend(
+            bookmarked
+                .iter()
+                .filter_map(|room| others.remove_entry(room)),
+        );
         Ok(accepted)
     }
 
@@ -217,16 +253,18 @@ impl Pep {
     async fn fellow_members(
         &self,
         account: &BareJid,
-        rooms: &BTreeSet<String>,
+        rooms: &PrivateRooms,
     ) -> Result<BTreeMap<BareJid, SharedRooms>, Error> {
         let mut shared_rooms = BTreeMap::<BareJid, SharedRooms>::new();
-        for room in rooms {
-            let members = self.local_members(room).await?;
-            if members.len() > MEMBERS_MAX || !members.contains_key(account) {
+        let mut by_room = self.local_members(rooms).await?;
+        for (room, id) in rooms {
+            let members = by_room.remove(&id.0).unwrap_or_default();
+            if !members.contains_key(account) {
                 continue;
             }
             for (member, added_by) in members {
-                let fits = shared_rooms.len() < MEMBERS_MAX || shared_rooms.contains_key(&member);
+                let fits =
+                    shared_rooms.len() < MEMBERS_MAX as usize || shared_rooms.contains_key(&member);
                 if fits && member.as_str() != account.as_str() {
                     let shared = shared_rooms.entry(member).or_default();
                     shared.rooms.push(room.clone());
@@ -235,6 +273,46 @@ impl Pep {
             }
         }
         Ok(shared_rooms)
+    }
+
+    /// Those `members` who have accepted one of the `rooms` that they share. One bookmark of each usually decides that.
+    async fn those_who_accepted(
+        &self,
+        members: BTreeMap<BareJid, SharedRooms>,
+        rooms: &PrivateRooms,
+    ) -> Result<Vec<BareJid>, Error> {
+        let invited = members
+            .iter()
+            .filter(|(_, shared)| !shared.is_added_by_operator);
+        let invited = Vec::from_iter(invited.map(|(member, _)| member.to_string()));
+        let mut bookmarks = HashMap::new();
+        if !invited.is_empty() {
+            let addresses = Vec::from_iter(rooms.keys().cloned());
+            let storage = self.parts.cache.storage();
+            for first in storage
+                .pubsub_first_items_among(&invited, ns::BOOKMARKS, &addresses)
+                .await?
+            {
+                bookmarks.insert(first.service, (first.id, first.payload));
+            }
+        }
+
+        let mut accepted = Vec::new();
+        for (member, shared) in members {
+            let has_accepted = match bookmarks.get(member.as_str()) {
+                None => shared.is_added_by_operator,
+                Some((room, Some(bookmark)))
+                    if shared.rooms.contains(room) && is_autojoin(bookmark) =>
+                {
+                    true
+                }
+                Some(_) => self.has_accepted_any(&member, &shared).await?,
+            };
+            if has_accepted {
+                accepted.push(member);
+            }
+        }
+        Ok(accepted)
     }
 
     async fn has_accepted_any(
@@ -262,32 +340,35 @@ impl Pep {
         let bookmarks = storage
             .pubsub_items_by_id(account.as_str(), ns::BOOKMARKS, rooms)
             .await?;
-        let accepted = bookmarks.into_iter().filter(is_autojoin);
+        let accepted = bookmarks
+            .into_iter()
+            .filter(|bookmark| is_autojoin(&bookmark.payload));
         Ok(accepted.map(|bookmark| bookmark.id).collect())
     }
 
-    /// There are none if the room is not private.
-    async fn local_members(&self, room: &str) -> Result<BTreeMap<BareJid, Option<AddedBy>>, Error> {
-        let Some((name, service)) = room.split_once('@') else {
-            return Ok(BTreeMap::new());
-        };
-        let storage = self.parts.cache.storage();
-        let found = storage.room_find(service, name, now()).await?;
-        let Some(RoomFound::Room(record, affiliations, _)) = found else {
-            return Ok(BTreeMap::new());
-        };
-        if !is_private(&record) {
-            return Ok(BTreeMap::new());
+    /// The local members of each room that has at most [`MEMBERS_MAX`], by the room's id.
+    async fn local_members(&self, rooms: &PrivateRooms) -> Result<HashMap<i64, Members>, Error> {
+        let mut by_room = HashMap::<i64, Members>::new();
+        if rooms.is_empty() {
+            return Ok(by_room);
         }
 
-        let config = self.parts.config.borrow();
-        let members = affiliations
-            .iter()
-            .filter(|row| row.takes_part())
-            .filter_map(|row| Some((BareJid::parse(&row.jid).ok()?, AddedBy::of(row))))
-            .filter(|(jid, _)| jid.localpart().is_some() && config.host(jid.domain()).is_some())
-            .collect();
-        Ok(members)
+        let ids = Vec::from_iter(rooms.values().copied());
+        let config = self.parts.config.borrow().clone();
+        let hosts = Vec::from_iter(config.hosts.iter().map(|host| host.name.clone()));
+        let storage = self.parts.cache.storage();
+        for (room, row) in storage
+            .room_members_if_few(&ids, &hosts, MEMBERS_MAX)
+            .await?
+        {
+            if let Ok(member) = BareJid::parse(&row.jid) {
+                by_room
+                    .entry(room.0)
+                    .or_default()
+                    .insert(member, AddedBy::of(&row));
+            }
+        }
+        Ok(by_room)
     }
 
     fn accounts(&self) -> Accounts {

@@ -23,6 +23,15 @@ const BATCH_SERVICES: usize = 64;
 const PAGE_AGE_MAX: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(15);
 
+/// Why a session gets the last items of some accounts.
+#[derive(Clone, Copy)]
+pub(super) enum Relation {
+    /// They are its own account and its contacts.
+    Contact,
+    /// They share a private room with it, and the items are their device lists.
+    FellowMember,
+}
+
 impl Pep {
     /// Runs in a task that ends with the session, and replaces an earlier one.
     pub(super) fn start_last_items(
@@ -35,7 +44,8 @@ impl Pep {
         session.last_items.start(session.ended(), async move {
             let sending = async {
                 let services = retry::while_transient(|| pep.services_seen_by(&to)).await?;
-                pep.last_items(services, &to, &nodes).await?;
+                pep.last_items(services, &to, &nodes, Relation::Contact)
+                    .await?;
                 pep.send_members_devices(&to, &nodes).await
             };
             log_failure(sending.await, &to);
@@ -68,8 +78,12 @@ impl Pep {
         tasks::spawn(async move {
             for session in sessions {
                 if let Some(interests) = session.interests() {
-                    let sending =
-                        pep.last_items(vec![account.clone()], &session, interests.nodes());
+                    let sending = pep.last_items(
+                        vec![account.clone()],
+                        &session,
+                        interests.nodes(),
+                        Relation::Contact,
+                    );
                     log_failure(sending.await, &session);
                 }
             }
@@ -90,11 +104,12 @@ impl Pep {
         Ok(services)
     }
 
-    async fn last_items(
+    pub(super) async fn last_items(
         &self,
         mut services: Vec<BareJid>,
         to: &SessionHandle,
         nodes: &[String],
+        relation: Relation,
     ) -> Result<(), Error> {
         if nodes.is_empty() {
             return Ok(());
@@ -103,7 +118,7 @@ impl Pep {
         for batch in services.chunks(BATCH_SERVICES) {
             let mut after = Some(0);
             while let Some(position) = after {
-                after = self.send_page(batch, to, nodes, position).await?;
+                after = self.send_page(batch, to, nodes, position, relation).await?;
             }
         }
         Ok(())
@@ -116,6 +131,7 @@ impl Pep {
         to: &SessionHandle,
         nodes: &[String],
         after: i64,
+        relation: Relation,
     ) -> Result<Option<i64>, Error> {
         let mut sent = HashSet::new();
         let mut pause = Duration::ZERO;
@@ -130,7 +146,7 @@ impl Pep {
                 if sent.contains(&found.node.id) {
                     continue;
                 }
-                match self.send_last_item(service, found, to).await {
+                match self.send_last_item(service, found, to, relation).await {
                     Err(error) if error.is_transient() && pause < RETRY_PAUSE_MAX => {
                         pause += Duration::from_secs(1);
                         sleep(pause).await;
@@ -210,13 +226,20 @@ impl Pep {
         service: &BareJid,
         found: &LastItem,
         to: &SessionHandle,
+        relation: Relation,
     ) -> Result<(), Error> {
         if self.blocks(&to.bare, service).await? {
             return Ok(());
         }
-        let call = self.call(service, &to.full, false);
-        let message = self.engine().last_item_for(&call, found).await;
-        if let Some(message) = message.map_err(Problem::into_storage)? {
+        let message = match relation {
+            Relation::Contact => {
+                let call = self.call(service, &to.full, false);
+                let message = self.engine().last_item_for(&call, found).await;
+                message.map_err(Problem::into_storage)?
+            }
+            Relation::FellowMember => self.members_list_event(&to.bare, service, found).await?,
+        };
+        if let Some(message) = message {
             let addressed = Stanza::from_element(&message)
                 .rewrite()
                 .to(to.full.clone())
