@@ -26,6 +26,7 @@ use crate::config::RoomConfig;
 use crate::hats::HatChange;
 use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::presence::NOT_AN_OCCUPANT;
+use crate::private_past::PrivatePast;
 use crate::push::Wakeable;
 use crate::role;
 use crate::room::{Effect, Effects, Incoming, Room};
@@ -74,8 +75,8 @@ pub enum Update {
     RankChanges(RankChanges),
     /// A configuration, with the affiliations that its form names.
     Config(Box<RoomConfig>, RankChanges),
-    /// The archive position up to which messages may have been sent while the room hid real JIDs. Their senders stay anonymous.
-    AnonymousUpTo(i64),
+    /// The archive position up to which senders stay anonymous, because the room hid real JIDs then, and the private past.
+    Boundaries(i64, PrivatePast),
     /// Changed hats or hat assignments.
     Hats(Box<HatChange>),
     /// A new subject: the message to broadcast now, a copy with a `<delay/>` for clients that join later, and the request.
@@ -94,7 +95,7 @@ impl Update {
     pub fn by(&self) -> Option<&Incoming> {
         match self {
             Update::RankChanges(ranks) | Update::Config(_, ranks) => ranks.by.as_ref(),
-            Update::AnonymousUpTo(_) => None,
+            Update::Boundaries(..) => None,
             Update::Hats(hat_change) => Some(&hat_change.by),
             Update::Subject(.., by) => Some(by),
             Update::Destroyed { by, .. } => by.as_ref(),
@@ -161,12 +162,16 @@ impl Room {
                 // If the room was already members-only, a removed occupant has lost the membership (321). Otherwise, the cause is
                 // that the room has just become members-only (322).
                 self.apply_ranks(ranks, if before.members_only { 321 } else { 322 }, out);
+                self.follow_channel(&before, out);
                 self.announce_config(&before, out);
                 if has_new_ids {
                     self.send_own_ids(out);
                 }
             }
-            Update::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
+            Update::Boundaries(anonymous_up_to, past) => {
+                self.config.anonymous_up_to = anonymous_up_to;
+                self.config.past = past;
+            }
             Update::Hats(hat_change) => {
                 let before = self.apply_hat_change(*hat_change, out);
                 self.announce_config(&before, out);
@@ -267,7 +272,10 @@ impl Room {
         // Clear the cache of who gets push notifications.
         self.wakeable = Wakeable::default();
         let occupants = self.occupants.iter().map(|(_, occupant)| occupant);
-        let visible = occupants.filter(|occupant| self.config.broadcast.has(occupant.role));
+        let visible = occupants.filter(|occupant| {
+            self.config.broadcast.has(occupant.role)
+                && (occupant.is_moderator() || !self.occupants.is_large())
+        });
         let visible: HashSet<&str> = visible.map(|occupant| occupant.account.as_str()).collect();
         let mut unannounced = Vec::new();
         for new in changes {
@@ -286,7 +294,8 @@ impl Room {
                 after == Affiliation::Member && was_muted != Entry::from(new).is_muted;
             // A room can be its own owner, which allows shared groups to use it. That entry is never announced, because clients
             // refuse to encrypt while a listed address has no keys.
-            if (before != after || changes_mute)
+            let is_routine = self.is_everybodys(after) && before == Affiliation::None;
+            if ((before != after && !is_routine) || changes_mute)
                 && !visible.contains(new.jid.as_str())
                 && new.jid != self.jid.as_str()
             {
@@ -408,6 +417,7 @@ impl Room {
             reason,
             ..PresenceDetails::default()
         };
+        self.follow_role(occupant, previous_role, out);
         self.send_self_presence(occupant, None, &details, out);
         let newest = occupant.newest();
         if self.config.broadcast.has(occupant.role) {

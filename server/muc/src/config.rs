@@ -12,6 +12,7 @@ use eider_xmpp::{boolean, ns};
 use serde::{Deserialize, Serialize};
 
 use self::roles::{PrivateSenders, Roles};
+use crate::channel::ADMINS_WRITE;
 use crate::hats::Hat;
 use crate::private_past::PrivatePast;
 use crate::slow_mode;
@@ -99,6 +100,12 @@ pub struct RoomConfig {
     /// Whether a message reports each change of the members. See `membership_messages.rs`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub announces_members: bool,
+    /// Whether the room is a channel, in which members are visitors too. See `channel.rs`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub admins_write: bool,
+    /// Whether all accounts of the host are made members. The database has an index on this key.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub includes_everybody: bool,
     /// A JSON object that only operators can set, and that the members' conversation lists carry. Empty if there is none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub data: String,
@@ -147,6 +154,8 @@ impl Default for RoomConfig {
             open_subscriptions: true,
             retention_days: 0,
             announces_members: false,
+            admins_write: false,
+            includes_everybody: false,
             data: String::new(),
         }
     }
@@ -203,7 +212,7 @@ const TEXTS: [Text; 4] = [
     }),
 ];
 
-const SWITCHES: [Switch; 15] = [
+const SWITCHES: [Switch; 16] = [
     (
         "muc#roomconfig_enablelogging",
         "Public log: if the room is open, anyone may read its archive without joining",
@@ -226,6 +235,11 @@ const SWITCHES: [Switch; 15] = [
         "muc#roomconfig_moderatedroom",
         "Moderated: non-members need permission to speak",
         |c| &mut c.moderated,
+    ),
+    (
+        ADMINS_WRITE,
+        "Channel: only admins write, and the others can react",
+        |c| &mut c.admins_write,
     ),
     (
         "muc#roomconfig_changesubject",
@@ -426,6 +440,7 @@ impl RoomConfig {
             new.config.anonymity_changes = self.anonymity_changes.wrapping_add(1);
         }
         new.config.password = self.submitted_password(form)?;
+        new.config.check_channel()?;
         Ok(new)
     }
 

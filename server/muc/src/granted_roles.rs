@@ -40,15 +40,26 @@ impl Room {
             presence: Bytes::new(),
             sent_up_to: Position::default(),
             knows_occupants: false,
+            arrival: 0,
+            known_below: 1,
         };
         granted.into_iter().map(stored).collect()
+    }
+
+    /// The granted roles, if they may have changed since the last call. A room can have thousands, for example after it has become
+    /// moderated, so an ordinary join must not list them.
+    pub(crate) fn take_changed_roles(&mut self) -> Option<Vec<RoomOccupant>> {
+        std::mem::take(&mut self.occupants.have_roles_changed).then(|| self.granted())
     }
 
     /// Loads the stored roles of users who are not in the room.
     pub(crate) fn load_granted(&mut self, stored: &[RoomOccupant], now: Timestamp) {
         let read = |one: &RoomOccupant| {
             let affiliation = self.affiliations.of(&BareJid::parse(&one.jid).ok()?);
-            Some((one.jid.clone(), (Role::from_name(&one.role)?, affiliation)))
+            Some((
+                one.jid.clone(),
+                (self.restored_role(&one.role)?, affiliation),
+            ))
         };
         let granted = stored.iter().filter(|one| one.nick.is_empty());
         let mut absent: BTreeMap<_, _> = granted.filter_map(read).collect();
@@ -61,6 +72,7 @@ impl Room {
     /// Takes the role that was kept for a joining user.
     pub(crate) fn take_granted(&mut self, account: &BareJid) -> Option<Role> {
         let (role, affiliation) = self.granted.absent.remove(account.as_str())?;
+        self.occupants.have_roles_changed = true;
         (affiliation == self.affiliations.of(account)).then_some(role)
     }
 }

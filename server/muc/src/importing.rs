@@ -107,9 +107,14 @@ pub fn configuration(
             .retain(|field| field.var.as_deref() != Some("muc#roomconfig_roomsecret"));
     }
     let submitted = defaults
-        .submit(&form)
+        .submit_by_operator(form)
         .map_err(|error| error.text.unwrap_or_default())?;
     Ok(comparable(submitted.config))
+}
+
+/// Whether a result of [`configuration`] is that of a channel.
+pub fn is_channel(configuration: &str) -> bool {
+    serde_json::from_str(configuration).is_ok_and(|config: RoomConfig| config.admins_write)
 }
 
 /// The settings with a result of [`configuration`] applied. `last` is the end of the room's archive.
@@ -130,6 +135,14 @@ pub fn configured(settings: &RoomSettings, configuration: &str, last: Position) 
     }
     config.keep_past_private(&before, last);
     stored(&config, settings)
+}
+
+/// The private past that a room would have if it had just been changed from a result of [`configuration`] to these settings.
+pub fn past_since(configuration: &str, settings: &RoomSettings) -> PrivatePast {
+    let mut config = config_of(settings);
+    let before = serde_json::from_str(configuration).unwrap_or_default();
+    config.keep_past_private(&before, Position(0));
+    config.past
 }
 
 /// The private past that a room's settings record.

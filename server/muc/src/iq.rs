@@ -11,6 +11,7 @@ use eider_xmpp::stanza::IqType;
 
 use crate::access::Refusal;
 use crate::affiliation::Entry;
+use crate::channel::{ADMINS_WRITE, EVERYBODY};
 use crate::config::HIDE_HISTORY;
 use crate::room::{AccountRequest, Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
@@ -71,11 +72,11 @@ impl Room {
         }
     }
 
-    /// §6.5: lists the occupants, but only to an occupant.
+    /// §6.5: lists the occupants whose presence the requester gets.
     fn occupant_items(&self, input: &Incoming) -> impl Iterator<Item = Item> {
-        let is_occupant = self.occupants.key_of(input.from.key).is_some();
-        let all = self.occupants.iter().map(|(_, occupant)| occupant);
-        let shown = all.filter(move |one| is_occupant && self.config.broadcast.has(one.role));
+        let requester = self.occupants.with_jid(&input.from.full);
+        let requester = requester.filter(|(_, client)| client.handle.key == input.from.key);
+        let shown = (requester.into_iter()).flat_map(|(own, client)| self.known_by(own, client));
         shown.map(|one| Item {
             name: Some(one.nick().to_owned()),
             ..Item::new(one.jid.clone())
@@ -190,7 +191,7 @@ impl Room {
             either(config.public, "muc_public", "muc_hidden"),
             either(config.persistent, "muc_persistent", "muc_temporary"),
             either(config.members_only, "muc_membersonly", "muc_open"),
-            either(config.moderated, "muc_moderated", "muc_unmoderated"),
+            either(config.is_moderated(), "muc_moderated", "muc_unmoderated"),
             either(config.shows_jids, "muc_nonanonymous", "muc_semianonymous"),
             either(
                 config.password.is_some(),
@@ -262,8 +263,14 @@ impl Room {
             let value = if is_on { "1" } else { "0" };
             form = form.with(Field::new(var, FieldKind::Boolean).value(value));
         }
-        if config.hides_history {
-            form = form.with(Field::new(HIDE_HISTORY, FieldKind::Boolean).value("1"));
+        for (var, is_on) in [
+            (HIDE_HISTORY, config.hides_history),
+            (ADMINS_WRITE, config.admins_write),
+            (EVERYBODY, config.includes_everybody),
+        ] {
+            if is_on {
+                form = form.with(Field::new(var, FieldKind::Boolean).value("1"));
+            }
         }
         let private = Field::new("muc#roomconfig_allowpm", FieldKind::ListSingle);
         form.with(private.value(config.private_messages.as_str()))

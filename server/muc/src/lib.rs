@@ -19,6 +19,7 @@ mod blocking;
 mod bulk_retraction;
 mod catch_up;
 mod change;
+mod channel;
 mod config;
 mod contact_policies;
 mod creating;
@@ -37,6 +38,7 @@ pub mod importing;
 mod invitation_links;
 mod invite;
 mod iq;
+mod large_rooms;
 mod list_changes;
 mod loading;
 mod membership_messages;
@@ -77,8 +79,11 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod unloading;
+mod unstored;
+mod withheld;
 
 pub use access::readable_after;
+pub use channel::is_channel_setting;
 pub use config::RoomConfig;
 pub use creating::{settings_of_command, settings_of_group};
 pub use delivery::is_unavailable_presence;

@@ -32,7 +32,6 @@ use eider_storage::{
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{FullJid, Jid, prepare_localpart};
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::Role;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::stream::{self, StreamExt};
 
@@ -222,7 +221,7 @@ impl Task {
                     .check_ban_lists(&from.bare, self.jid.domain())
                     .is_ok();
             if let Some(stanza) = presence.filter(|_| may_enter) {
-                let role = Role::from_name(&stored.role);
+                let role = room.restored_role(&stored.role);
                 let input = Incoming { from, stanza };
                 room.add_client(&input, &stored.nick, &key, role);
                 readmitted.push((input.from, stored));
@@ -231,6 +230,7 @@ impl Task {
                 missing.insert(key, stored);
             }
         }
+        room.load_acquaintances(&readmitted);
         room.load_steps(
             StoredSteps::read(&self.jid, stored_list),
             clock::timestamp(),

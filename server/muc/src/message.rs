@@ -27,7 +27,7 @@ use crate::history::delayed;
 use crate::occupant::Occupant;
 use crate::presence::{is_reserved_element, is_unreachable};
 use crate::room::{Effect, Effects, Incoming, Notification, Room};
-use crate::{mutes, nick, refuse};
+use crate::{channel, mutes, nick, refuse};
 
 /// §8.1: whether a message changes the subject. One that also has a body or a thread is an ordinary message.
 pub(crate) fn is_subject(stanza: &Stanza) -> bool {
@@ -94,7 +94,7 @@ impl Room {
     /// An occupant's message as the others receive it: from the nickname, with the occupant id (`speaker.id`, XEP-0421), and
     /// without elements that only the room may add. Owners may keep a `<delay/>`, to import the history of a one-to-one chat
     /// (§7.9).
-    fn reflected(&self, speaker: &Occupant, stanza: &Stanza) -> Stanza {
+    pub(crate) fn reflected(&self, speaker: &Occupant, stanza: &Stanza) -> Stanza {
         let room = self.jid.as_str();
         let is_owner = speaker.affiliation == Affiliation::Owner;
         let is_forged = |child: &Child<'_>| {
@@ -126,16 +126,20 @@ impl Room {
         // The sender must be an occupant, or a subscriber (MUC/Sub), who can speak without joining.
         let speaker = self.participant(input)?;
         if is_subject(&input.stanza) {
+            let speaker = speaker.into_owned();
             return self.set_subject(input, &speaker, now, out);
         }
         let has_voice = speaker.role >= Role::Participant;
-        if !has_voice && self.config.moderated && !self.affiliations.is_muted(&speaker.account) {
+        let is_visitor = !has_voice && !self.affiliations.is_muted(&speaker.account);
+        if is_visitor && self.config.moderated && !self.config.admins_write {
             let text = "this room is moderated; ask a moderator for permission to speak (voice)";
             return Err(refuse(StanzaCondition::Forbidden).text(text));
         }
         let mut message = self.reflected(&speaker, &input.stanza);
         drop(speaker);
-        if !has_voice {
+        if is_visitor && self.config.admins_write {
+            message = channel::permitted_part(message)?;
+        } else if !has_voice {
             message = mutes::permitted_part(message)?;
         }
         if let Some(mut retraction) = self.retraction(input, &message, now) {
@@ -148,7 +152,12 @@ impl Room {
             out.0.push(Effect::Retract(Box::new(retraction)));
             return Ok(());
         }
-        self.check_slow_mode(input, now)?;
+        if let Some(withheld) = self.withheld(input, &message) {
+            out.0.push(Effect::Withhold(Box::new(withheld)));
+            return Ok(());
+        }
+        self.check_message_rates(input, now)?;
+        self.introduce(input, out);
         if message.has("body", ns::CLIENT) {
             // Exempts the sender's next join from the rate limit, for bots that join for each message.
             self.limiter.note_message(&input.from.bare);
@@ -157,8 +166,7 @@ impl Room {
         let is_forced = self.limits.keeps_everything && hints::is_kept_by_force(&message);
         let to_archive = self.may_archive() && (is_forced || hints::is_kept(&message));
         if to_archive {
-            // If the room has begun to show real JIDs, store the position up to which senders stay anonymous in the archive.
-            self.end_anonymous_period(out);
+            self.store_boundaries(out);
         }
         out.0.push(Effect::Commit {
             stanza: message,
@@ -198,7 +206,7 @@ impl Room {
         }
         let to_archive = self.may_archive() && hints::is_kept(&message);
         if to_archive {
-            self.end_anonymous_period(out);
+            self.store_boundaries(out);
         }
         out.0.push(Effect::Commit {
             stanza: message,
@@ -211,7 +219,7 @@ impl Room {
     /// §8.1: changes the subject, which is stored with the room's settings. `message` is broadcast once it is stored, and
     /// `with_delay` is the copy for clients that join later.
     fn set_subject(
-        &self,
+        &mut self,
         input: &Incoming,
         speaker: &Occupant,
         now: Timestamp,
@@ -226,6 +234,8 @@ impl Room {
         if speaker.role < min_role {
             return Err(refuse(StanzaCondition::Forbidden));
         }
+        self.check_message_rates(input, now)?;
+        self.introduce(input, out);
         let message = self.reflected(speaker, &input.stanza);
         let with_delay = delayed(&message, &self.jid, now);
         let mut config = self.config.clone();

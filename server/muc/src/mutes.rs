@@ -34,13 +34,14 @@ pub(crate) fn permitted_part(message: Stanza) -> Result<Stanza, StanzaError> {
     let target = retraction::target(&message).ok_or_else(refusal)?;
 
     let retract = Fragment::new(&Element::new("retract", ns::RETRACTION).with_attr("id", target));
+    Ok(with_only(&message, &retract))
+}
+
+/// A message whose content is replaced. It keeps its ids and hints.
+pub(crate) fn with_only(message: &Stanza, content: &Fragment) -> Stanza {
     let is_content =
         |child: &Child<'_>| !matches!(&*child.ns, ns::STANZA_ID | ns::OCCUPANT_ID | ns::HINTS);
-    Ok(message
-        .rewrite()
-        .strip(&is_content)
-        .append(&retract)
-        .build())
+    message.rewrite().strip(&is_content).append(content).build()
 }
 
 /// The children of a muted user's presence that the room drops: all that could show a text.

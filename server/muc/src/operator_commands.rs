@@ -44,8 +44,8 @@ fn apply_change(
     change: &RoomChange,
     archives: bool,
 ) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
-    // The form is built only for the names of its fields, so it needs no room address, admins or owners.
-    let mut fields = config.form("", &[], &[]).fields;
+    // The form is built only for the names of its fields, so it needs no room address.
+    let mut fields = config.operator_form("").fields;
     fields.retain(is_setting);
     let vars: Vec<&str> = fields
         .iter()
@@ -71,7 +71,7 @@ fn apply_change(
         }
     }
     let before = config;
-    let mut config = before.submit(&form)?.config;
+    let mut config = before.submit_by_operator(form)?.config;
     // Archiving cannot be turned on if the host forbids archives. If it is already on, it may stay on.
     config.archived &= before.archived || archives;
     if let Some(data) = &change.data {

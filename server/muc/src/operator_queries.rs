@@ -30,7 +30,7 @@ pub struct OccupantSummary {
 /// The fields that an operator can set, under their short names and with their current values, except for the password.
 pub fn fields_of(settings: &RoomSettings) -> Vec<Field> {
     let config: RoomConfig = serde_json::from_slice(&settings.config).unwrap_or_default();
-    let mut fields = config.form("", &[], &[]).fields;
+    let mut fields = config.operator_form("").fields;
     fields.retain(is_setting);
     for field in &mut fields {
         field.var = field.var.as_deref().map(|var| short_name(var).to_owned());

@@ -73,7 +73,8 @@ impl Room {
     fn unregister(&self, input: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         let account = &input.from.bare;
         // The room of a shared group is its own owner. The group gives each membership only once, so there would be no way back.
-        if self.affiliations.owners.contains(self.jid.as_str())
+        // So does a channel for everybody.
+        if (self.affiliations.owners.contains(self.jid.as_str()) || self.config.includes_everybody)
             && self.affiliations.own(account.as_str()) >= Affiliation::Member
         {
             let text = "the members of this room are managed by an administrator";

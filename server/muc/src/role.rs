@@ -17,6 +17,7 @@ pub fn initial(affiliation: Affiliation, config: &RoomConfig) -> Role {
     match affiliation {
         Affiliation::Outcast => Role::None,
         Affiliation::Admin | Affiliation::Owner => Role::Moderator,
+        _ if config.admins_write => Role::Visitor,
         Affiliation::Member => Role::Participant,
         Affiliation::None if config.moderated => Role::Visitor,
         Affiliation::None => Role::Participant,

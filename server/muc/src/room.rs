@@ -22,7 +22,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::user::Destroy;
 use eider_xmpp::payload::muc::{Affiliation, Role};
-use eider_xmpp::payload::{hints, occupant_id, stanza_id};
+use eider_xmpp::payload::{hints, occupant_id};
 use eider_xmpp::stanza::{Fragment, Kind, Stanza, error_reply, iq_result};
 use smallvec::SmallVec;
 
@@ -34,6 +34,7 @@ use crate::contact_policies::PolicyCheck;
 use crate::forwarded_requests::ForwardedRequests;
 use crate::granted_roles::GrantedRoles;
 use crate::history::{History, delayed};
+use crate::large_rooms::Audience;
 use crate::message::RecentPrivate;
 use crate::moderation::Retraction;
 use crate::muted_nicks::MutedNicks;
@@ -44,6 +45,7 @@ use crate::rate_limit::RateLimiter;
 use crate::read_position::{Notes, ReadPosition};
 use crate::stored_steps::StoredSteps;
 use crate::subscriptions::followers::Publication;
+use crate::withheld::Withheld;
 
 /// A stanza from a client to the room or to one of its occupants. Both `from` and `to` are set.
 #[derive(Clone)]
@@ -81,8 +83,9 @@ pub enum Event {
     Tick,
 }
 
-/// A stanza to broadcast to all occupants.
+/// A stanza to broadcast to the occupants.
 pub struct Frame {
+    pub audience: Audience,
     /// The stanza with and without real JIDs.
     pub forms: Forms,
     /// `None` if it is not archived.
@@ -140,6 +143,8 @@ pub enum Effect {
         sender: Jid,
         is_archived: bool,
     },
+    /// Reflects a message only to its sender, in a large room.
+    Withhold(Box<Withheld>),
     /// Stores a change, which then returns to the room as [`Event::Stored`].
     Store(Change, Box<Update>),
     /// Sends a message to an account.
@@ -203,13 +208,18 @@ impl Effects {
         self.0.push(Effect::Send(to.clone(), stanza));
     }
 
-    /// Broadcasts a presence to everyone except the clients of the occupant `except`.
-    pub fn broadcast_presence(&mut self, forms: Forms, except: &Occupant) {
-        let own = except.clients.iter().map(|client| client.handle.key);
+    /// Broadcasts an occupant's presence to all who know that occupant, except its own clients.
+    pub fn broadcast_presence(&mut self, forms: Forms, of: &Occupant) {
+        self.broadcast_presence_to(of.known_to(), forms, of);
+    }
+
+    pub fn broadcast_presence_to(&mut self, audience: Audience, forms: Forms, of: &Occupant) {
+        let own = of.clients.iter().map(|client| client.handle.key);
         self.0.push(Effect::Broadcast(Frame {
+            audience,
             forms,
             position: None,
-            joined_step: except.joined_step,
+            joined_step: of.joined_step,
             except: own.collect(),
         }));
     }
@@ -221,7 +231,12 @@ impl Effects {
 
     /// Broadcasts a message that is stored at this archive position.
     pub fn reflect(&mut self, stanza: Stanza, position: Option<Position>) {
+        self.reflect_to(Audience::EVERYBODY, stanza, position);
+    }
+
+    pub fn reflect_to(&mut self, audience: Audience, stanza: Stanza, position: Option<Position>) {
         self.0.push(Effect::Broadcast(Frame {
+            audience,
             forms: Forms {
                 with_jid: stanza.clone(),
                 without_jid: stanza,
@@ -419,9 +434,11 @@ impl Room {
         if self.occupants.clients_len() < clients {
             self.fail_orphaned_requests(&mut out);
         }
+        self.follow_size(&mut out);
         if self.caches_dropped_at <= now.minus_seconds(CACHE_SECONDS) {
             self.caches_dropped_at = now;
             self.granted.drop_if_expired(now);
+            self.occupants.have_roles_changed = true;
             self.occupants.clear_cached_presences();
             self.limiter.forget_messages();
             self.notes.checkpoint();
@@ -437,12 +454,10 @@ impl Room {
         now: Timestamp,
         out: &mut Effects,
     ) {
-        let mut stanza = stanza.clone();
-        if let Some(position) = position.or_else(|| self.unstored_position(&stanza)) {
-            let id = self.ids.messages.encode(self.id, position.0);
-            let id = stanza_id::fragment(self.jid.as_str(), &id);
-            stanza = stanza.rewrite().append(&id).build();
-        }
+        let stanza = match position {
+            Some(position) => self.with_stanza_id(stanza, position),
+            None => stanza.clone(),
+        };
         // Whether the message is of a kind that is archived. It still has no position if the host disables archives.
         let to_archive = hints::is_kept(&stanza);
         if to_archive {
@@ -465,7 +480,7 @@ impl Room {
         if self.limits.stores_nothing {
             return 0;
         }
-        let max = self.config.history_max.unwrap_or(u32::MAX);
+        let max = self.config.history_limit().unwrap_or(u32::MAX);
         max.min(self.limits.history) as usize
     }
 
@@ -473,9 +488,7 @@ impl Room {
     pub fn for_late_delivery(&self, row: &ArchivedRow) -> Option<Stanza> {
         let mut stanza = Stanza::parse_stored(row.bytes.clone()).ok()?;
         if imported_id(&stanza, self.jid.as_str()).is_none() {
-            let id = self.ids.messages.encode(self.id, row.pos.0);
-            let id = stanza_id::fragment(self.jid.as_str(), &id);
-            stanza = stanza.rewrite().append(&id).build();
+            stanza = self.with_stanza_id(&stanza, row.pos);
         }
         Some(delayed(&stanza, &self.jid, row.at))
     }
@@ -514,7 +527,9 @@ impl Room {
         if affiliation >= Affiliation::Admin {
             max += EXTRA_PLACES_FOR_ADMINS;
         }
-        if self.occupants.len() < max {
+        if self.occupants.len() < max
+            || (self.config.includes_everybody && affiliation >= Affiliation::Member)
+        {
             return Ok(());
         }
         let full = StanzaError::new(StanzaCondition::ServiceUnavailable).kind(ErrorType::Wait);
@@ -560,8 +575,14 @@ impl Room {
         &'a self,
         frame: &'a Frame,
     ) -> impl Iterator<Item = (&'a Client, &'a Stanza)> {
-        let clients = self.occupants.clients();
-        let clients = clients.filter(|(_, client)| !frame.except.contains(&client.handle.key));
+        let is_for_few = frame.audience.is_only_moderators() && self.occupants.is_large();
+        let few = is_for_few.then(|| self.occupants.moderators());
+        let all = (!is_for_few).then(|| self.occupants.iter().map(|(_, one)| one));
+        let occupants = few.into_iter().flatten().chain(all.into_iter().flatten());
+        let clients = occupants.flat_map(|one| one.clients.iter().map(move |client| (one, client)));
+        let clients = clients.filter(|(occupant, client)| {
+            frame.audience.has(occupant, client) && !frame.except.contains(&client.handle.key)
+        });
         clients.map(|(occupant, client)| {
             let form = frame.forms.of(self.sees_jids(occupant.role));
             (client, form)

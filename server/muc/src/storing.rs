@@ -2,14 +2,13 @@
 //! without an archive no longer needs for its history.
 
 use eider_base::errors::storage_error;
-use eider_base::fault::Point;
-use eider_base::{fault, random};
+use eider_base::fault::{self, Point};
 use eider_core::account::succession;
 use eider_core::conversations;
 use eider_core::hooks::room_members;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
-use eider_storage::{AccountId, ArchiveRetention, Cause, Position};
+use eider_storage::{AccountId, ArchiveRetention, Cause};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::hints;
@@ -28,21 +27,12 @@ use crate::task::{Committing, RoomState, Task};
 /// Rows deleted in one step.
 const TRIM_ROWS: u32 = 500;
 
-impl Room {
-    /// A position that no row has, for the stanza-id of a message that the host does not let the room store. Replies, reactions
-    /// and moderation need that id.
-    pub(crate) fn unstored_position(&self, message: &Stanza) -> Option<Position> {
-        let needs_id = self.limits.stores_nothing && hints::is_kept(message);
-        needs_id.then(|| Position(-1 - i64::from_be_bytes(random::bytes()).rem_euclid(1 << 62)))
-    }
-}
-
 impl Task {
     /// Submits a message, with the tombstones of what it retracts, to the archive writer. The writer commits the messages of all
     /// rooms and accounts in batches.
     pub(crate) async fn commit(
         &mut self,
-        stanza: Stanza,
+        mut stanza: Stanza,
         from: Jid,
         to_archive: bool,
         mut redaction: Redaction,
@@ -57,6 +47,19 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return;
         };
+        let original = stanza.clone();
+        let mut unstored = None;
+        if room.limits.stores_nothing && hints::is_kept(&stanza) {
+            match Box::pin(self.identify_unstored(room, &mut stanza, &from)).await {
+                Ok(digests) => unstored = digests,
+                Err(refusal) => {
+                    if let (Some(done), Some(refusal)) = (done, refusal) {
+                        let _ = done.send(refusal);
+                    }
+                    return;
+                }
+            }
+        }
         // One row in the room's archive. It is no delivery debt, because occupants who miss the message read it from there.
         let row = Row {
             owner: room.id(),
@@ -68,11 +71,11 @@ impl Task {
         let hooks = &self.shared.sessions.hooks;
         let message = Message {
             wakes,
-            events: hooks.room_message(&self.jid, &from, &stanza, to_archive),
+            events: hooks.room_message(&self.jid, &from, &original, to_archive),
             rows: to_archive.then_some(row).into_iter().collect(),
             text: full_text.then(|| hints::readable_text(&stanza)).flatten(),
             tombstones: std::mem::take(&mut redaction.tombstones),
-            ..Message::new(stanza.clone(), from, self.jid.to_jid())
+            ..Message::new(original, from, self.jid.to_jid())
         };
         // The weight is the message's priority in an overloaded writer. Rooms have that of an ordinary client.
         let answer = self.shared.post.writer.submit(message, SERVICE_WEIGHT);
@@ -80,6 +83,7 @@ impl Task {
             answer,
             stanza,
             redaction,
+            unstored,
             done,
         });
     }
@@ -125,6 +129,7 @@ impl Task {
     /// Runs the checks of a change that the state machine cannot, because they read accounts: whether the requester may add these
     /// members, subscribe, register, and reserve these nicknames.
     async fn check_change(&self, room: &Room, update: &mut Update) -> Result<(), StanzaError> {
+        self.shared.check_new_channel(room, update)?;
         if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
             room.check_muted_reservation(ranks)?;
             self.shared.check_new_members(room, ranks).await?;

@@ -93,7 +93,7 @@ fn configuration(jid: &str, config: &RoomConfig) -> Element {
         "muc#roomconfig_roomadmins",
         "muc#roomconfig_roomowners",
     ];
-    let fields = config.form(jid, &[], &[]).fields.into_iter();
+    let fields = config.operator_form(jid).fields.into_iter();
     let fields = fields
         .filter_map(|field| Some((field.var?, field.values)))
         .filter(|(var, _)| !OMITTED.contains(&var.as_str()));

@@ -2,6 +2,7 @@
 
 use eider_base::clock;
 use eider_config::{Config, Limits};
+use eider_core::peers::FeatureLevel;
 use eider_import::record::{Account, Affiliation, Contact, Hash, Keys, Record, Room};
 use eider_storage::{ArchiveDefault, ArchivePreferences, Credentials, ScramKeys, Timestamp};
 use eider_xmpp::element::Element;
@@ -262,6 +263,13 @@ fn room(owner: &Owner<'_>, room: &Room, notes: &mut Vec<String>) -> Result<Conve
         check_xml_text(text)?;
     }
     let configuration = eider_muc::importing::configuration(owner.host, &room.config, notes)?;
+    let peers = &owner.accounts.sessions.peers;
+    if eider_muc::importing::is_channel(&configuration) && !peers.all_support(FeatureLevel::V0_7) {
+        return Err(
+            "it is a channel; import it when all members of the cluster have been upgraded"
+                .to_owned(),
+        );
+    }
     let mut text = None;
     if let Some(subject) = room.subject.as_ref().filter(|one| !one.text.is_empty()) {
         let setter = subject
