@@ -3,6 +3,7 @@
 //! Changing a group marks its old and new accounts as due for an update, in the same transaction. The keeper then asks each due
 //! account's home to apply its current groups. An account stays due until that has succeeded, so a crash only delays the update.
 
+pub(crate) mod channels;
 pub(crate) mod directory;
 pub(crate) mod rooms;
 
@@ -24,6 +25,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout};
 
+use self::channels::KnownChannels;
 use crate::protocol::{Failure, FailureKind};
 
 const GROUPS_PER_QUERY: u32 = 50;
@@ -145,13 +147,15 @@ impl SharedGroups {
     async fn apply_changes(&self) {
         let mut requested = self.requested.subscribe();
         let mut has_marked_outdated = false;
+        let mut channels = KnownChannels::default();
         loop {
             // Accounts that an older version has left with stored shared contacts or an unpublished profile become due, once.
             if !has_marked_outdated {
                 has_marked_outdated = self.storage.group_mark_outdated().await.is_ok();
             }
             let number = *requested.borrow_and_update();
-            if let Err(error) = self.update_due_accounts().await {
+            self.follow_channels(&mut channels).await;
+            if let Err(error) = self.update_due_accounts(&mut channels).await {
                 tracing::debug!(%error, "cannot read the changes of shared groups");
             }
             self.finished.send_replace(number);
@@ -163,7 +167,7 @@ impl SharedGroups {
     }
 
     /// One round: drops removed accounts from their groups, then has each due account's home apply its groups.
-    async fn update_due_accounts(&self) -> Result<(), Failure> {
+    async fn update_due_accounts(&self, channels: &mut KnownChannels) -> Result<(), Failure> {
         let storage = &*self.storage;
         for (host, name) in storage.groups_with_removed(GROUPS_PER_QUERY).await? {
             let _editing = lock_editing(&host).await;
@@ -175,6 +179,10 @@ impl SharedGroups {
         }
         let mut after = AccountId(0);
         loop {
+            // The bookmarks of a large host take minutes, and a new account must not miss its channels for that long.
+            if channels.is_outdated() {
+                self.follow_channels(channels).await;
+            }
             let due = storage.group_due(after, ACCOUNTS_PER_QUERY).await?;
             let Some((last, _)) = due.last() else {
                 return Ok(());
@@ -229,23 +237,26 @@ impl SharedGroups {
 
     async fn try_apply(&self, account: &BareJid) -> Result<(), Failure> {
         let (storage, name) = (&*self.storage, account.localpart().unwrap_or_default());
-        let Some(id) = storage.account_id(account.domain(), name).await? else {
+        let Some(id) = self.changes.cache.load(account).await?.map(|one| one.id) else {
             return Ok(());
         };
-        // Read before the groups, so that a change in between keeps the account due.
-        let Some(progress) = storage.group_progress(id).await? else {
+        // Read before the profile, so that a change in between keeps the account due.
+        let Some(state) = storage.group_states(&[id]).await?.pop() else {
             return Ok(());
         };
-        let groups = storage.group_memberships(id).await?;
+        let progress = &state.progress;
+        let groups = self.groups_of(account, &state).await?;
+        let has_group = groups.iter().any(|group| !channels::is_channel(group));
         let profile = storage.profile_get(id).await?;
         // Version 0.1 stored shared contacts in the roster. They are now added when it is read, so stored ones are removed.
-        self.changes.remove_stored_shared_contacts(id).await?;
-        let is_indexed = storage.search_is_listed(id).await?.is_some();
+        if state.has_stored_shared_contacts {
+            self.changes.remove_stored_shared_contacts(id).await?;
+        }
         // A profile that is empty now counts too, because its published name and photo may have to be removed.
         let has_profile = profile != Profile::default() || progress.published.is_some();
         // A group's members need an entry in the user search. `None` keeps the user's choice of whether everybody may find them.
-        if has_profile || (!is_indexed && !groups.is_empty()) {
-            user_search::index(storage, account, id, None).await?;
+        if has_profile || (!state.is_indexed && has_group) {
+            user_search::index_with(storage, account, id, &profile, None).await?;
             // Without a name in the profile, rosters show the one in the search index.
             if profile.name.is_none() && (has_profile || storage.vcard_get(id).await?.is_some()) {
                 self.changes.groups().changed(account.domain());
@@ -268,9 +279,7 @@ impl SharedGroups {
                 Some(view) if view.has_older_namesake() => format!("{display_name} ({name})"),
                 _ => display_name,
             });
-        let rooms = self
-            .apply_rooms(account, id, &groups, &progress, nick)
-            .await?;
+        let rooms = self.apply_rooms(account, &state, &groups, nick).await?;
         Ok(storage
             .group_progress_put(id, progress.changed, &rooms)
             .await?)

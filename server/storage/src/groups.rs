@@ -6,8 +6,8 @@ mod writes;
 use async_trait::async_trait;
 
 use crate::codec::decode_strings;
-use crate::sql::{Row, Sql, Transaction, statement};
-use crate::{AccountId, ContactPolicy, Error};
+use crate::sql::{Dialect, Row, Sql, Transaction, Workload, statement};
+use crate::{AccountId, ContactPolicy, Error, RoomSettings};
 
 /// A group of accounts of one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -53,6 +53,28 @@ pub struct GroupProgress {
     pub published: Option<String>,
     /// JSON: the affiliations and bookmarks that groups gave the account.
     pub rooms: String,
+}
+
+/// An account that a channel for everybody may have yet to admit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChannelNewcomer {
+    pub id: AccountId,
+    pub localpart: String,
+    /// Its own affiliation with the room, which can be `none`.
+    pub affiliation: String,
+    /// See [`GroupProgress::rooms`].
+    pub rooms: String,
+}
+
+/// The part of a room's configuration that makes it a channel for everybody. Quotes within a JSON string are escaped, so no name
+/// can contain it. The index `room_for_everybody` has the same text.
+const FOR_EVERYBODY: &str = r#""includes_everybody":true"#;
+
+impl RoomSettings {
+    /// Whether all accounts of the room's host are made members.
+    pub fn includes_everybody(&self) -> bool {
+        str::from_utf8(&self.config).is_ok_and(|config| config.contains(FOR_EVERYBODY))
+    }
 }
 
 #[async_trait]
@@ -219,6 +241,75 @@ pub trait Groups: Sql {
             statement!(MARK_ACCOUNT, account),
             statement!(sql, account, rooms),
         ];
+        self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
+    /// The rooms that include everybody on their host, each as its id, name and service, in the order of their ids.
+    async fn channel_list(&self) -> Result<Vec<(AccountId, String, String)>, Error> {
+        // The condition must be that of the index `room_for_everybody`.
+        let condition = match self.dialect() {
+            Dialect::Sqlite => format!("instr(config, CAST('{FOR_EVERYBODY}' AS BLOB)) > 0"),
+            Dialect::Postgres => format!("position('{FOR_EVERYBODY}'::bytea IN config) > 0"),
+        };
+        let sql = format!("SELECT id, name, service FROM room WHERE {condition} ORDER BY id");
+        let rows = self.select(statement!(sql)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))
+    }
+
+    /// A host's enabled accounts that `room` has not banned, and whose `rooms` do not match the `LIKE` pattern `admitted`. Due
+    /// accounts without an affiliation are included even if they match. They are in the order of their names after `after`.
+    async fn channel_newcomers(
+        &self,
+        host: &str,
+        room: AccountId,
+        admitted: &str,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<ChannelNewcomer>, Error> {
+        let affiliation = "coalesce((SELECT affiliation FROM room_affiliation
+                           WHERE room = $2 AND jid = a.localpart || '@' || a.host), 'none')";
+        let sql = format!(
+            "SELECT a.id, a.localpart, {affiliation}, coalesce(g.rooms, '[]')
+             FROM account a LEFT JOIN group_account g ON g.account = a.id
+             WHERE a.host = $1 AND a.localpart > $4 AND a.disabled = 0 AND CASE
+                 WHEN coalesce(g.rooms, '') NOT LIKE $3 THEN {affiliation} <> 'outcast'
+                 WHEN g.changed > g.applied THEN {affiliation} = 'none' ELSE false END
+             ORDER BY a.localpart LIMIT $5"
+        );
+        let query = statement!(sql, host, room, admitted, after, limit);
+        self.select_as(Workload::Maintenance, query)
+            .await?
+            .all(|row| {
+                Ok(ChannelNewcomer {
+                    id: row.get(0)?,
+                    localpart: row.get(1)?,
+                    affiliation: row.get(2)?,
+                    rooms: row.get(3)?,
+                })
+            })
+    }
+
+    /// The accounts after `after` whose `rooms` match a `LIKE` pattern, each with that text, in the order of their keys.
+    async fn group_progress_matching(
+        &self,
+        pattern: &str,
+        after: AccountId,
+        limit: u32,
+    ) -> Result<Vec<(AccountId, String)>, Error> {
+        let sql = "SELECT account, rooms FROM group_account WHERE account > $2 AND rooms LIKE $1 ORDER BY account LIMIT $3";
+        let query = statement!(sql, pattern, after, limit);
+        let rows = self.select_as(Workload::Maintenance, query).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
+    /// [`Groups::group_progress_set_rooms`] for several accounts, in one transaction.
+    async fn group_progress_set_all(&self, all: &[(AccountId, String)]) -> Result<(), Error> {
+        let sql = "INSERT INTO group_account (account, rooms) SELECT id, $2 FROM account WHERE id = $1
+                   ON CONFLICT (account) DO UPDATE SET changed = group_account.changed + 1, rooms = excluded.rooms";
+        let statements: Vec<_> = all
+            .iter()
+            .map(|(account, rooms)| statement!(sql, *account, rooms.as_str()))
+            .collect();
         self.transact(Transaction::of(statements)).await.map(drop)
     }
 

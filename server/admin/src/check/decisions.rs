@@ -22,6 +22,15 @@ const OPEN_ROOMS: Kind = Kind {
     remedy: "if a room is meant only for its members, run `eider room set ROOM membersonly=1 publicroom=0`",
 };
 
+const INCOMPLETE_CHANNEL: Kind = Kind {
+    id: "channel-incomplete",
+    severity: Severity::Note,
+    symptom: Symptom::Messages,
+    what: "the channel {room} is for everybody, but some accounts are not members yet",
+    effect: "those accounts will not see what is written there until they are",
+    remedy: "a running server adds them within seconds; otherwise finish the cluster's upgrade, and search the log for the room",
+};
+
 const SOURCE_REMOVED: Kind = Kind {
     id: "source-removed",
     severity: Severity::Warning,
@@ -40,7 +49,13 @@ const OLD_PASSWORDS: Kind = Kind {
     remedy: "give its accounts new passwords or remove them; list those whose passwords should stay in `source.local_accounts`",
 };
 
-pub const KINDS: &[&Kind] = &[&OWNERLESS, &OPEN_ROOMS, &SOURCE_REMOVED, &OLD_PASSWORDS];
+pub const KINDS: &[&Kind] = &[
+    &OWNERLESS,
+    &OPEN_ROOMS,
+    &INCOMPLETE_CHANNEL,
+    &SOURCE_REMOVED,
+    &OLD_PASSWORDS,
+];
 
 pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     // Another check reports a database that does not answer.
@@ -51,6 +66,9 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     }
     if !open.open_rooms.is_empty() {
         findings.push(OPEN_ROOMS.finding(&[("rooms", &open.open_rooms.join(", "))]));
+    }
+    for room in &open.incomplete_channels {
+        findings.push(INCOMPLETE_CHANNEL.finding(&[("room", room)]));
     }
     for host in &open.hosts_without_source {
         findings.push(SOURCE_REMOVED.finding(&[("host", host)]));

@@ -43,6 +43,9 @@ pub struct OpenDecisions {
     /// The rooms that have members although anybody can enter them, up to 1,000 for each host.
     #[serde(default)]
     pub open_rooms: Vec<String>,
+    /// The channels for everybody that some accounts are not members of yet.
+    #[serde(default)]
+    pub incomplete_channels: Vec<String>,
     /// The hosts that have accounts of an account source, but no source.
     #[serde(default)]
     pub hosts_without_source: Vec<String>,
@@ -125,7 +128,10 @@ impl Operation for DecisionList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (storage, config) = (context.storage(), &*context.config);
-        let mut open = OpenDecisions::default();
+        let mut open = OpenDecisions {
+            incomplete_channels: crate::groups::channels::incomplete(storage, config).await?,
+            ..OpenDecisions::default()
+        };
         for host in &config.hosts {
             let service = host.rooms_domain();
             for name in storage.room_list_ownerless(&service, ROOMS_MAX).await? {

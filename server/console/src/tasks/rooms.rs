@@ -10,12 +10,14 @@ use crate::format::{label, url, with_domain};
 use crate::visit::Visit;
 
 /// The settings that are not folded away.
-const COMMON: [&str; 7] = [
+const COMMON: [&str; 9] = [
     "roomname",
     "roomdesc",
     "publicroom",
     "membersonly",
     "moderatedroom",
+    "onlyadminswrite",
+    "everybody",
     "enablearchiving",
     "whois",
 ];
@@ -36,6 +38,9 @@ pub(super) async fn add_form(visit: &Visit) -> Result<TaskForm, Failure> {
             .help("The user who manages it from a chat app."),
         Field::checkbox("membersonly", "Only members may join", true),
         Field::checkbox("publicroom", "List the room publicly", false),
+        Field::checkbox("onlyadminswrite", "Channel: only admins write", false),
+        Field::checkbox("everybody", "Channel for everybody", false)
+            .help("All accounts of this host are members, now and later, and only admins write."),
         Field::new("room", "Address", "")
             .optional()
             .help("By default, it is made from the name.")
@@ -57,15 +62,21 @@ pub(super) async fn add(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
     let address = entered
         .optional("room")
         .unwrap_or_else(|| localpart_from_name(name));
-    let fields = [
+    let mut fields = vec![
         ("roomname", name),
         ("membersonly", switch(entered, "membersonly")),
         ("publicroom", switch(entered, "publicroom")),
     ];
+    for setting in ["onlyadminswrite", "everybody"] {
+        if entered.is_on(setting) {
+            fields.push((setting, "1"));
+        }
+    }
+    let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     let room = RoomCreate {
         room: with_domain(&address, &visit.host_options()?.rooms_domain()),
         owner: visit.address(entered.text("owner")),
-        fields: Vec::from(fields.map(|(name, value)| (name.to_owned(), value.to_owned()))),
+        fields: fields.into_iter().map(owned).collect(),
         ..RoomCreate::default()
     };
     let created = visit.call(room).await?;

@@ -37,6 +37,8 @@ pub struct GroupCache {
     /// Wakes the task in `admin/src/groups.rs` that updates the rooms, bookmarks and nicknames of the accounts that a change has
     /// marked as due in the database. That task runs only on the keeper.
     pub some_due: Notify,
+    /// The hosts that have a channel for everybody, to which that task adds new accounts. Only the keeper knows them.
+    pub hosts_with_channels: Mutex<BTreeSet<String>>,
 }
 
 impl GroupCache {
@@ -106,6 +108,9 @@ impl GroupCache {
     /// Reports that an account was created, removed, enabled, disabled or imported. Calls [`GroupCache::changed`] if the account
     /// is in a group, or if the host has a group that is shown to everybody, and therefore to this account too.
     pub fn account_changed(&self, host: &str, jid: &str) {
+        if self.hosts_with_channels.lock().contains(host) {
+            self.some_due.notify_one();
+        }
         let groups = self.hosts.lock().get(host).cloned();
         if groups.is_some_and(|all| all.groups_of(jid).is_some() || all.has_group_for_everybody()) {
             self.changed(host);

@@ -241,3 +241,49 @@ pub async fn the_strictest_default_policy_applies(bench: &mut Bench) {
     s.account_update(alice, &unset, &[]).await.unwrap();
     assert_eq!(policy(s, alice).await, (ContactPolicy::Host, true));
 }
+
+pub async fn a_channel_finds_the_accounts_that_it_lacks(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (alice, bob) = (account(s, "alice").await, account(s, "bob").await);
+    account(s, "carol").await;
+    super::rooms::create_room(s, "plain", "alice@example.org").await;
+    let room = super::rooms::create_room(s, "news", "alice@example.org").await;
+    let mut settings = s.room_get(room).await.unwrap().unwrap().settings;
+    settings.config = r#"{"includes_everybody":true}"#.into();
+    let ban = eider_storage::RoomAffiliation {
+        jid: "carol@example.org".into(),
+        affiliation: "outcast".into(),
+        ..Default::default()
+    };
+    s.room_change(room, Some(&settings), &[ban], &[])
+        .await
+        .unwrap();
+    let channels = s.channel_list().await.unwrap();
+    assert_eq!(Vec::from_iter(channels.iter().map(|one| one.0)), [room]);
+
+    let newcomers = async |after: &str| {
+        let found = s
+            .channel_newcomers(HOST, room, "%7%", after, 9)
+            .await
+            .unwrap();
+        Vec::from_iter(
+            found
+                .iter()
+                .map(|one| format!("{} {}", one.localpart, one.affiliation)),
+        )
+    };
+    assert_eq!(newcomers("").await, ["alice owner", "bob none"]);
+    assert_eq!(newcomers("alice").await, ["bob none"]);
+
+    // Bob is reported until he has an affiliation, or is no longer due.
+    let admitted = [(alice, "[7]".to_owned()), (bob, "[7]".to_owned())];
+    s.group_progress_set_all(&admitted).await.unwrap();
+    assert_eq!(newcomers("").await, ["bob none"]);
+    let changed = s.group_progress(bob).await.unwrap().unwrap().changed;
+    s.group_progress_put(bob, changed, "[7]").await.unwrap();
+    assert!(newcomers("").await.is_empty());
+    assert_eq!(
+        s.group_progress_matching("%7%", alice, 9).await.unwrap(),
+        admitted[1..]
+    );
+}
