@@ -235,9 +235,9 @@ describe("a family", { concurrency: 4 }, () => {
     const allowed = async ({ chat }) =>
       Object.entries(await chat.groups.rights(group)).flatMap(([name, is]) => (is ? name : []));
     assert.deepEqual(await Promise.all([anna, bert, carla].map(allowed)), [
-      ["role", "mayInvite", "mayEdit", "mayModerate", "mayDelete", "isLastOwner"],
-      ["role", "mayInvite", "mayModerate"],
-      ["role"],
+      ["role", "mayWrite", "mayInvite", "mayEdit", "mayModerate", "mayDelete", "isLastOwner"],
+      ["role", "mayWrite", "mayInvite", "mayModerate"],
+      ["role", "mayWrite"],
     ]);
     await assert.rejects(carla.chat.groups.invite(group, "dora@localhost"), { code: "forbidden" });
 
@@ -281,6 +281,29 @@ describe("a family", { concurrency: 4 }, () => {
     await groups.setHistoryHidden(group, false);
     assert.equal(await groups.isHistoryHidden(group), false);
     await equals(() => shown(bert, group), ["first", "second", "third"]);
+  });
+
+  test("in a channel, members read and react, and only admins write", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const { groups } = anna.chat;
+    const group = await groups.create({ name: "News", members: [bert.address] });
+    await bert.chat.groups.join(group);
+    const mayWrite = async ({ chat }) => (await chat.groups.rights(group)).mayWrite;
+    const muted = async () => (await groups.members(group)).filter(({ isMuted }) => isMuted).length;
+
+    await groups.setChannel(group, true);
+    await equals(() => mayWrite(bert), false);
+    assert.equal(await mayWrite(anna), true);
+    assert.equal(await muted(), 0);
+    assert.equal((await bert.say(group, "me too")).error.code, "forbidden");
+    await anna.say(group, "closed on Friday");
+    const news = await bert.sees(group, "closed on Friday");
+    await bert.chat.conversation(group).setReactions(news, ["👍"]);
+    await equals(() => anna.messages(group)[0].reactions.map(({ emoji }) => emoji), ["👍"]);
+
+    await groups.setChannel(group, false);
+    await equals(() => mayWrite(bert), true);
+    assert.equal((await bert.say(group, "thanks")).state, "sent");
   });
 
   test("an owner hands a group over or deletes it, but does not abandon it", async (t) => {

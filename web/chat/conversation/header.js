@@ -11,7 +11,7 @@ import { typingText } from '../messages/preview.js';
 import { confirmBlock, showContactInfo } from '../people/details.js';
 import { Person } from '../people/person.js';
 import { useLive } from '../state/live.js';
-import { isSelf, memberName, membersOf } from '../state/members.js';
+import { isSelf, memberName, membersOf, rightsOf } from '../state/members.js';
 import { closeChat } from '../state/route.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
@@ -30,9 +30,11 @@ function useSubtitle({ address, isGroup, left }) {
     const members = useLive(membersOf(address));
     const contact = useLive(client().people.contacts).find((one) => one.address === address);
     const isBlocked = useLive(client().people.blocked).includes(address);
+    const rights = useLive(rightsOf(address));
     const isOffline = useIsOffline();
     if (!client().conversations.get()) return '';
     if (typing.length > 0) return typingText(typing, { address, isGroup });
+    if (rights?.isForEverybody && !left) return texts.channelForEverybody;
     if (isGroup) {
         const others = members.filter((member) => !isSelf(member));
         if (left || others.length === 0) return texts.group;

@@ -3,7 +3,7 @@
 import { WaysToAdd } from '../groups/details.js';
 import { UnreadBadge } from '../list/chat-list.js';
 import { useLive, useRedraw } from '../state/live.js';
-import { membersOf, obstacleIn } from '../state/members.js';
+import { mayReactIn, membersOf, obstacleIn } from '../state/members.js';
 import { client } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
@@ -117,7 +117,14 @@ export function MessageHistory({ summary, place, onShowNewest }) {
 
     const { address, isGroup } = summary;
     const members = membersOf(address).get();
-    const shared = { timeline, isGroup, mayWrite: !obstacleIn(address), members, onShowOriginal };
+    const shared = {
+        timeline,
+        isGroup,
+        mayWrite: !obstacleIn(address),
+        mayReact: mayReactIn(address),
+        members,
+        onShowOriginal,
+    };
     return html`
         <div class=${classes('history', { 'of-group': isGroup })}>
             <div

@@ -1,6 +1,7 @@
-// Lets an owner decide whether people need an invitation to join a group, and whether members read its earlier messages.
+// Lets an owner decide whether people need an invitation to join a group, who writes, and whether members read earlier messages.
 
 import { useLoaded } from '../state/live.js';
+import { loadMembers } from '../state/members.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
@@ -14,6 +15,19 @@ export function AccessRow({ group, isPublic }) {
         : [texts.makePublic, texts.makePublicHint];
     const ask = () => confirmAction(label, hint, () => client().groups.setPublic(group, !isPublic));
     return html`<${ActionRow} icon=${isPublic ? 'Lock' : 'Users'} label=${label} onClick=${ask} />`;
+}
+
+/** @param {{group: string, isChannel: boolean}} props */
+export function ChannelRow({ group, isChannel }) {
+    const [label, hint] = isChannel
+        ? [texts.endChannel, texts.endChannelHint]
+        : [texts.makeChannel, texts.makeChannelHint];
+    async function change() {
+        await client().groups.setChannel(group, !isChannel);
+        await loadMembers(group);
+    }
+    const ask = () => confirmAction(label, hint, change);
+    return html`<${ActionRow} icon=${isChannel ? 'Mic' : 'MicOff'} label=${label} onClick=${ask} />`;
 }
 
 /** @param {{group: string}} props */

@@ -23,7 +23,7 @@ import { confirmAction, showDialog } from '../ui/dialog.js';
 import { MenuButton, showMenu } from '../ui/menu.js';
 import { copyText } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
-import { AccessRow, HistoryRow } from './access.js';
+import { AccessRow, ChannelRow, HistoryRow } from './access.js';
 import { showAddMembers } from './forms.js';
 import { confirmDeleteGroup, confirmLeave } from './leaving.js';
 
@@ -118,10 +118,11 @@ export function WaysToAdd({ group }) {
 /** @param {{group: string}} props */
 function Members({ group }) {
     const members = useLive(membersOf(group));
+    const isComplete = !useLive(rightsOf(group))?.isForEverybody && members.length > 0;
     const { error, isLoading } = useLoaded(() => loadMembers(group), [group]);
     return html`
         <div class="section">
-            <h3>${texts.members}${members.length > 0 && ` (${members.length})`}</h3>
+            <h3>${texts.members}${isComplete && ` (${members.length})`}</h3>
             <${WaysToAdd} group=${group} />
             ${error && html`<p class="problem" role="alert">${explain(error)}</p>`}
             ${isLoading && members.length === 0 && html`<${Spinner} />`}
@@ -141,6 +142,8 @@ function Details({ group }) {
     const summary = summaryOf(group);
     const rights = useLive(rightsOf(group));
     const mayEdit = rights?.mayEdit && !summary.left;
+    const mayConfigure = mayEdit && !rights?.isForEverybody;
+    const kind = summary.isPublic ? texts.publicGroup : texts.privateGroup;
     const remove = () => confirmDeleteGroup(summary);
 
     /** @param {Profile} changes */
@@ -158,9 +161,10 @@ function Details({ group }) {
             <div class="section"><${GalleryRow} address=${group} /></div>
             <${Members} group=${group} />
             <div class="section">
-                <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>
-                ${mayEdit && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
-                ${mayEdit && !summary.isPublic && isLocal(group) && html`<${HistoryRow} group=${group} />`}
+                <h3>${rights?.isForEverybody ? texts.channelForEverybody : kind}</h3>
+                ${mayConfigure && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
+                ${mayConfigure && isLocal(group) && html`<${ChannelRow} group=${group} isChannel=${rights?.isChannel} />`}
+                ${mayConfigure && !summary.isPublic && isLocal(group) && html`<${HistoryRow} group=${group} />`}
                 <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
                 <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
                 ${

@@ -4,7 +4,7 @@ import { beginEdit, beginReply } from '../composer/intent.js';
 import { ReportChoice } from '../encryption/signs.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { startSelection } from '../selection/selection.js';
-import { authorOf, obstacleIn, rightsOf } from '../state/members.js';
+import { authorOf, mayReactIn, obstacleIn, rightsOf } from '../state/members.js';
 import { openChat } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
 import { mayKeepDeleted } from '../state/settings.js';
@@ -167,7 +167,8 @@ export function showMessageMenu(event, message, caption, viewed) {
         texts.messageOptions,
         items,
         (close) =>
-            mayAnswer &&
+            mayReactIn(conversation) &&
+            isAnswerable(message, isGroup) &&
             hasReactions &&
             html`<${QuickReactions} message=${message} close=${close} />`,
     );

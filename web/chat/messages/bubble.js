@@ -40,6 +40,7 @@ import { MessageText } from './text.js';
  * @property {Timeline} timeline
  * @property {boolean} isGroup
  * @property {boolean} mayWrite
+ * @property {boolean} mayReact
  * @property {Member[]} members
  * @property {(reply: Message) => void} onShowOriginal
  *
@@ -57,7 +58,7 @@ import { MessageText } from './text.js';
 export function Bubble(props) {
     const { message, caption, original, originalCaption, isFirst, isTabStop, isExplainedBelow } =
         props;
-    const { timeline, isGroup, mayWrite, members, onShowOriginal } = props;
+    const { timeline, isGroup, mayWrite, mayReact, members, onShowOriginal } = props;
     const { key, isOwn, replyTo, retracted, error } = message;
     const { name, address } = authorOf(message);
     const showsAuthor = isGroup && isFirst && !isOwn;
@@ -96,8 +97,8 @@ export function Bubble(props) {
                     <${Stamp} message=${caption ?? message} members=${members} />
                 </div>
                 <${UntrustedWarning} parts=${[message, caption]} />
-                <${Reactions} message=${message} mayWrite=${mayWrite} />
-                ${caption && html`<${Reactions} message=${caption} mayWrite=${mayWrite} />`}
+                <${Reactions} message=${message} mayReact=${mayReact} />
+                ${caption && html`<${Reactions} message=${caption} mayReact=${mayReact} />`}
                 ${error && html`<${Failure} message=${message} />`}
             </div>
             ${
@@ -131,6 +132,7 @@ export function Bubble(props) {
         isTabStop,
         isExplainedBelow,
         mayWrite,
+        mayReact,
         members,
         name,
     ]);

@@ -58,8 +58,8 @@ export function QuickReactions({ message, close }) {
     `;
 }
 
-/** @param {{message: Message, mayWrite: boolean}} props */
-export function Reactions({ message, mayWrite }) {
+/** @param {{message: Message, mayReact: boolean}} props */
+export function Reactions({ message, mayReact }) {
     if (message.reactions.length === 0) return null;
     return html`
         <div class="reactions">
@@ -68,7 +68,7 @@ export function Reactions({ message, mayWrite }) {
                 <button
                     key=${emoji}
                     aria-pressed=${isOwn}
-                    disabled=${!mayWrite}
+                    disabled=${!mayReact}
                     title=${namesOf(senders, message.conversation)}
                     onClick=${() => toggle(message, emoji)}
                 >

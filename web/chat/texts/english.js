@@ -258,6 +258,12 @@ export const ENGLISH = {
     makePrivateHint: 'People who joined while the group was public may need a new invitation.',
     showHistory: 'Show history to new members',
     showHistoryHint: 'All members can then read the messages from before they were added.',
+    onlyAdminsWrite: 'Only admins can write here.',
+    makeChannel: 'Let only admins write',
+    makeChannelHint: 'The other members can still read and react.',
+    endChannel: 'Let all members write',
+    endChannelHint: 'The group is then no longer a channel.',
+    channelForEverybody: 'Channel for everybody',
     hideHistory: 'Hide history from new members',
     hideHistoryHint: 'Members can then read only the messages since they were added.',
 
