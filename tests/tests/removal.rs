@@ -37,6 +37,30 @@ async fn removed_text_is_not_readable_in_the_database_file() -> Result<()> {
 }
 
 #[tokio::test]
+async fn maintenance_removes_deleted_words_from_the_search_index() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    server.terminate()?;
+    let file = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    file.execute_batch(&format!(
+        "INSERT INTO message_text VALUES (1, '{WORD}');
+         INSERT INTO message_words (rowid, content) VALUES (1, '{WORD}');
+         UPDATE words_head SET up_to = 1;
+         DELETE FROM message_text"
+    ))?;
+    let sql = "SELECT count(*) FROM message_words_data WHERE instr(block, CAST(?1 AS BLOB))";
+    let has_word = || file.query_row(sql, [WORD], |row| row.get::<_, bool>(0));
+    assert!(has_word()?);
+
+    server.run()?;
+    let began = std::time::Instant::now();
+    while has_word()? {
+        assert!(began.elapsed().as_secs() < 60, "{}", server.log_of_run());
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn the_rooms_of_a_removed_owner_are_audited_and_reported() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     let names = ["anna", "bert"].map(str::to_owned);

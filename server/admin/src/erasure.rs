@@ -25,7 +25,7 @@ use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges, Change, Mark};
 use eider_core::account::clients::log_out_for_erasure;
 use eider_muc::Rooms;
-use eider_storage::{AccountId, Cause, ErasedRooms, Storage, Timestamp};
+use eider_storage::{AccountId, Cause, ErasedRooms, IndexSize, Storage, Timestamp};
 use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
@@ -153,6 +153,9 @@ impl Eraser {
             .upload_end_kept(&account.jid(), Timestamp(i64::MAX), Cause::Request)
             .await?;
         while self.storage.sweep(Timestamp::default()).await? > 0 {}
+        if let Err(error) = self.storage.forget_deleted_words(IndexSize::Small).await {
+            tracing::warn!(%error, "the search index keeps an erased account's words until maintenance rebuilds it");
+        }
         Ok(())
     }
 
@@ -229,10 +232,14 @@ async fn restored_accounts(
             erasures.push((entry.at, entry.rooms));
         }
     }
-    for host in &config.hosts {
+    // A host that was removed after the backup is not served, but can be added again with its accounts.
+    let stored = storage.host_list(u32::MAX).await?.hosts;
+    let mut hosts = BTreeSet::from_iter(stored.iter().map(|host| host.name.as_str()));
+    hosts.extend(config.hosts.iter().map(|host| host.name.as_str()));
+    for host in hosts {
         let mut after = String::new();
         loop {
-            let page = storage.account_list(&host.name, Some(&after), None, PAGE);
+            let page = storage.account_list(host, Some(&after), None, PAGE);
             let page = page.await?;
             let Some(last) = page.last() else { break };
             after = last.localpart.clone();

@@ -26,7 +26,7 @@ use eider_base::{clock, retry};
 use eider_config::{Config, ConfigWatch, Host};
 use eider_core::automatic;
 use eider_core::automatic::{CLIENT_DAYS, Pace, PaceWatch};
-use eider_storage::{AccountId, Cause, Error, Storage, Timestamp};
+use eider_storage::{AccountId, Cause, Error, IndexSize, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use serde_json::json;
 use tokio::time::{Instant, timeout};
@@ -44,6 +44,8 @@ const LOGOUT_SECONDS: u64 = 365 * 24 * 3_600;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often delivered messages are deleted.
 const DELIVERED_INTERVAL: Duration = Duration::from_secs(60);
+/// How often the words of deleted messages are removed from the search index. The manual promises that within a day.
+const WORDS_INTERVAL: Duration = Duration::from_hours(12);
 /// How long the first run waits for the pace, without which it would have to be repeated.
 const PACE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The clock is trusted after running this long without a jump of more than `CLOCK_JUMP`.
@@ -104,6 +106,7 @@ pub fn run(
     Box::pin(async move {
         let _ = timeout(PACE_TIMEOUT, pace.changed()).await;
         let mut next_full_run = Instant::now();
+        let mut next_words_run = Instant::now();
         // The account at which `delete_delivered` continues; 0 is the beginning.
         let mut cursor = AccountId(0);
         loop {
@@ -118,6 +121,7 @@ pub fn run(
                         return rows_or_warn("acquiring the maintenance lock", Err(error));
                     }
                 };
+                forget_words_if_due(&*storage, &mut next_words_run).await;
                 let is_full_run = next_full_run <= Instant::now();
                 empty_deleted_chats(&*storage, &current, is_full_run).await;
                 if !is_full_run {
@@ -199,6 +203,18 @@ async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut
     let reclaimed = storage.reclaim_space().await.map(|()| 0);
     rows_or_warn("freeing disk space", reclaimed);
     rows
+}
+
+/// Removes the words of deleted messages from the search index if the time `due` has come, and sets the next one.
+async fn forget_words_if_due(storage: &dyn Storage, due: &mut Instant) {
+    if *due > Instant::now() {
+        return;
+    }
+    *due = Instant::now() + WORDS_INTERVAL;
+    if let Err(error) = storage.forget_deleted_words(IndexSize::Any).await {
+        *due = Instant::now() + WORDS_INTERVAL / 12;
+        rows_or_warn("rebuilding the search index", Err(error));
+    }
 }
 
 /// Removes the messages of deleted chats. Only a full run looks for deletions that are not recorded yet.

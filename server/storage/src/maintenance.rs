@@ -107,6 +107,14 @@ pub struct TableCount {
     pub left_out: Vec<String>,
 }
 
+/// The search indexes that [`Maintenance::forget_deleted_words`] rebuilds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IndexSize {
+    /// Only one that is small enough for a command to wait.
+    Small,
+    Any,
+}
+
 /// The exclusive right to run maintenance. Dropping it releases the lock.
 #[must_use = "dropping this value ends the maintenance round"]
 pub struct MaintenanceLock {
@@ -178,6 +186,9 @@ pub trait Maintenance {
     /// On PostgreSQL, creates the archive's partitions for this month and the next. It also closes past months: it records which
     /// positions each of them has, so that reads can skip the others. Call it at startup and daily.
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error>;
+
+    /// Rebuilds SQLite's search index if it has words of deleted messages. It works in short steps, and reads all texts.
+    async fn forget_deleted_words(&self, size: IndexSize) -> Result<(), Error>;
 
     /// Returns the space of deleted messages to the file system. It works in short steps, but can take a long time in total.
     async fn reclaim_space(&self) -> Result<(), Error>;

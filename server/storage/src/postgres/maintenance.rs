@@ -20,8 +20,8 @@ use super::{Postgres, compaction, get, lock, members, migrate, partitions, scala
 use crate::damage::{self, check_all_read};
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::{
-    AccountId, Description, Error, Finding, Location, Maintenance, MaintenanceLock, Obstacle,
-    PoolState, Progress, TableCount, Timestamp,
+    AccountId, Description, Error, Finding, IndexSize, Location, Maintenance, MaintenanceLock,
+    Obstacle, PoolState, Progress, TableCount, Timestamp,
 };
 
 /// Rows deleted in one transaction of a sweep.
@@ -31,7 +31,7 @@ pub(super) const CONSOLE_DEADLINE: Duration = Duration::from_secs(12 * 3600);
 
 impl Postgres {
     /// A dedicated connection for maintenance that can take hours. Commands need the console pool meanwhile.
-    async fn maintenance_connection(&self) -> Result<PooledConnection, Error> {
+    pub(super) async fn maintenance_connection(&self) -> Result<PooledConnection, Error> {
         self.check_not_taken_over()?;
         Postgres::console(&self.config).await
     }
@@ -209,6 +209,11 @@ impl Maintenance for Postgres {
         let mut pooled = self.maintenance_connection().await?;
         partitions::create(&mut pooled, &[month, month + 1]).await?;
         partitions::close_past(&mut pooled, now).await
+    }
+
+    /// Words are deleted with their rows.
+    async fn forget_deleted_words(&self, _size: IndexSize) -> Result<(), Error> {
+        Ok(())
     }
 
     async fn reclaim_space(&self) -> Result<(), Error> {

@@ -1,11 +1,13 @@
 //! Accounts on SQLite.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};
 
 use super::archive_commit::delete_row;
 use super::pubsub_changes::forget;
-use super::{Sqlite, all, blob, execute, hooks, optional, resend_keys};
+use super::{Sqlite, all, archive_query, blob, execute, hooks, optional, resend_keys};
 use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
@@ -13,14 +15,12 @@ use crate::codec::{
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
-    Cause, Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord,
-    MissingKeyCount, MissingKeys, Position, StatusUpdate, Timestamp,
+    Cause, Credentials, DebtTotals, Error, HOST_ACCOUNTS, HookEvent, IndexSize, LastActivity,
+    LoginRecord, MissingKeyCount, MissingKeys, Position, StatusUpdate, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
 const REMOVE_STEP_ROWS: u32 = 1000;
-/// Pages of the search index rewritten after a removal, about 4 MB. SQLite merges the rest of a larger index as it grows.
-const MERGE_PAGES: i64 = 1000;
 
 /// Everything that a session needs at login; `login` appends the condition. Column 26 says whether the private XML has
 /// states of conversations, such as muted or archived ones.
@@ -175,6 +175,34 @@ impl Accounts for Sqlite {
         .await
     }
 
+    async fn account_logins(
+        &self,
+        host: &str,
+        localparts: &[String],
+    ) -> Result<Vec<Option<LoginRecord>>, Error> {
+        let (host, localparts) = (host.to_owned(), localparts.to_vec());
+        self.read(move |connection| {
+            let read = |name| {
+                login(
+                    connection,
+                    "a.host = ?1 AND a.localpart = ?2",
+                    [&host, name],
+                )
+            };
+            localparts.iter().map(read).collect()
+        })
+        .await
+    }
+
+    async fn account_debt_bounds(
+        &self,
+        owners: &[AccountId],
+    ) -> Result<HashMap<AccountId, DebtTotals>, Error> {
+        let owners = owners.to_vec();
+        self.read(move |connection| archive_query::debt_bounds(connection, &owners))
+            .await
+    }
+
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error> {
         self.read(move |connection| login(connection, "a.id = ?1", [id.0]))
             .await
@@ -247,12 +275,8 @@ impl Accounts for Sqlite {
             .await?;
         if removed {
             while self.write(move |c| remove_step(c, id)).await? > 0 {}
-            // The search index only marks rows as deleted; their words disappear when its segments are merged. A negative number
-            // of pages makes FTS5 merge segments of all levels.
-            let sql = "INSERT INTO message_words (message_words, rank) VALUES ('merge', ?1)";
-            let merged = self.write(move |c| execute(c, sql, [-MERGE_PAGES])).await;
-            if let Err(error) = merged {
-                tracing::warn!(%error, "the search index keeps a removed account's words until its next merge");
+            if let Err(error) = self.rebuild_search_index(IndexSize::Small).await {
+                tracing::warn!(%error, "the search index keeps a removed account's words until maintenance rebuilds it");
             }
         }
         Ok(removed)

@@ -15,6 +15,8 @@ use super::{error, execute, optional, outbox, resend_keys};
 use crate::clock_steps;
 use crate::codec::{encode_flags, encode_ranges, searchable};
 use crate::heads::{BackwardStep, Head};
+use crate::revocations::record_tombstones;
+use crate::sql::Dialect;
 use crate::{AccountId, Commit, Error, Position, Timestamp, Tombstone};
 
 /// Texts indexed per transaction. The number is small, so that a message queued behind them is not noticeably delayed.
@@ -51,6 +53,10 @@ pub(super) fn commit(
     super::hooks::insert(connection, &batch.events_at(&assignments))?;
     for tombstone in &batch.tombstones {
         write_tombstone(connection, tombstone)?;
+        if !batch.has_revocation {
+            let sql = record_tombstones(Dialect::Sqlite, "(SELECT ?1 AS owner, ?2 AS pos) t");
+            execute(connection, &sql, [tombstone.owner.0, tombstone.pos.0])?;
+        }
     }
     Ok(assignments
         .iter()
@@ -256,20 +262,18 @@ fn prepared<'c>(connection: &'c Connection, sql: &str) -> Result<CachedStatement
 pub(super) fn index_words(connection: &Connection) -> Result<bool, Error> {
     let transaction =
         Transaction::new_unchecked(connection, TransactionBehavior::Immediate).map_err(error)?;
-    let next = "SELECT count(*), max(message) FROM (SELECT message FROM message_text
-                WHERE message > (SELECT up_to FROM words_head) ORDER BY message LIMIT ?1)";
-    let next = optional(connection, next, [WORDS_STEP_TEXTS], |row| {
-        Ok((row.get::<_, u32>(0)?, row.get::<_, Option<i64>>(1)?))
+    let after = optional(connection, "SELECT up_to FROM words_head", [], |row| {
+        row.get(0)
     })?;
-    let Some((count, Some(last))) = next else {
+    let added = super::search_index::index_next_texts(
+        connection,
+        "message_words",
+        after.unwrap_or(0),
+        i64::MAX,
+    )?;
+    let Some((count, last)) = added else {
         return Ok(false);
     };
-    execute(
-        connection,
-        "INSERT INTO message_words (rowid, content) SELECT message, content FROM message_text
-         WHERE message > (SELECT up_to FROM words_head) AND message <= ?1 ORDER BY message",
-        [last],
-    )?;
     execute(connection, "UPDATE words_head SET up_to = ?1", [last])?;
     transaction.commit().map_err(error)?;
     Ok(count == WORDS_STEP_TEXTS)
@@ -293,7 +297,8 @@ pub(super) fn delete_row(
     }
 }
 
-/// Decrements the message's reference count. At zero, deletes the message, its text and its search index entry.
+/// Decrements the message's reference count. At zero, deletes the message and its text. Its words stay in the search index
+/// until that is rebuilt (`search_index.rs`).
 pub(super) fn release_message(connection: &Connection, message: i64) -> Result<(), Error> {
     execute(
         connection,
@@ -303,9 +308,8 @@ pub(super) fn release_message(connection: &Connection, message: i64) -> Result<(
     for sql in [
         "DELETE FROM message WHERE id = ?1 AND owners <= 0",
         "DELETE FROM message_text WHERE message = ?1",
-        "DELETE FROM message_words WHERE rowid = ?1",
     ] {
-        // Stop if the message is still referenced, or has no text.
+        // Stop if the message is still referenced.
         if execute(connection, sql, [message])? == 0 {
             break;
         }

@@ -16,13 +16,6 @@ fn pragma(connection: &Connection, name: &str) -> Result<i64, Error> {
 
 /// Frees some pages, and returns whether there may be more. A twentieth of the file stays free for new messages.
 pub(super) fn step(connection: &Connection) -> Result<bool, Error> {
-    // The search index keeps deleted texts until it is merged. A merge that had work counts as two or more changes.
-    let changes = connection.total_changes();
-    let merge = "INSERT INTO message_words (message_words, rank) VALUES ('merge', 64)";
-    connection.execute_batch(merge).map_err(error)?;
-    if connection.total_changes() - changes >= 2 {
-        return Ok(true);
-    }
     let is_due = pragma(connection, "auto_vacuum")? == INCREMENTAL
         && pragma(connection, "freelist_count")? > pragma(connection, "page_count")? / 20;
     if is_due {

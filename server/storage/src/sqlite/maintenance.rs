@@ -16,8 +16,8 @@ use crate::damage;
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::progress::Meter;
 use crate::{
-    AccountId, Description, Error, Finding, Location, Maintenance, MaintenanceLock, Obstacle,
-    PoolState, Progress, TableCount, Timestamp,
+    AccountId, Description, Error, Finding, IndexSize, Location, Maintenance, MaintenanceLock,
+    Obstacle, PoolState, Progress, TableCount, Timestamp,
 };
 
 /// The number of pages that an online backup copies in one step.
@@ -157,6 +157,10 @@ impl Maintenance for Sqlite {
     /// Only PostgreSQL has monthly partitions to create.
     async fn prepare_ahead(&self, _now: Timestamp) -> Result<(), Error> {
         Ok(())
+    }
+
+    async fn forget_deleted_words(&self, size: IndexSize) -> Result<(), Error> {
+        self.rebuild_search_index(size).await
     }
 
     async fn reclaim_space(&self) -> Result<(), Error> {

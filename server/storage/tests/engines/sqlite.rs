@@ -9,7 +9,8 @@ use crate::conformance::{ARCHIVED, Bench, NOW, account, commit_of, message, row}
 use crate::server::new_directory;
 use crate::waiting::TIMEOUT;
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchiveRetention, Cause, Commit, Config, SqliteConfig, Storage,
+    AccountId, ArchiveFilter, ArchiveRetention, Cause, Commit, Config, IndexSize, SqliteConfig,
+    Storage,
 };
 
 /// A temporary directory that is removed on drop.
@@ -103,6 +104,62 @@ async fn words_are_found_before_and_after_they_are_indexed() {
     until_indexed(&path, 1301).await;
     assert_eq!(search(&s, alice, "word").await, [1302]);
     s.close().await;
+}
+
+/// Any change of the index can start a merge, whose work FTS5 does not limit if most of its rows are deleted.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deletion_leaves_the_search_index_to_a_rebuild() {
+    let (bench, directory) = start().await;
+    let (s, path) = (&bench.storage, directory.file("eider.db"));
+    let (alice, carol) = (account(s, "alice").await, account(s, "carol").await);
+    let owner = |n: usize| if n < 1100 { alice } else { carol };
+    let text = |n: usize| if n < 1100 { "xylophone" } else { "kept" };
+    let commit = Commit {
+        messages: (0..2200).map(|n| message(text(n))).collect(),
+        rows: (0..2200)
+            .map(|n| row(owner(n), n, BOB, ARCHIVED, NOW))
+            .collect(),
+        ..Commit::default()
+    };
+    s.archive_commit(commit).await.expect("commits");
+    until_indexed(&path, 2200).await;
+    let file = rusqlite::Connection::open(&path).expect("opens");
+    let number = |sql: &str| -> i64 { file.query_row(sql, [], |row| row.get(0)).expect("reads") };
+    let index_bytes = "SELECT sum(length(block)) FROM message_words_data";
+    let with_word =
+        "SELECT count(*) FROM message_words_data WHERE instr(block, CAST('ylophone' AS BLOB))";
+
+    let before = number(index_bytes);
+    let keep = ArchiveRetention {
+        rows_max: Some(0),
+        ..Default::default()
+    };
+    let deleted = s.archive_retain(alice, keep, 5000, Cause::Request).await;
+    deleted.expect("deletes");
+    assert_eq!(number(index_bytes), before);
+    assert!(number(with_word) > 0);
+    assert!(search(s, alice, "xylophone").await.is_empty());
+
+    // Messages arrive and are found during the rebuild.
+    let writing = async {
+        for n in 1101..=1120 {
+            archive_text(s, carol, BOB, "kept", n).await;
+            assert_eq!(search(s, carol, "kept").await.len() as i64, n);
+        }
+    };
+    let (rebuilt, ()) = tokio::join!(s.forget_deleted_words(IndexSize::Any), writing);
+    rebuilt.expect("rebuilds");
+    assert_eq!(number(with_word), 0);
+    assert_eq!(search(s, carol, "kept").await.len(), 1120);
+    let tables = "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'message_words%'";
+    assert_eq!(number(tables), 5);
+    s.verify(&|_, _| {}).await.expect("is intact");
+
+    // Without another deletion, nothing is rebuilt.
+    let version = number("PRAGMA schema_version");
+    let again = s.forget_deleted_words(IndexSize::Any).await;
+    again.expect("runs");
+    assert_eq!(number("PRAGMA schema_version"), version);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
