@@ -255,6 +255,22 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     assert.match(error.message, /1048576 bytes/);
   });
 
+  test("a failed upload gives its quota to the next attempt", async (t) => {
+    const options = `federation.enabled = false
+      uploads = { quota_bytes = 1000, lasting_quota_bytes = 10, file_max_bytes = 1000 }`;
+    const small = await new Eider({ number: 4, options }).start();
+    // The first attempt never reaches the server, like one to a bucket.
+    let attempts = 0;
+    const rewriteUploadUrl = (url) =>
+      url.replace(/^https:\/\/[^/]+/, `http://${new URL(small.url).host}`) +
+      (attempts++ ? "" : "/unknown");
+    const address = await small.addUser("anna");
+    const anna = await deviceOf(t, { server: small, address }, { rewriteUploadUrl });
+    const file = new File([new Uint8Array(600)], "a.mp4");
+    await anna.with(anna).send({ file }, { waitUntilStored: true });
+    assert.equal(attempts, 2);
+  });
+
   test("a script can wait until its messages are stored", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const send = (text) => anna.with(bert).send({ text }, { waitUntilStored: true });

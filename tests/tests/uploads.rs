@@ -216,28 +216,81 @@ async fn a_client_may_ask_before_it_sends() -> Result<()> {
     Ok(())
 }
 
+/// Sends half of a file of 100,000 bytes, and closes the connection.
+async fn interrupt(bench: &Bench, browser: &Browser, store: FileLocation, url: &str) -> Result<()> {
+    let (port, path) = place(url)?;
+    let mut socket = browser.connect(port).await?;
+    let head =
+        format!("PUT {path} HTTP/1.1\r\nHost: localhost:{port}\r\nContent-Length: 100000\r\n\r\n");
+    socket.write_all(head.as_bytes()).await?;
+    socket.write_all(&[b'x'; 50_000]).await?;
+    socket.flush().await?;
+    if store == FileLocation::Folder {
+        bench.until_files(1).await?;
+    }
+    drop(socket);
+    bench.until_files(0).await
+}
+
+#[tokio::test]
+async fn an_interrupted_upload_gives_its_quota_to_the_next() -> Result<()> {
+    let (bench, browser, mut anna) =
+        Bench::start(FileLocation::Folder, "quota_bytes = 100_000").await?;
+    let stopped = slot(&mut anna, "a.txt", 100_000, "").await?;
+    let Err(refusal) = slot(&mut anna, "b.txt", 1, "").await else {
+        anyhow::bail!("an open slot holds no quota");
+    };
+    ensure!(
+        refusal.to_string().contains("resource-constraint"),
+        "{refusal}"
+    );
+
+    interrupt(&bench, &browser, FileLocation::Folder, &stopped.put).await?;
+    let began = Instant::now();
+    while let Err(refusal) = slot(&mut anna, "a.txt", 100_000, "").await {
+        ensure!(began.elapsed() < TIMEOUT, "{refusal}");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    ensure!(browser.put(&stopped.put, &[b'x'; 100_000]).await? == 404);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_slot_can_be_given_back_until_its_file_arrives() -> Result<()> {
+    for store in BOTH {
+        // Without a searchable archive, a file that has arrived cannot be deleted.
+        let (bench, browser, _) = Bench::start(store, "quota_bytes = 100").await?;
+        bench.server.change_config("archive.full_text = false")?;
+        bench.server.terminate()?;
+        bench.server.run()?;
+        let mut anna = log_in(&bench.server, "anna").await?;
+        for (is_sent, expected) in [(false, "result"), (true, "error")] {
+            let slot = slot(&mut anna, "a.txt", 100, "").await?;
+            if is_sent {
+                ensure!(browser.put(&slot.put, &[b'x'; 100]).await? < 300);
+            }
+            let request = format!(
+                "<iq type='set' id='back' to='upload.localhost'><delete xmlns='urn:eider:upload:0' url='{}'/></iq>",
+                slot.get
+            );
+            anna.send(request.as_bytes()).await?;
+            let answer = anna.until(|node| node.attr("id") == Some("back")).await?;
+            ensure!(
+                answer.attr("type") == Some(expected),
+                "{}",
+                answer.summary()
+            );
+        }
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_client_that_stops_half_way_leaves_nothing() -> Result<()> {
     for store in BOTH {
         let (bench, browser, mut anna) = Bench::start(store, "quota_bytes = 100_000").await?;
         let stopped = slot(&mut anna, "a.txt", 100_000, "").await?;
-        let (port, path) = place(&stopped.put)?;
-        let mut socket = browser.connect(port).await?;
-        let head = format!(
-            "PUT {path} HTTP/1.1\r\nHost: localhost:{port}\r\nContent-Length: 100000\r\n\r\n"
-        );
-        socket.write_all(head.as_bytes()).await?;
-        socket.write_all(&[b'x'; 50_000]).await?;
-        socket.flush().await?;
-        if store == FileLocation::Folder {
-            bench.until_files(1).await?;
-        }
-        drop(socket);
-        bench.until_files(0).await?;
-        ensure!(
-            slot(&mut anna, "b.txt", 1, "").await.is_err(),
-            "its room is kept while it may come"
-        );
+        interrupt(&bench, &browser, store, &stopped.put).await?;
         browser.exchange(&stopped, &[b'y'; 100_000]).await?;
 
         // If the failed upload is not retried, its quota is released after five minutes.

@@ -97,6 +97,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("api_token", "can_pause", "0"),
     ("archive", "unpacked_size", "NULL"),
     ("archive", "words", "NULL"),
+    ("client", "password_tag", "NULL"),
     ("profile", "name_key", "NULL"),
     ("profile", "picture_url", "NULL"),
     ("pubsub_subscription", "since", "0"),
@@ -105,6 +106,8 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("room_affiliation", "nodes", "NULL"),
     ("room_affiliation", "subscribed_after", "0"),
     ("room_affiliation", "delivered", "0"),
+    ("room_occupant", "arrival", "0"),
+    ("room_occupant", "known_below", "1"),
     ("roster", "shared", "NULL"),
     ("shared_group", "entry_id", "NULL"),
     ("shared_group", "contact_policy", "NULL"),
@@ -115,6 +118,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("invitation", "creator_token", "NULL"),
     ("invitation", "room", "NULL"),
     ("upload", "former_owner", "NULL"),
+    ("upload", "is_interrupted", "0"),
 ];
 
 /// The SELECT list for a table that has only the given columns, as in an older schema. `bytes` is the engine's binary type.

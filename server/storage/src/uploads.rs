@@ -122,6 +122,27 @@ pub trait Uploads: Sql {
         cause: Cause,
     ) -> Result<bool, Error>;
 
+    /// Records whether the last attempt to send a slot's file has broken off.
+    async fn upload_set_interrupted(&self, id: &str, is_interrupted: bool) -> Result<(), Error> {
+        let sql = "UPDATE upload SET is_interrupted = $2 WHERE id = $1 AND stored_at IS NULL AND is_interrupted <> $2";
+        let update = statement!(sql, id, i16::from(is_interrupted));
+        self.execute(update).await.map(drop)
+    }
+
+    /// Makes the interrupted slots expire that hold quota which this upload needs, and returns their number. Those are its
+    /// account's, or with `of_host` its host's.
+    async fn upload_end_interrupted(&self, needing: &Upload, of_host: bool) -> Result<u64, Error> {
+        let sql = "UPDATE upload SET expires_at = 0
+                   WHERE stored_at IS NULL AND is_interrupted = 1 AND made_at > $1 AND expires_at > 0 AND";
+        let open = needing.made_at.minus_seconds(UPLOAD_SLOT_SECONDS);
+        let update = if of_host {
+            statement!(format!("{sql} host = $2"), open, needing.host)
+        } else {
+            statement!(format!("{sql} account = $2"), open, needing.account)
+        };
+        self.execute(update).await
+    }
+
     /// Like [`Uploads::upload_expire`], but no report keeps the file. It also ends one that a report has kept so far.
     async fn upload_purge(&self, id: &str, now: Timestamp, _cause: Cause) -> Result<bool, Error> {
         let sql = "UPDATE upload SET expires_at = -1

@@ -15,7 +15,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use eider_base::clock;
-use eider_base::tasks::run_to_completion;
+use eider_base::tasks::{self, run_to_completion};
 use eider_config::ConfigWatch;
 use eider_storage::{AccountId, Storage, UPLOAD_SLOT_SECONDS, Upload};
 use futures_util::StreamExt as _;
@@ -127,6 +127,25 @@ struct PendingUpload {
     incoming: Part,
 }
 
+/// Marks an upload as interrupted when it is dropped with its id, which also happens if the connection closes. The slot stays
+/// valid for another attempt, until a new upload needs its quota.
+struct Attempt {
+    storage: Arc<dyn Storage>,
+    id: Option<String>,
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        let Some(id) = self.id.take() else { return };
+        let storage = self.storage.clone();
+        tasks::spawn(async move {
+            if let Err(error) = storage.upload_set_interrupted(&id, true).await {
+                tracing::debug!(%error, "an interrupted upload keeps its quota until its slot expires");
+            }
+        });
+    }
+}
+
 async fn upload(
     State(state): State<Arc<UploadHttpState>>,
     Path((id, _)): Path<(String, String)>,
@@ -228,6 +247,13 @@ async fn receive(
     mut pending: PendingUpload,
     body: &mut BodyDataStream,
 ) -> Result<(), Refusal> {
+    let resumed = state.storage.upload_set_interrupted(&pending.id, false);
+    resumed.await.map_err(lookup_failed)?;
+    let mut attempt = Attempt {
+        storage: state.storage.clone(),
+        id: Some(pending.id.clone()),
+    };
+
     let time_limit = Duration::from_secs(pending.size / MIN_BYTES_PER_SECOND) + IDLE_TIMEOUT;
     let deadline = Instant::now() + time_limit;
     let mut remaining_bytes = pending.size;
@@ -242,6 +268,7 @@ async fn receive(
         written.map_err(|error| write_failed(&error))?;
         remaining_bytes = remaining_bytes.saturating_sub(chunk.len() as u64);
     }
+    attempt.id = None;
     // Finish even if the client disconnects, or the row could refer to a missing file.
     run_to_completion(commit_upload(state.clone(), pending)).await
 }

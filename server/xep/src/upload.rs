@@ -12,9 +12,10 @@ use eider_config::{Config, Feature, Host};
 use eider_core::messages::file_use;
 use eider_core::spec::{Component, Spec, Status, Target};
 use eider_storage::{
-    AccountId, Cause, Reserved, Storage, Timestamp, Upload, UploadLimits, UploadPurpose,
+    AccountId, Cause, Reserved, Storage, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
+    UploadPurpose,
 };
-use eider_uploads::store::{Backend, Files};
+use eider_uploads::store::{Backend, Files, direct_uploads};
 use eider_uploads::{quota, store};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -78,8 +79,8 @@ pub fn routes(
         name: "delete",
         access: Access::Anyone,
         switch: Some(Feature::Uploads),
-        handler: handler(storage, |storage, request| async move {
-            delete(&*storage, &request).await
+        handler: handler(&parts, |parts, request| async move {
+            delete(&*parts.0, parts.1.as_deref(), &request).await
         }),
     };
     let slots = Route {
@@ -95,8 +96,8 @@ pub fn routes(
     vec![slots, deletions]
 }
 
-/// Deletes one of the requester's files, unless a message of hers still has it.
-async fn delete(storage: &dyn Storage, request: &Request) -> Answer {
+/// Deletes one of the requester's files, unless a message of hers still has it, or gives back a slot whose file has not arrived.
+async fn delete(storage: &dyn Storage, files: Option<&Files>, request: &Request) -> Answer {
     let refuse = |condition: StanzaCondition, text: &str| StanzaError::new(condition).text(text);
     let session = request.own_session()?;
     let id = request
@@ -117,6 +118,11 @@ async fn delete(storage: &dyn Storage, request: &Request) -> Answer {
             "You have no such file",
         ));
     };
+    if !has_arrived(storage, files, &request.config, &upload).await? {
+        let expired = storage.upload_expire(upload.account, id, clock::timestamp(), Cause::Request);
+        expired.await.map_err(|error| storage_error(&error))?;
+        return Ok(None);
+    }
     if !request.config.archive.full_text || !host.has(Feature::Archive) {
         let text = "Without a searchable archive, it is unknown whether a message has this file";
         return Err(refuse(StanzaCondition::NotAllowed, text));
@@ -133,6 +139,31 @@ async fn delete(storage: &dyn Storage, request: &Request) -> Answer {
     let expired = storage.upload_expire(upload.account, id, clock::timestamp(), Cause::Request);
     expired.await.map_err(|error| storage_error(&error))?;
     Ok(None)
+}
+
+/// Whether a slot has its file. A bucket does not report that, so it is asked.
+async fn has_arrived(
+    storage: &dyn Storage,
+    files: Option<&Files>,
+    config: &Config,
+    upload: &Upload,
+) -> Result<bool, StanzaError> {
+    if upload.stored_at.is_some() {
+        return Ok(true);
+    }
+    let store = files.and_then(Files::store).ok_or_else(unavailable)?;
+    let Backend::Bucket(bucket) = store.backend() else {
+        return Ok(false);
+    };
+
+    let finalised = direct_uploads::finalize(bucket, storage, &upload.id, config).await;
+    finalised.map_err(|error| {
+        tracing::error!(%error, "cannot look for an uploaded file in the bucket");
+        unavailable()
+    })?;
+    let current = storage.upload_get(&upload.id).await;
+    let current = current.map_err(|error| storage_error(&error))?;
+    Ok(current.is_some_and(|one| one.stored_at.is_some()))
 }
 
 async fn answer(
@@ -307,7 +338,7 @@ async fn reserve(
         host_bytes_max: host.upload_quota_bytes,
     };
     let wait = |limit| StanzaError::over(limit).kind(ErrorType::Wait);
-    match storage.upload_reserve(upload, limits).await {
+    match reserve_or_reclaim(storage, upload, limits).await {
         Ok(Reserved::Yes) => Ok(()),
         Ok(Reserved::NotBefore(at)) => {
             let text = format!(
@@ -316,7 +347,20 @@ async fn reserve(
             );
             Err(wait("files_per_day").text(text).application(retry(at.0)))
         }
-        Ok(Reserved::OverQuota(used)) => {
+        Ok(Reserved::OverQuota(counted)) => {
+            let stored = storage
+                .upload_largest(upload.account, upload.made_at, 1)
+                .await;
+            let (_, used) = stored.map_err(|error| storage_error(&error))?;
+            if used.saturating_add(upload.size) <= limits.bytes_max {
+                let text = format!(
+                    "This file exceeds your upload quota, of which recent uploads have reserved {}. An upload that has failed gives its part back within five minutes",
+                    units::size(counted.saturating_sub(used) as f64)
+                );
+                let at = upload.made_at.0 + UPLOAD_SLOT_SECONDS.cast_signed() * 1_000_000;
+                return Err(wait("quota_bytes").text(text).application(retry(at)));
+            }
+
             let text = format!(
                 "This file exceeds your upload quota: you have used {} of {}. You can delete files on your account page",
                 units::size(used as f64),
@@ -337,6 +381,27 @@ async fn reserve(
         }
         Err(error) => Err(storage_error(&error)),
     }
+}
+
+/// Reserves a slot. If a quota is too small for it, the slots of interrupted uploads make room.
+async fn reserve_or_reclaim(
+    storage: &dyn Storage,
+    upload: &Upload,
+    limits: UploadLimits,
+) -> Result<Reserved, eider_storage::Error> {
+    // The account's quota is checked first, and then that of its host.
+    for _ in 0..2 {
+        let reserved = storage.upload_reserve(upload, limits).await;
+        let of_host = match &reserved {
+            Err(eider_storage::Error::Full(what)) => *what == eider_storage::HOST_UPLOADS,
+            Ok(Reserved::OverQuota(_)) => false,
+            _ => return reserved,
+        };
+        if storage.upload_end_interrupted(upload, of_host).await? == 0 {
+            return reserved;
+        }
+    }
+    storage.upload_reserve(upload, limits).await
 }
 
 #[cfg(test)]

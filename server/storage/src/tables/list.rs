@@ -373,6 +373,7 @@ pub const TABLES: &[Table] = &[
             ("keys_fingerprint", Integer),
             ("token_expiry", Integer),
             ("previous_expiry", Integer),
+            ("password_tag", Integer),
         ],
     },
     // The clients that were logged out, or whose account was erased. `id` is a hash, and the other columns are as in `client`.
@@ -394,6 +395,7 @@ pub const TABLES: &[Table] = &[
             ("previous_expiry", Integer),
             ("logged_out_at", Integer),
             ("refuses_password", Integer),
+            ("password_tag", Integer),
         ],
     },
     admin::ABUSE_REPORT,
@@ -488,6 +490,7 @@ pub const TABLES: &[Table] = &[
             ("stored_at", Integer),
             ("expires_at", Integer),
             ("former_owner", Text),
+            ("is_interrupted", Integer),
         ],
     },
 ];

@@ -32,6 +32,9 @@ const DOWNLOAD_MS = 300_000;
 const DOWNLOAD_BYTES_MAX = 200_000_000;
 const CHUNK_BYTES = 65_536;
 
+/** The URLs of failed uploads, whose slots still hold a part of the quota. @type {WeakMap<Session, Set<string>>} */
+const failedSlots = new WeakMap();
+
 /** @param {Transfer['body']} body */
 const sizeOf = (body) => ('size' in body ? body.size : body.length);
 
@@ -123,6 +126,9 @@ export async function putFile(session, connection, file, { signal, onProgress } 
         size: sizeOf(body),
         'content-type': type,
     });
+    const failed = failedSlots.get(session) ?? new Set();
+    failedSlots.set(session, failed);
+    await giveBack(session, connection, failed);
     const slot = await connection
         .request('get', request, session.services.uploads)
         .catch((error) => {
@@ -161,6 +167,7 @@ export async function putFile(session, connection, file, { signal, onProgress } 
 
     const link = slot?.getChild('get')?.attrs.url;
     if (link && status >= 200 && status < 300) return link;
+    if (link) giveBack(session, connection, failed.add(link));
     throw (
         connection.error ??
         new ChatError(
@@ -169,6 +176,19 @@ export async function putFile(session, connection, file, { signal, onProgress } 
             true,
         )
     );
+}
+
+/**
+ * The server cannot see that an upload to a bucket has failed, and notices a lost network only after a minute.
+ * @param {Session} session
+ * @param {Connection} connection
+ * @param {Set<string>} failed
+ */
+async function giveBack(session, connection, failed) {
+    for (const link of failed) {
+        if (!connection.error) await deleteFiles(session, connection, [link]);
+        if (!connection.error) failed.delete(link);
+    }
 }
 
 /**
