@@ -55,6 +55,7 @@ pub(crate) fn normalise(request: Request) -> Request {
     let Ok(Value::Object(mut arguments)) = request.0.arguments() else {
         return request;
     };
+    let given = Value::Object(arguments.clone());
     for (key, value) in &mut arguments {
         match (key.as_str(), value) {
             // A group's name is not a localpart, and keeps its case.
@@ -76,6 +77,10 @@ pub(crate) fn normalise(request: Request) -> Request {
         if let Some(value) = arguments.pointer_mut(pointer) {
             normalise_value(value);
         }
+    }
+    // This also keeps the type of an internal request that has the name of an operation in the table.
+    if arguments == given {
+        return request;
     }
     let entry = table().find(|entry| entry.declaration.name == name);
     let parsed = entry.and_then(|entry| (entry.parse)(arguments).ok());

@@ -240,6 +240,7 @@ impl Avatars {
                 |photo| publish_requests(&photo, &hash),
             ));
         }
+        let mut is_complete = true;
         for change in changes {
             let options = (change.name() == "publish").then(|| access_model("presence"));
             let pubsub = Element::new("pubsub", ns::PUBSUB)
@@ -250,13 +251,14 @@ impl Avatars {
                     return Err(error);
                 }
                 Err(error) => {
-                    tracing::debug!(%account, %error, "a part of the profile is not published")
+                    is_complete = false;
+                    tracing::debug!(%account, %error, "a part of the profile is not published");
                 }
                 Ok(()) => {}
             }
         }
         // A node with another audience does not get the assigned name, but must not keep an earlier nickname.
-        if is_due && self.pep.has_other_nickname(account, name).await? {
+        if is_due && !is_complete && self.pep.has_other_nickname(account, name).await? {
             self.pep.set_nickname(account, "").await?;
         }
         if is_assigned {

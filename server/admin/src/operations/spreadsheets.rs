@@ -17,6 +17,7 @@
 mod accounts;
 mod clashes;
 mod matching;
+mod newcomer;
 mod outcome;
 mod plan;
 mod succession;
@@ -33,11 +34,15 @@ use eider_xmpp::jid::{localpart_from_name, prepare_localpart};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use self::newcomer::Newcomer;
 pub use self::outcome::{GroupChange, GroupChangeKind, ImportedUser, ImportedUsers, Leaver};
 use self::plan::Plan;
 use super::groups::GroupList;
 use super::users::UserList;
-use super::{Context, Declaration, Entry, Needs, Operation, Request, authorize, parse_output};
+use super::{
+    AddressField, Context, Declaration, Entry, Input, Needs, Operation, Request, addresses_in,
+    authorize, parse_output,
+};
 use crate::protocol::{Failure, Reply};
 use crate::{groups, server_admins};
 
@@ -294,6 +299,8 @@ impl Operation for UserImport {
                 .replies
                 .try_send(Reply::Progress { what, done, silent });
         }
+        // This starts publishing the names of new accounts that have no group.
+        context.accounts().groups().changed(&self.host);
         Ok(plan.result)
     }
 }

@@ -496,7 +496,11 @@ impl Operation for DisabledUsers {
 }
 
 /// Changes an account and counts the sessions that this closed. The caller's own session stays open for the result.
-async fn apply(context: &Context, account: &Account, change: Change) -> Result<Count, Failure> {
+pub(super) async fn apply(
+    context: &Context,
+    account: &Account,
+    change: Change,
+) -> Result<Count, Failure> {
     let what = change.done();
     let (config, asking) = (context.config.clone(), context.caller.session().cloned());
     let changes = context.accounts();

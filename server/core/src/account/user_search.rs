@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use eider_storage::{AccountId, Error, SearchEntry, Storage, is_unspaced, unaccented};
+use eider_storage::{AccountId, Error, Profile, SearchEntry, Storage, is_unspaced, unaccented};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -119,19 +119,33 @@ pub async fn index(
     id: AccountId,
     is_listed: Option<bool>,
 ) -> Result<(), Error> {
+    let profile = storage.profile_get(id).await?;
+    index_with(storage, account, id, &profile, is_listed).await
+}
+
+/// Like [`index`], for a caller that has just read the profile.
+///
+/// # Errors
+/// If the database fails.
+pub async fn index_with(
+    storage: &dyn Storage,
+    account: &BareJid,
+    id: AccountId,
+    profile: &Profile,
+    is_listed: Option<bool>,
+) -> Result<(), Error> {
     let stored = storage.vcard_get(id).await?;
     let mut vcard = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
-    let profile = storage.profile_get(id).await?;
     // The parts of the vCard's name would hide the name of the profile.
     if profile.name.is_some()
         && let Some(card) = &mut vcard
     {
         card.retain_children(|child| !child.is("N", ns::VCARD));
-        if let Some(assigned) = super::assigned_names::assigned_in(&profile) {
+        if let Some(assigned) = super::assigned_names::assigned_in(profile) {
             super::assigned_names::remove_other_names(card, assigned, account);
         }
     }
-    let vcard = super::profile::add_to_vcard(vcard, &profile);
+    let vcard = super::profile::add_to_vcard(vcard, profile);
     let entry = entry(account, vcard.as_ref());
     storage.search_put(id, &entry, is_listed).await
 }

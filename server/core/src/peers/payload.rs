@@ -99,7 +99,7 @@ pub enum Change {
 /// An account to create.
 #[derive(Serialize, Deserialize)]
 pub struct NewAccount {
-    /// `None` for an account whose source checks its password.
+    /// `None` for an account whose source checks its password, or whose user has yet to set one with a reset link.
     pub password: Option<String>,
     /// Its source and trust, and whether it awaits approval.
     pub origin: AccountOrigin,

@@ -13,7 +13,8 @@ use super::{Sqlite, all, blob, execute, optional};
 use crate::tables::check_key;
 use crate::{
     Cause, Error, PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem,
-    PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, Timestamp,
+    PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, PubsubStart,
+    Timestamp,
 };
 
 pub(crate) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at, n.subscriptions,
@@ -92,6 +93,11 @@ impl Pubsub for Sqlite {
             create(connection, &service, &node, &config, now).map(drop)
         })
         .await
+    }
+
+    async fn pubsub_start(&self, start: PubsubStart) -> Result<Option<PubsubNode>, Error> {
+        self.write(move |c| super::pubsub_start::start_node(c, start))
+            .await
     }
 
     async fn pubsub_create_for(

@@ -47,8 +47,14 @@ impl Bookmarks {
         };
         let _guard = self.lock_of(id).lock_owned().await;
         let mut stores = Stores::new(&*self.storage, &self.pep, &request, id);
-        // `merge` reads all three stores, and adds any bookmark that only a legacy copy has to the others.
-        stores.merge().await?;
+        // `merge` reads all three stores, and adds any bookmark that only a legacy copy has to the others. A new account has none.
+        let nodes = [ns::BOOKMARKS, ns::BOOKMARKS_OLD];
+        let exist = self
+            .storage
+            .bookmarks_exist(id, ns::BOOKMARKS_OLD, account.as_str(), nodes);
+        if exist.await.map_err(|error| storage_error(&error))? {
+            stores.merge().await?;
+        }
         let mut list = stores.list();
         change(&mut list);
         // `None` means that the list does not come from a legacy client, whose order and extra content would have to be kept.

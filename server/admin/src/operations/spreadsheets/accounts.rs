@@ -19,6 +19,8 @@ use crate::protocol::{AccountInfo, Failure};
 /// The most accounts of a host, including disabled ones, that `--match-groups` compares with a list.
 const ACCOUNTS_MAX: u32 = 20_000;
 
+const PEOPLE_PER_QUERY: usize = 500;
+
 /// An existing account.
 #[derive(Clone)]
 pub(super) struct ExistingAccount {
@@ -54,9 +56,15 @@ pub(super) async fn identify(
 ) -> Result<HashMap<String, ExistingAccount>, Failure> {
     let mut all = HashMap::new();
     let erased = ErasedAccounts::load(context.storage()).await?;
+    let missing = missing(context, &sheet.people).await?;
     for person in std::mem::take(&mut sheet.people) {
-        let Some(existing) = find(context, &person.account).await? else {
-            match why_gone(context, &erased, &person.account).await? {
+        let was_banned = missing.get(&person.account).copied();
+        let existing = match was_banned {
+            Some(_) => None,
+            None => find(context, &person.account).await?,
+        };
+        let Some(existing) = existing else {
+            match why_gone(&erased, &person.account, was_banned == Some(true)) {
                 Some(reason) => sheet.skip(person.line, reason),
                 None => sheet.people.push(person),
             }
@@ -83,26 +91,40 @@ pub(super) async fn identify(
 }
 
 /// Why an import must not create this account again, if it has existed.
-async fn why_gone(
-    context: &Context,
-    erased: &ErasedAccounts,
-    address: &str,
-) -> Result<Option<String>, Failure> {
-    let account = context.account(address)?;
+fn why_gone(erased: &ErasedAccounts, address: &str, was_banned: bool) -> Option<String> {
     let past = if erased.has(address) {
         "erased"
-    } else if Mark::Banned(&account)
-        .get(context.storage())
-        .await?
-        .is_some()
-    {
+    } else if was_banned {
         "banned from a group's room, and removed"
     } else {
-        return Ok(None);
+        return None;
     };
-    Ok(Some(format!(
+    Some(format!(
         "{address} was {past}; to import this row, first add the account by hand, or give a newcomer another \"User name\""
-    )))
+    ))
+}
+
+/// The addresses of the people who have no account, each with whether a group's room had banned an earlier one. All are on one host.
+async fn missing(context: &Context, people: &[Person]) -> Result<HashMap<String, bool>, Failure> {
+    let mut missing = HashMap::new();
+    for page in people.chunks(PEOPLE_PER_QUERY) {
+        let mut accounts = Vec::new();
+        for person in page {
+            accounts.push((&person.account, context.account(&person.account)?));
+        }
+        let names = Vec::from_iter(accounts.iter().map(|(_, one)| one.localpart.clone()));
+        let existing = context
+            .storage()
+            .account_existing(&accounts[0].1.host, &names);
+        let existing = existing.await?;
+        accounts.retain(|(_, one)| !existing.contains(&one.localpart));
+
+        let marks = Vec::from_iter(accounts.iter().map(|(_, one)| Mark::Banned(one)));
+        let banned = Mark::are_set(&marks, context.storage()).await?;
+        let addresses = accounts.iter().map(|(address, _)| (*address).clone());
+        missing.extend(addresses.zip(banned));
+    }
+    Ok(missing)
 }
 
 /// Why a row is skipped, if it names a group whose room has banned its person. `groups` has the names after the import.

@@ -10,9 +10,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use aws_lc_rs::rand::SystemRandom;
 use eider_base::text::is_printable;
-use eider_base::{clock, random, tasks};
+use eider_base::{clock, tasks};
 use eider_config::Host;
 use eider_config::sources::SourceKind;
 use eider_core::account::profile;
@@ -23,6 +22,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::accounts::{self, HostAccounts};
 use super::clashes::Clashes;
+use super::newcomer::Newcomer;
 use super::{
     Group, ImportedUser, ImportedUsers, UserImport, existing_groups, matching, new_room_address,
     request, succession,
@@ -43,12 +43,14 @@ const SPELLINGS_SHOWN: usize = 10;
 /// Their order lets a repeated import finish an interrupted one. Leavers are disabled first, while they are still in their
 /// groups, which is how a repeated import would find them. Then come the accounts and their names, the renamed groups, and the
 /// other groups. A group gets its new name and its new members in one request, so that an interruption cannot leave it with only
-/// one of them.
+/// one of them. A new account is created just before its first group, so that its name and that group are applied to it together.
 #[derive(Default)]
 pub(super) struct Plan {
     pub requests: Vec<Request>,
     /// The report for the administrator.
     pub result: ImportedUsers,
+    /// The requests that create accounts and wait for their first group, by address.
+    newcomers: BTreeMap<String, Request>,
     /// The groups, by their names after the import.
     groups: BTreeMap<String, Group>,
     /// The groups that each account leaves, by their names before the import. This is only needed for the report.
@@ -116,6 +118,8 @@ impl Plan {
         check_group_count(plan.groups.len())?;
         plan.rename_groups(context, &host)?;
         plan.add_groups(context, &host, !input.no_rooms)?;
+        let others = std::mem::take(&mut plan.newcomers).into_values();
+        plan.requests.extend(others);
         Ok(plan)
     }
 
@@ -193,13 +197,7 @@ impl Plan {
                 "the spreadsheet has formatted the number in {account}; format its column as text"
             )));
         }
-        if is_new {
-            let add = UserAdd {
-                account: account.clone(),
-                password: first_password(context, person)?.map(Password),
-            };
-            self.requests.push(request(context, add)?);
-        }
+        let is_local_newcomer = is_new && check_password(context, person)?;
         if person.name.chars().count() > profile::TEXT_MAX || !person.name.chars().all(is_printable)
         {
             return Err(Failure::usage(format!(
@@ -210,13 +208,10 @@ impl Plan {
         // `named` cleans up the name as it would be stored, and gives `None` for an empty one. Only a different name is set.
         let name = profile::named(&person.name).name;
         let name = name.filter(|name| current_name.as_ref() != Some(name));
-        if name.is_some() {
-            let set = ProfileSet {
-                account: account.clone(),
-                name: name.clone(),
-                ..ProfileSet::default()
-            };
-            self.requests.push(request(context, set)?);
+        if is_local_newcomer {
+            self.add_newcomer(context, person, name.clone())?;
+        } else {
+            self.add_other(context, account, is_new, name.clone())?;
         }
         let mut joins = Vec::new();
         for group in &person.groups {
@@ -236,6 +231,53 @@ impl Plan {
             });
         } else {
             self.result.unchanged += 1;
+        }
+        Ok(())
+    }
+
+    fn add_newcomer(
+        &mut self,
+        context: &Context,
+        person: &Person,
+        name: Option<String>,
+    ) -> Result<(), Failure> {
+        let password = &person.password;
+        let newcomer = Newcomer {
+            account: crate::address::normal_form(&person.account),
+            password: (!password.is_empty()).then(|| Password(password.clone())),
+            name,
+        };
+        let request = request(context, newcomer)?;
+        if person.groups.is_empty() {
+            self.requests.push(request);
+        } else {
+            self.newcomers.insert(person.account.clone(), request);
+        }
+        Ok(())
+    }
+
+    /// Plans the changes of an existing account, or of one from a source.
+    fn add_other(
+        &mut self,
+        context: &Context,
+        account: &str,
+        is_new: bool,
+        name: Option<String>,
+    ) -> Result<(), Failure> {
+        if is_new {
+            let add = UserAdd {
+                account: account.to_owned(),
+                password: None,
+            };
+            self.requests.push(request(context, add)?);
+        }
+        if name.is_some() {
+            let set = ProfileSet {
+                account: account.to_owned(),
+                name,
+                ..ProfileSet::default()
+            };
+            self.requests.push(request(context, set)?);
         }
         Ok(())
     }
@@ -303,6 +345,11 @@ impl Plan {
                 waiting.insert(spare, group);
             }
             waiting.remove(&old_name);
+            let newcomers = change
+                .add
+                .iter()
+                .filter_map(|one| self.newcomers.remove(one));
+            self.requests.extend(newcomers);
             self.requests.push(request(context, change)?);
         }
         Ok(())
@@ -341,6 +388,11 @@ impl Plan {
                 };
                 request(context, add)
             };
+            let newcomers = group
+                .joining
+                .iter()
+                .filter_map(|one| self.newcomers.remove(one));
+            self.requests.extend(newcomers);
             self.requests.push(change?);
         }
         Ok(())
@@ -438,9 +490,9 @@ fn spelling_warnings(people: &[Person], groups: &[Group]) -> Vec<String> {
     warnings
 }
 
-/// The password for a new account, or `None` for an account from a source. If the file has no password, the account gets a random
-/// one that nobody knows, and its owner needs a password reset link.
-fn first_password(context: &Context, person: &Person) -> Result<Option<String>, Failure> {
+/// Checks the password of a new account, and returns whether the account is local and not from a source. If the file has no
+/// password, its owner needs a password reset link.
+fn check_password(context: &Context, person: &Person) -> Result<bool, Failure> {
     let (account, given) = (context.account(&person.account)?, person.password.as_str());
     if let Err(error) = account.check_is_local(&context.config) {
         // These sources cannot list their users, so a file is the way to create accounts before their first login.
@@ -451,13 +503,13 @@ fn first_password(context: &Context, person: &Person) -> Result<Option<String>, 
         let is_allowed =
             given.is_empty() && matches!(kind, Some(SourceKind::Oidc | SourceKind::Jwt));
         return if is_allowed {
-            Ok(None)
+            Ok(false)
         } else {
             Err(error.into())
         };
     }
     if given.is_empty() {
-        return Ok(Some(random::token::<32>(&SystemRandom::new())));
+        return Ok(true);
     }
     let minimum = context.config.registration.password_min_characters;
     if given.chars().count() < minimum as usize {
@@ -469,7 +521,7 @@ fn first_password(context: &Context, person: &Person) -> Result<Option<String>, 
         return Err(Failure::usage("the password is too long"));
     }
     prepare_password(given).map_err(|e| Failure::usage(e.to_string()))?;
-    Ok(Some(given.to_owned()))
+    Ok(true)
 }
 
 #[cfg(test)]

@@ -1,7 +1,11 @@
 //! Stores a new account.
 
+use eider_base::random;
 use eider_config::Config;
-use eider_storage::{AccountOrigin, AccountSource, Credentials, HOST_ACCOUNTS, HookEvent, Storage};
+use eider_storage::{
+    AccountOrigin, AccountSource, Credentials, HOST_ACCOUNTS, HookEvent, ScramKeys, Storage,
+};
+use eider_xmpp::sasl::scram::SALT_BYTES;
 
 use super::{Account, Error, NewAccount, credentials};
 use crate::account::{assigned_names, profile};
@@ -17,6 +21,23 @@ impl NewAccount {
     }
 }
 
+/// Keys that no password matches. They are random, which nobody can tell from those of an unknown password, and costs no hashing.
+fn unusable(iterations: u32) -> Credentials {
+    let keys = |bytes: usize| {
+        Some(ScramKeys {
+            salt: random::bytes::<SALT_BYTES>().to_vec(),
+            iterations,
+            stored_key: random::bytes::<64>()[..bytes].to_vec(),
+            server_key: random::bytes::<64>()[..bytes].to_vec(),
+        })
+    };
+    Credentials {
+        sha1: keys(20),
+        sha256: keys(32),
+        sha512: keys(64),
+    }
+}
+
 pub(super) async fn create(
     storage: &dyn Storage,
     config: &Config,
@@ -26,6 +47,7 @@ pub(super) async fn create(
 ) -> Result<(), Error> {
     let keys = match &new.password {
         Some(password) => credentials(password, config.login.iterations).await?,
+        None if new.origin.source == AccountSource::Local => unusable(config.login.iterations),
         None => Credentials::default(),
     };
     let mut origin = new.origin.clone();

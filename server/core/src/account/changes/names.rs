@@ -76,6 +76,19 @@ impl Mark<'_> {
         Ok(bytes.map(|bytes| Timestamp(i64::from_be_bytes(bytes))))
     }
 
+    /// For each of these marks, whether it is set.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn are_set(marks: &[Mark<'_>], storage: &dyn Storage) -> Result<Vec<bool>, Error> {
+        let Some(salt) = storage.meta_get(SALT_KEY).await? else {
+            return Ok(vec![false; marks.len()]);
+        };
+        let keys = Vec::from_iter(marks.iter().map(|mark| mark.key(&salt)));
+        let found = storage.meta_existing(&keys).await?;
+        Ok(keys.iter().map(|key| found.contains(key)).collect())
+    }
+
     /// Deletes the mark, and returns whether it existed.
     ///
     /// # Errors
