@@ -422,8 +422,9 @@ impl Router {
             } else {
                 "offline_messages"
             });
-            let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
-            let why = Reason::Recipient("too many messages already wait for the recipient");
+            let text = "too many messages already wait for the recipient";
+            let error = StanzaError::new(StanzaCondition::ServiceUnavailable).text(text);
+            let why = Reason::Recipient(text);
             (self.cache.refusals).record(
                 message.from.bare_str(),
                 &message.stanza,

@@ -62,9 +62,11 @@ pub enum Error {
     Storage(#[from] eider_storage::Error),
     #[error("the contact is not in the roster")]
     NotFound,
-    /// The roster is full, or every attempt conflicted with a concurrent change to the item.
-    #[error("the roster is full, or the item is being changed concurrently")]
-    Full,
+    #[error("the roster is full: it can have at most {0} contacts; remove one first")]
+    Full(u32),
+    /// Every attempt conflicted with a concurrent change to the item.
+    #[error("the contact is being changed concurrently; try again")]
+    Busy,
     /// A shared group keeps the contact in the roster.
     #[error(
         "this contact is in a shared group with you; block the contact, or ask an administrator"
@@ -78,7 +80,7 @@ impl Error {
     /// Whether a later attempt, possibly on another member, can succeed without a repair.
     pub(crate) fn is_transient(&self) -> bool {
         match self {
-            Error::Storage(eider_storage::Error::Fenced) | Error::Full => true,
+            Error::Storage(eider_storage::Error::Fenced) | Error::Full(_) | Error::Busy => true,
             Error::Storage(error) => error.is_transient(),
             Error::NotFound | Error::Shared | Error::TooManyRequests => false,
         }
@@ -90,8 +92,11 @@ impl Error {
             Error::Storage(error) => storage_error(error),
             Error::NotFound => StanzaError::new(StanzaCondition::ItemNotFound),
             Error::Shared => StanzaError::new(StanzaCondition::NotAllowed).text(self.to_string()),
-            Error::Full => StanzaError::over("roster_items")
-                .kind(ErrorType::Wait)
+            Error::Busy => {
+                StanzaError::new(StanzaCondition::ResourceConstraint).text(self.to_string())
+            }
+            Error::Full(_) => StanzaError::over("roster_items")
+                .kind(ErrorType::Cancel)
                 .text(self.to_string()),
             Error::TooManyRequests => StanzaError::over("pending_requests"),
         }
@@ -276,7 +281,7 @@ impl Rosters {
                 return Ok(pushed);
             }
         }
-        Err(Error::Full)
+        Err(Error::Busy)
     }
 
     /// Replaces the item `before`, and returns the `<query/>` of the push. Returns `None` if the item has changed since it was
@@ -300,6 +305,9 @@ impl Rosters {
                     Some(view) => shared_push(version, &merged(Some(&view))),
                     None => push(version, item_element(item)),
                 }))
+            }
+            Err(eider_storage::Error::Conflict(eider_storage::ROSTER_FULL)) => {
+                Err(Error::Full(limits.items))
             }
             Err(eider_storage::Error::Conflict(_)) => Ok(None),
             Err(error) => {
@@ -421,7 +429,7 @@ impl Rosters {
             }
             return Ok((decision, pushed.filter(|_| decision.push)));
         }
-        Err(Error::Full)
+        Err(Error::Busy)
     }
 
     /// RFC 6121 §A.3: applies and stores a contact's subscription stanza. Returns its effects and the push's `<query/>`.
@@ -472,7 +480,7 @@ impl Rosters {
             }
             return Ok((decision, pushed.filter(|_| decision.push)));
         }
-        Err(Error::Full)
+        Err(Error::Busy)
     }
 
     /// Stores the change from `before` to `next`, and returns its roster push if the item changed. The outer `None` means that a

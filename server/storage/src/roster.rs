@@ -222,3 +222,6 @@ pub(crate) fn changes_after(
     }
     Some(changes)
 }
+
+/// The text of [`Error::Conflict`] if a roster would exceed its limit.
+pub const ROSTER_FULL: &str = "the roster is full";

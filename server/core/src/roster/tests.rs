@@ -209,7 +209,7 @@ async fn requests_and_items_are_bounded() {
     for contact in ["1@x", "2@x", "3@x", "4@x"] {
         world.put(contact).await.expect("within bounds");
     }
-    assert!(matches!(world.put("5@x").await, Err(Error::Full)));
+    assert!(matches!(world.put("5@x").await, Err(Error::Full(_))));
 }
 
 #[tokio::test]

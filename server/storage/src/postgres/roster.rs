@@ -236,7 +236,7 @@ async fn put(
         let sql = "SELECT count(*) FROM roster WHERE account = $1";
         let count: Option<i64> = scalar(pooled.optional(sqlx::query(sql).bind(account.0)).await?)?;
         if count.unwrap_or(0) >= i64::from(items_max) {
-            return Err(Error::Conflict("the roster is full"));
+            return Err(Error::Conflict(crate::ROSTER_FULL));
         }
     }
     let sql = "INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, version, shared)

@@ -133,7 +133,7 @@ impl Roster for Sqlite {
                 let sql = "SELECT count(*) FROM roster WHERE account = ?1";
                 let count: Option<u32> = optional(connection, sql, [account.0], |row| row.get(0))?;
                 if count.unwrap_or(0) >= items_max {
-                    return Err(Error::Conflict("the roster is full"));
+                    return Err(Error::Conflict(crate::ROSTER_FULL));
                 }
             }
             put(connection, account, &item, version)?;
