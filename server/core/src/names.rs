@@ -20,6 +20,8 @@ use crate::account::reach::PrivacyList;
 
 /// A longer name in a vCard is cut.
 const CHOSEN_CHARACTERS_MAX: usize = 100;
+/// Each can have a photo.
+const VCARDS_PER_QUERY: usize = 20;
 
 /// The part of a room's stored configuration that has its name.
 #[derive(Deserialize)]
@@ -60,7 +62,7 @@ pub fn visible<'a>(
 }
 
 /// Like [`visible`], for addresses that the viewer has chosen. It reveals no more than their vCards would, so rooms are left out.
-/// A person without another name has the one in her vCard, which takes a query each.
+/// A person without another name has the one in her vCard.
 pub fn of_people<'a>(
     accounts: &'a AccountCache,
     config: &'a Config,
@@ -80,15 +82,19 @@ pub fn of_people<'a>(
         addresses.dedup();
 
         let mut names = HashMap::new();
+        let mut unnamed = Vec::new();
         let storage = accounts.storage();
         for stored in storage.profile_names(Some(viewer.id), &addresses).await? {
-            let mut label = label_of(accounts, viewer, &stored).await?;
+            let label = label_of(accounts, viewer, &stored).await?;
             if label.name.is_none() && stored.has_vcard {
-                label.name = in_vcard(accounts, viewer, &stored.address).await?;
+                unnamed.extend(BareJid::parse(&stored.address).ok());
             }
             if label != Label::default() {
                 names.insert(stored.address, label);
             }
+        }
+        for (address, name) in in_vcards(accounts, viewer, unnamed).await? {
+            names.entry(address).or_default().name = Some(name);
         }
         Ok(names)
     })
@@ -112,30 +118,37 @@ pub async fn of_account(storage: &dyn Storage, account: &BareJid) -> Result<Opti
     Ok(name.and_then(|name| profile::chosen(&name).name))
 }
 
-async fn in_vcard(
+/// The names in the vCards of these people that `viewer` may read, by bare JID.
+async fn in_vcards(
     accounts: &AccountCache,
     viewer: &CachedAccount,
-    address: &str,
-) -> Result<Option<String>, Error> {
-    let Ok(address) = BareJid::parse(address) else {
-        return Ok(None);
-    };
-    let Some(person) = accounts.load_local(&address).await? else {
-        return Ok(None);
-    };
-    let is_reachable = viewer.allows(&address.to_jid(), PrivacyList::Skip)
-        && person.allows(&viewer.bare().to_jid(), PrivacyList::Default(Traffic::Iq));
-    // While a name is assigned, the vCard's name is only for the readers of the profile, who have already got the assigned one.
-    if !is_reachable || person.assigned_name.is_some() {
-        return Ok(None);
+    people: Vec<BareJid>,
+) -> Result<Vec<(String, String)>, Error> {
+    accounts.preload_local(people.clone()).await;
+    let mut readable = HashMap::new();
+    for address in people {
+        let Some(person) = accounts.load_local(&address).await? else {
+            continue;
+        };
+        let is_reachable = viewer.allows(&address.to_jid(), PrivacyList::Skip)
+            && person.allows(&viewer.bare().to_jid(), PrivacyList::Default(Traffic::Iq));
+        // While a name is assigned, the vCard's name is only for the readers of the profile, who have already got the assigned one.
+        if is_reachable && person.assigned_name.is_none() {
+            readable.insert(person.id, address);
+        }
     }
 
-    let stored = accounts.storage().vcard_get(person.id).await?;
-    let Some(card) = stored.and_then(|stored| Element::parse_stored(stored.xml).ok()) else {
-        return Ok(None);
-    };
-    let name = profile::name_in(&card);
-    Ok(name.map(|name| name.chars().take(CHOSEN_CHARACTERS_MAX).collect()))
+    let mut names = Vec::new();
+    for ids in Vec::from_iter(readable.keys().copied()).chunks(VCARDS_PER_QUERY) {
+        for (id, xml) in accounts.storage().vcard_texts(ids).await? {
+            let card = Element::parse_stored(xml).ok();
+            if let Some(name) = card.as_ref().and_then(profile::name_in) {
+                let name = name.chars().take(CHOSEN_CHARACTERS_MAX).collect();
+                names.push((readable[&id].as_str().to_owned(), name));
+            }
+        }
+    }
+    Ok(names)
 }
 
 async fn label_of(

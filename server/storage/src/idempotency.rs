@@ -36,7 +36,8 @@ pub trait Idempotency: Sql {
         expired_before: Timestamp,
     ) -> Result<Option<EarlierAttempt>, Error>;
 
-    /// Stores the response of an attempt that has reserved its key, and keeps the caller's newest `keys_max` keys.
+    /// Stores the response of an attempt that has reserved its key, and keeps the caller's newest `keys_max` keys. About one
+    /// per cent more can remain.
     async fn idempotency_finish(
         &self,
         attempt: &Attempt,
@@ -51,6 +52,16 @@ pub trait Idempotency: Sql {
             attempt.started_at,
             response
         );
+        // Finding the oldest keys reads all others, so only some requests do it. The id is a hash that the caller cannot choose.
+        let one_in = (keys_max / 100).clamp(1, 128);
+        if attempt
+            .id
+            .first()
+            .is_some_and(|byte| u32::from(*byte) % one_in != 0)
+        {
+            return self.execute(update).await.map(drop);
+        }
+
         let sql = "DELETE FROM idempotency_key WHERE caller = $1 AND started_at <=
                    (SELECT started_at FROM idempotency_key WHERE caller = $1 ORDER BY started_at DESC LIMIT 1 OFFSET $2)";
         let trim = statement!(sql, attempt.caller, keys_max);

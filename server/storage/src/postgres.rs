@@ -43,6 +43,7 @@ mod pubsub_changes;
 mod pubsub_collections;
 mod pubsub_events;
 mod pubsub_floors;
+mod pubsub_start;
 mod push;
 mod replica;
 mod rights;
@@ -95,6 +96,7 @@ pub(crate) struct Postgres {
     console: Arc<Pool>,
     writer: Writer,
     occupant_writes: Arc<OccupantWrites>,
+    imported: imports::Written,
     /// The background task that writes the archive's search index.
     indexer: Indexer,
     databases: ArchiveDatabases,
@@ -149,6 +151,7 @@ impl Postgres {
         Ok(Postgres {
             databases: ArchiveDatabases::new(config, login.clone(), mover)?,
             occupant_writes: OccupantWrites::new(login.clone()),
+            imported: imports::Written::default(),
             login,
             indexer: Indexer::start(archive.clone()),
             archive,

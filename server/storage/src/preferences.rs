@@ -136,6 +136,14 @@ pub trait Preferences: Sql {
         })
     }
 
+    /// The XML of the vCards of those of these accounts that have one. A vCard can be large, so ask for few.
+    async fn vcard_texts(&self, accounts: &[AccountId]) -> Result<Vec<(AccountId, String)>, Error> {
+        let is_listed = self.dialect().is_among("$1");
+        let sql = format!("SELECT account, xml FROM vcard WHERE account {is_listed}");
+        let rows = self.select(statement!(sql, accounts)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
     /// Replaces the vCard; `None` removes it.
     async fn vcard_set(&self, account: AccountId, vcard: Option<&VCard>) -> Result<(), Error> {
         let put = "INSERT INTO vcard (account, xml, photo_hash) VALUES ($1, $2, $3)

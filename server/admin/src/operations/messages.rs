@@ -189,11 +189,10 @@ impl Route {
     async fn stanza_id(&self, context: &Context, id: &str) -> Option<String> {
         let owner = match self.room {
             Some(room) => room,
-            None => context
-                .storage()
-                .account_id(self.to.domain(), self.to.localpart()?)
-                .await
-                .ok()??,
+            None => {
+                let (cache, recipient) = (context.accounts().cache, self.to.bare());
+                cache.load_local(&recipient).await.ok()??.id
+            }
         };
         // The messages that the archive's owner has received from the sender (`false`: not outgoing), newest first.
         let mut recent =

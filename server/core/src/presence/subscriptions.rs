@@ -274,18 +274,21 @@ impl Presence {
     /// Runs the effects, and any that they cause. Returns false if a stanza for a local account failed. The two rosters can then
     /// disagree until the next subscription request.
     pub async fn run_effects(self: &Arc<Self>, config: &Arc<Config>, effects: Effects) -> bool {
-        self.try_effects(config, effects).await.is_empty()
+        self.try_effects(config, effects, None).await.is_empty()
     }
 
-    /// Runs all effects, and returns the errors of those that failed.
+    /// Runs all effects, and returns the errors of those that failed. An account that is `leaving` gets no replies, which would
+    /// only rewrite a roster that is about to be deleted.
     async fn try_effects(
         self: &Arc<Self>,
         config: &Arc<Config>,
         mut effects: Effects,
+        leaving: Option<&BareJid>,
     ) -> Vec<crate::roster::Error> {
         let mut errors = Vec::new();
         while let Some(effect) = effects.0.pop_front() {
             match effect {
+                Effect::Send { to, .. } if Some(&to) == leaving => {}
                 Effect::SendPresence { from, to, gone } => {
                     // `true` marks a changed subscription, so that watchers such as PEP are notified too.
                     self.share_presence(&from, &to, gone, true).await
@@ -478,6 +481,8 @@ impl Presence {
         };
         // A host that is being erased can no longer send to other servers.
         let can_notify = |jid: &BareJid| is_served || config.host(jid.domain()).is_some();
+        let contacts = own.contacts.iter().map(|contact| contact.jid.clone());
+        self.cache.preload_local(contacts.collect()).await;
         let mut effects = Effects::default();
         for contact in own
             .contacts
@@ -500,7 +505,7 @@ impl Presence {
             }
         }
 
-        let errors = self.try_effects(&config, effects).await;
+        let errors = self.try_effects(&config, effects, Some(account)).await;
         self.rosters.forget(cache.id);
         // A permanent error at one contact must not make the account unremovable.
         if errors.iter().any(crate::roster::Error::is_transient) {

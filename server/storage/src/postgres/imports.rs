@@ -7,6 +7,8 @@
 //!
 //! Every other imported value has a mark in `imported_mark`. It shows a later pass whether the value has changed.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
@@ -18,6 +20,13 @@ use super::writer::BLOCK_MESSAGES;
 use super::{Postgres, get, scalar};
 use crate::imports::{HISTORY_CHANGED, places};
 use crate::{AccountId, Commit, Error, ImportMark, ImportPlace, Imports, Position, Timestamp};
+
+/// The rows that this process has written to `imported_mark` and to `imported_id`.
+#[derive(Default)]
+pub(super) struct Written {
+    marks: AtomicU64,
+    ids: AtomicU64,
+}
 
 fn mark(row: &PgRow) -> Result<ImportMark, Error> {
     Ok(ImportMark {
@@ -111,6 +120,23 @@ async fn store(
 }
 
 impl Postgres {
+    /// Counts written rows, and runs `analyze` at 256 of them and each time that they have grown fourfold. Plans that were made for
+    /// an empty table read all of it, and an import fills it long before autovacuum replaces them.
+    async fn analyze_as_it_grows(&self, written: &AtomicU64, rows: usize, analyze: &'static str) {
+        let before = written.fetch_add(rows as u64, Ordering::Relaxed);
+        let magnitude = |count: u64| count.max(64).ilog(4);
+        if magnitude(before) == magnitude(before + rows as u64) {
+            return;
+        }
+        let analyzed = async {
+            let mut pooled = self.maintenance_connection().await?;
+            pooled.execute(sqlx::query(analyze)).await
+        };
+        if let Err(error) = analyzed.await {
+            tracing::debug!(%error, "cannot update the statistics of an import's table");
+        }
+    }
+
     /// Where the owner's imported history continues, or `None` if its import has not begun. Times must not decrease as positions
     /// rise, so the next row must lie between the last imported row (`not_before`) and the first live row (`not_after`).
     async fn reserved_place(&self, owner: AccountId) -> Result<Option<ImportPlace>, Error> {
@@ -173,9 +199,11 @@ impl Imports for Postgres {
         let keys: Vec<&str> = marks.iter().map(|mark| mark.key.as_str()).collect();
         let digests: Vec<&[u8]> = marks.iter().map(|mark| &mark.digest[..]).collect();
         let statement = sqlx::query(sql).bind(owner.0).bind(pass);
-        self.write(statement.bind(keys).bind(digests))
-            .await
-            .map(drop)
+        self.write(statement.bind(keys).bind(digests)).await?;
+        let analyze = "ANALYZE (SKIP_LOCKED) imported_mark";
+        self.analyze_as_it_grows(&self.imported.marks, marks.len(), analyze)
+            .await;
+        Ok(())
     }
 
     async fn import_place(&self, owner: AccountId) -> Result<ImportPlace, Error> {
@@ -204,7 +232,11 @@ impl Imports for Postgres {
     ) -> Result<(), Error> {
         let mut pooled = self.begin_on(&self.archive).await?;
         let result = store(&mut pooled, owner, first, &history, acked_up_to).await;
-        pooled.end(result).await
+        pooled.end(result).await?;
+        let analyze = "ANALYZE (SKIP_LOCKED) imported_id";
+        self.analyze_as_it_grows(&self.imported.ids, history.imported_ids.len(), analyze)
+            .await;
+        Ok(())
     }
 
     async fn import_positions(

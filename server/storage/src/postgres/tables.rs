@@ -106,7 +106,9 @@ pub(crate) async fn batch(
     let mut placeholders = Vec::new();
     for cell in after.unwrap_or_default().iter().take(table.key) {
         add(&mut arguments, cell)?;
-        placeholders.push(format!("${}", arguments.len()));
+        // The subquery hides the value from the planner. It estimates by the first column alone, so it would expect no rows
+        // within the last owner, and sort all of them for each batch.
+        placeholders.push(format!("(SELECT ${})", arguments.len()));
     }
     let condition = if placeholders.is_empty() {
         String::new()

@@ -1,7 +1,7 @@
 //! PostgreSQL does not plan frequent statements again on every call.
 
 use bytes::Bytes;
-use eider_storage::{MarkerKey, Position, RoomOccupant, SessionRecord, Watermark};
+use eider_storage::{ImportMark, MarkerKey, Position, RoomOccupant, SessionRecord, Watermark};
 
 use crate::conformance::rooms::create_room;
 use crate::conformance::{ARCHIVED_DEBT, NOW, account, commit_of, row};
@@ -89,6 +89,8 @@ async fn occupants_and_push_markers_keep_their_plans() {
         presence: Bytes::new(),
         sent_up_to: Position(0),
         knows_occupants: true,
+        arrival: 0,
+        known_below: 1,
     }];
     let markers = [(alice, MarkerKey(1), NOW)];
     for _ in 0..CALLS {
@@ -99,5 +101,24 @@ async fn occupants_and_push_markers_keep_their_plans() {
     }
 
     assert_plans_are_kept(&server);
+    s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_import_updates_the_statistics_of_its_growing_table() {
+    let server = start();
+    let s = open(&server).await;
+    let alice = account(&s, "alice").await;
+    for batch in 0..11 {
+        let mark = |number: u32| ImportMark {
+            key: format!("{batch}/{number}"),
+            digest: vec![1],
+        };
+        let marks = Vec::from_iter((0..100).map(mark));
+        s.import_mark(alice, 1, &marks).await.expect("writes");
+    }
+
+    let known = "SELECT reltuples FROM pg_class WHERE relname = 'imported_mark'";
+    assert_eq!(server.sql("eider", known).expect("runs"), "1100");
     s.close().await;
 }

@@ -63,4 +63,14 @@ pub async fn old_idempotency_keys_are_deleted(bench: &mut Bench) {
     assert_eq!(s.idempotency_sweep(at_second(2), 9).await.unwrap(), 1);
     assert_eq!(s.idempotency_sweep(at_second(9), 1).await.unwrap(), 1);
     assert_eq!(s.idempotency_sweep(at_second(9), 9).await.unwrap(), 1);
+
+    // With a limit of 200, only the requests whose id starts with an even byte look for old keys.
+    for number in 0..=210_u8 {
+        let mut new = attempt("c", 0, number.into());
+        new.id = vec![u8::from(number != 205), number];
+        s.idempotency_begin(&new, at_second(0)).await.unwrap();
+        s.idempotency_finish(&new, b"done", 200).await.unwrap();
+    }
+    let kept = s.idempotency_sweep(at_second(999), 999).await.unwrap();
+    assert_eq!(kept, 205);
 }
