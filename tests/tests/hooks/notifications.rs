@@ -1,7 +1,7 @@
 //! Notifications to a URL: their content, their repetition and order, and the backlog.
 
 use anyhow::{Result, ensure};
-use eider_tests::harness::{WEBHOOK_SECRET, Webhook};
+use eider_tests::harness::{Kind, Server, WEBHOOK_SECRET, Webhook};
 use eider_tests::scripts::run::PASSWORD;
 use serde_json::{Value, json};
 
@@ -338,5 +338,25 @@ async fn a_bot_has_no_offline_backlog_that_could_fill() -> Result<()> {
     say(&mut anna, "anna@localhost", "note").await?;
     let next = anna.until(|node| node.name == "message").await?;
     ensure!(next.attr("id") == Some("note"), "{next}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn concurrent_calls_raises_the_events_in_progress() -> Result<()> {
+    const CALLS: usize = 100;
+    let mut hook = Webhook::start().await?;
+    let options = format!("events = ['account']\nconcurrent_calls = {CALLS}");
+    let server = Server::start(Kind::Eider, &hook.section("crm", &options))?;
+    let token = server.token("backend --scope all").await?;
+    let rows = String::from_iter((0..CALLS).map(|n| format!("\nu{n}")));
+    let sheet = json!({ "host": "localhost", "text": format!("User name{rows}") });
+    let imported = server.api(&token, "user-import", sheet).await?;
+    ensure!(imported.status == 200, "{}", imported.body);
+
+    // None is answered until all have arrived.
+    let mut calls = Vec::new();
+    while calls.len() < CALLS {
+        calls.push(hook.call().await?);
+    }
     Ok(())
 }
