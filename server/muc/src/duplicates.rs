@@ -34,7 +34,7 @@ const NEWEST: PageRequest = PageRequest {
 /// Maximum pages that are read for one sender. The room waits meanwhile.
 const PAGES_MAX: usize = 10;
 /// Older messages are not compared.
-const MAX_AGE_SECONDS: u64 = 7_200;
+pub(crate) const MAX_AGE_SECONDS: u64 = 7_200;
 /// Maximum clients whose earlier messages a room remembers, and the maximum of all their messages together.
 const CLIENTS_MAX: usize = 1_000;
 const REMEMBERED_MAX: usize = 200_000;
@@ -53,8 +53,7 @@ impl ArchivedDigests {
         let resource = row.peer_resource.as_deref().unwrap_or_default();
         let from = Jid::parse(&format!("{}/{resource}", row.peer)).ok()?;
         let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
-        let sent = stored.rewrite().strip(&is_reserved_element);
-        let sent = sent.from(from).to(room.to_jid()).build();
+        let sent = as_sent(&stored, from, room);
         let is_retracted = stored.has("retracted", ns::RETRACTION);
         Some(ArchivedDigests {
             position: row.pos,
@@ -62,6 +61,12 @@ impl ArchivedDigests {
             retracted: is_retracted.then(|| origin_hash(&stored)).flatten(),
         })
     }
+}
+
+/// A reflected message without the room's changes.
+pub(crate) fn as_sent(reflected: &Stanza, from: Jid, room: &BareJid) -> Stanza {
+    let sent = reflected.rewrite().strip(&is_reserved_element);
+    sent.from(from).to(room.to_jid()).build()
 }
 
 fn origin_hash(stanza: &Stanza) -> Option<u64> {
@@ -90,7 +95,7 @@ fn share_limit<K, T>(lists: &mut HashMap<K, Vec<T>>, limit: usize) {
 }
 
 impl Task {
-    /// Whether [`Task::find_original`] needs the database for this message.
+    /// Whether [`Task::find_original`] must read the sender's earlier messages for this one.
     pub(crate) fn must_read_earlier(&self, input: &Incoming, failed: &[Resumable]) -> bool {
         if self
             .recent_messages
@@ -103,6 +108,7 @@ impl Task {
         };
         let ids = self.shared.post.writer.origin_ids();
         !(failed.is_empty()
+            && !room.limits.stores_nothing
             && ids.is_new(room.id(), self.jid.as_str(), &input.stanza, input.from.key))
     }
 
@@ -146,6 +152,17 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return Ok(Vec::new());
         };
+        if room.limits.stores_nothing {
+            let own = self.unstored.of(&input.from.bare, failed).into_iter();
+            return Ok(Vec::from_iter(own.map(|(position, sent)| {
+                ArchivedDigests {
+                    position,
+                    sent,
+                    retracted: None,
+                }
+            })));
+        }
+
         let own = ArchiveFilter {
             with: Some((input.from.bare.as_str().to_owned(), None)),
             start: Some(clock::timestamp().minus_seconds(MAX_AGE_SECONDS)),
@@ -176,6 +193,13 @@ impl Task {
             return out;
         };
         self.shared.metrics.resends_recognised.inc();
+        if room.limits.stores_nothing {
+            if let Some(reflection) = room.reflect_again(input, position) {
+                _ = delivery::answer(&input.from, reflection);
+            }
+            return out;
+        }
+
         // A subscriber, or a session that has rejoined, gets the original in its place among the other messages.
         let is_subscriber = room.occupants.of(input.from.key).is_none() && room.is_inside(input);
         if is_subscriber || self.has_rejoined(&input.from) {

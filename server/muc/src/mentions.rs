@@ -21,6 +21,7 @@ use crate::absent_members::{AbsenceNotifier, Missed};
 use crate::config::RoomConfig;
 use crate::nick;
 use crate::room::{Notification, Room};
+use crate::unstored::is_correction;
 
 /// Maximum number of words and gaps in a message that are compared with nicknames.
 const PARTS_MAX: usize = 1_000;
@@ -171,7 +172,9 @@ pub struct MentionNotifier;
 
 impl AbsenceNotifier for MentionNotifier {
     fn notifications_for(&self, missed: &Missed<'_>) -> Vec<Notification> {
-        if !missed.room.config.forwards_mentions {
+        // The original of an unstored correction may have left no row, so its retraction could not withdraw this mention.
+        let is_irrevocable = missed.room.limits.stores_nothing && is_correction(missed.message);
+        if !missed.room.config.forwards_mentions || is_irrevocable {
             return Vec::new();
         }
         let accounts = missed.mentioned().into_iter();

@@ -28,7 +28,7 @@ pub type Lineage = SmallVec<[Resumable; 1]>;
 const LINEAGE_MAX: usize = 4;
 
 /// A 64-bit digest of a full JID.
-pub(crate) fn jid_digest(full: &str) -> u64 {
+pub fn jid_digest(full: &str) -> u64 {
     let digest = digest(&SHA256, full.as_bytes());
     let (first, _) = digest.as_ref().split_at(8);
     u64::from_be_bytes(first.try_into().expect("eight bytes"))
