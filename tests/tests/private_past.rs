@@ -53,10 +53,30 @@ async fn read_by(server: &Server, user: &str, joins: bool) -> Result<String> {
         }
     }
     client.close().await?;
+    Ok(texts_in(&received))
+}
+
+/// The texts that a user gets on joining.
+async fn history_of(server: &Server, user: &str) -> Result<String> {
+    let mut client = Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk").await?;
+    let join = format!(
+        "<presence to='{ROOM}/{user}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    client.send(join.as_bytes()).await?;
+
+    let mut received = String::new();
+    while !received.contains("<subject") {
+        received += &client.until(|_| true).await?.to_string();
+    }
+    client.close().await?;
+    Ok(texts_in(&received))
+}
+
+fn texts_in(received: &str) -> String {
     let found = TEXTS
         .into_iter()
         .filter(|text| received.contains(&format!(">{text}<")));
-    Ok(found.collect::<Vec<_>>().join(" "))
+    found.collect::<Vec<_>>().join(" ")
 }
 
 /// Exports `from` to a new directory, and imports that into `to`.
@@ -120,6 +140,47 @@ async fn an_import_keeps_the_private_past() -> Result<()> {
     assert_eq!(read_by(&new, "cleo", false).await?, "gamma delta");
     assert_eq!(read_by(&new, "cleo", true).await?, "beta gamma delta");
     assert_eq!(read_by(&new, "bert", false).await?, TEXTS.join(" "));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_later_pass_shows_outsiders_nothing_of_a_room_that_was_opened_meanwhile() -> Result<()> {
+    let old = with_room("--member bert@localhost").await?;
+    say(&old, "alpha").await?;
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&old, &new, "first").await?;
+    set(&new, "membersonly=0").await?;
+    say(&old, "beta").await?;
+    say(&new, "gamma").await?;
+    transfer(&old, &new, "second").await?;
+    assert_eq!(read_by(&new, "cleo", true).await?, "gamma");
+
+    // This one is newer than a message on the new server, so it is appended.
+    say(&old, "delta").await?;
+    transfer(&old, &new, "third").await?;
+    assert_eq!(read_by(&new, "cleo", true).await?, "");
+    assert_eq!(read_by(&new, "bert", true).await?, TEXTS.join(" "));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_higher_history_limit_of_the_host_opens_a_room_without_an_archive() -> Result<()> {
+    let server = with_room("membersonly=0 enablearchiving=0 --member bert@localhost").await?;
+    let limit =
+        |count: u32| format!("hosts = [{{ name = 'localhost', rooms = {{ history = {count} }} }}]");
+    server.change_config(&limit(1))?;
+    run(&server, "reload").await?;
+    say(&server, "alpha").await?;
+    say(&server, "beta").await?;
+    server.terminate()?;
+    server.change_config(&limit(9))?;
+    server.run()?;
+    assert_eq!(history_of(&server, "cleo").await?, "beta");
+
+    say(&server, "gamma").await?;
+    say(&server, "delta").await?;
+    assert_eq!(history_of(&server, "cleo").await?, "gamma delta");
+    assert_eq!(history_of(&server, "bert").await?, "beta gamma delta");
     Ok(())
 }
 

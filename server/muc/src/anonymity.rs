@@ -60,19 +60,29 @@ impl Room {
         }
     }
 
-    /// Stores where the anonymous part of the archive ends, before the first message that follows it. If that fails, the
-    /// message counts as anonymous too.
-    pub(crate) fn end_anonymous_period(&self, out: &mut Effects) {
-        if !self.config.shows_jids || self.config.anonymous_up_to != UNTIL_NEXT_MESSAGE {
+    /// Stores where the anonymous part of the archive ends, and what a new history limit of the host must not show, before the
+    /// first message that follows the change. If that fails, the message counts as an earlier one.
+    pub(crate) fn store_boundaries(&self, out: &mut Effects) {
+        let last = self.live_position().position;
+        let past = self.config.past_under(self.limits.history, Position(last));
+        let ends_anonymity =
+            self.config.shows_jids && self.config.anonymous_up_to == UNTIL_NEXT_MESSAGE;
+        if !ends_anonymity && past == self.config.past {
             return;
         }
-        let position = self.live_position().position;
+
+        let anonymous_up_to = if ends_anonymity {
+            last
+        } else {
+            self.config.anonymous_up_to
+        };
         let config = RoomConfig {
-            anonymous_up_to: position,
+            anonymous_up_to,
+            past,
             ..self.config.clone()
         };
         let change = Change::Set(Some(config.stored(self.subject.as_ref())), Vec::new());
-        let update = Box::new(Update::AnonymousUpTo(position));
+        let update = Box::new(Update::Boundaries(anonymous_up_to, past));
         out.0.push(Effect::Store(change, update));
     }
 }

@@ -19,6 +19,9 @@ pub struct PrivatePast {
     pub has_private_subject: bool,
     /// The same for the data that a backend has attached.
     pub has_private_data: bool,
+    /// In a room without an archive, the host's `rooms.history` at the last message. The room stores more messages than that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host_history: Option<u32>,
 }
 
 impl PrivatePast {
@@ -31,6 +34,28 @@ impl RoomConfig {
     /// Whether `hidehistory` hides the whole archive from outsiders, even if they may enter.
     pub(crate) fn hides_history_from_outsiders(&self) -> bool {
         self.hides_history && !self.open_history
+    }
+
+    /// The room's own limit on the history on joining. A higher limit of the host applies only from the next message on.
+    pub(crate) fn history_limit(&self) -> Option<u32> {
+        let limits = [self.history_max, self.past.host_history];
+        limits.into_iter().flatten().min()
+    }
+
+    /// The private past once a message follows `last` under this history limit of the host. Raising that limit opens a room
+    /// without an archive, as raising the room's own does.
+    pub(crate) fn past_under(&self, host_history: u32, last: Position) -> PrivatePast {
+        let mut past = self.past;
+        if self.archived {
+            return past;
+        }
+
+        let new_limit = host_history.min(self.history_max.unwrap_or(u32::MAX));
+        if past.host_history.is_some_and(|old| old < new_limit) {
+            past.private_up_to = past.private_up_to.max(Some(last.0));
+        }
+        past.host_history = Some(host_history);
+        past
     }
 
     /// Whether people may enter who could not under `before`.
@@ -57,6 +82,9 @@ impl RoomConfig {
     /// if this one lets more people read.
     pub(crate) fn keep_past_private(&mut self, before: &RoomConfig, last: Position) {
         self.past = before.past;
+        if self.archived {
+            self.past.host_history = None;
+        }
         if self.opens(before) {
             self.past.private_up_to = Some(last.0);
             self.past.has_private_subject |= self.admits_more_than(before);

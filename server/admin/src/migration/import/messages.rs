@@ -216,6 +216,8 @@ pub(super) async fn store(
         pace::hold_for_import(storage, owner.config, &owner.host.name, oldest).await?;
     }
     owner.is_changed = true;
+    let newest = messages.iter().map(|old| old.message.at).max();
+    super::starts::hold_if_opened(owner, convert::time(newest)).await?;
     if owner.accounts.sessions.is_empty() {
         return store_new(owner, &messages, outcome).await;
     }

@@ -4,16 +4,24 @@
 //! arrive after the room and its affiliations, so a boundary is first *held*: it gets a placeholder above all real positions, which
 //! hides everything. The room's last batch replaces the placeholders. An interrupted import therefore shows too little, and never
 //! too much.
+//!
+//! A room may have been opened on Eider since an earlier pass. What a later pass brings was still written for the old server's
+//! audience, so the private past is extended over it.
 
 use std::collections::HashMap;
 
-use eider_import::record::Record;
+use eider_import::record::{Record, Room};
 use eider_muc::importing;
-use eider_storage::{AccountId, ArchiveFilter, Error, Position, Storage};
+use eider_storage::{
+    AccountId, ArchiveFilter, Error, ImportMark, NO_OWNER, Position, Storage, Timestamp,
+};
 
 use super::convert::{self, address};
+use super::merge::{Key, decode};
 use super::owner::{Owner, Values};
+use super::room::RoomValues;
 use crate::migration::export::boundaries::{Boundaries, last_row};
+use eider_config::Host;
 
 /// A placeholder is this number plus the boundary's time in microseconds.
 const HELD: i64 = 1 << 61;
@@ -34,6 +42,86 @@ async fn held(
     Ok(current.max(Some(HELD + until.clamp(0, HELD))))
 }
 
+/// The key of a mark that exists while a room has more readers on Eider than on the old server. Its two bytes say whether the room
+/// was opened, and whether its public log was turned on. It is stored under `NO_OWNER`, because an owner's marks are its values.
+fn opening_key(room: AccountId) -> String {
+    format!("opened {}", room.0)
+}
+
+/// Compares a room with its configuration on the old server, for the batches that bring its messages.
+async fn note_opening(
+    storage: &dyn Storage,
+    host: &Host,
+    id: AccountId,
+    room: &mut RoomValues,
+    given: &Room,
+) -> Result<(), Error> {
+    let Ok(configuration) = importing::configuration(host, &given.config, &mut Vec::new()) else {
+        return Ok(());
+    };
+    let change = importing::past_since(&configuration, &room.settings);
+    let flags = [
+        change.private_up_to.is_some(),
+        change.unlogged_up_to.is_some(),
+    ];
+    // An empty digest deletes the mark.
+    let digest = if flags.contains(&true) {
+        flags.map(u8::from).to_vec()
+    } else {
+        Vec::new()
+    };
+    let mark = ImportMark {
+        key: opening_key(id),
+        digest,
+    };
+    storage.import_mark(NO_OWNER, 0, &[mark]).await?;
+
+    if change.has_private_subject
+        && let Some(subject) = &given.subject
+        && let Some(stored) = room.get(storage, &Key::Subject).await?
+        && decode::<(String, String)>(&stored)?.1 == subject.text
+    {
+        let mut past = importing::past_of(&room.settings);
+        past.has_private_subject = true;
+        room.set_past(past);
+    }
+    Ok(())
+}
+
+/// Holds the private past of a room that was opened on Eider beyond new messages up to the time `newest`, before they are stored.
+pub(super) async fn hold_if_opened(owner: &mut Owner<'_>, newest: Timestamp) -> Result<(), Error> {
+    let Values::Room(room) = &mut owner.values else {
+        return Ok(());
+    };
+    let (storage, id) = (owner.storage, owner.id);
+    let Some(mark) = storage
+        .import_marks(NO_OWNER, &[opening_key(id)])
+        .await?
+        .pop()
+    else {
+        return Ok(());
+    };
+    room.refresh(storage).await?;
+
+    let place = storage.import_place(id).await?;
+    let newest = newest.max(place.not_before);
+    let is_appended = place
+        .not_after
+        .is_some_and(|first_live| newest > first_live);
+    let mut past = importing::past_of(&room.settings);
+    let boundaries = [&mut past.private_up_to, &mut past.unlogged_up_to];
+    for (boundary, flag) in boundaries.into_iter().zip(mark.digest) {
+        let position = Position(boundary.unwrap_or_default());
+        // All imported history lies below a live row.
+        let is_live = (1..HELD).contains(&position.0) && !position.is_imported();
+        if flag != 0 && (is_appended || !is_live) {
+            *boundary = (*boundary).max(Some(HELD + newest.0.clamp(0, HELD)));
+        }
+    }
+    room.set_past(past);
+    room.flush(storage).await
+}
+
 /// Holds the boundaries that these records name. It must run before the batch's messages are stored.
 pub(super) async fn hold(owner: &mut Owner<'_>, records: &[Record]) -> Result<(), Error> {
     let Values::Room(room) = &mut owner.values else {
@@ -49,6 +137,7 @@ pub(super) async fn hold(owner: &mut Owner<'_>, records: &[Record]) -> Result<()
     for record in records {
         match record {
             Record::Room(given) => {
+                note_opening(owner.storage, owner.host, owner.id, room, given).await?;
                 let mut past = importing::past_of(&room.settings);
                 let given = &given.past;
                 past.private_up_to =
