@@ -1,12 +1,12 @@
-//! Removes the text of a retracted one-to-one message from the queue of a disconnected session, such as a sleeping phone's.
+//! Removes the text of a retracted message from the queue of a disconnected session, such as a sleeping phone's.
 //!
 //! The message becomes a tombstone instead of leaving the queue, because the counters include it.
 
 use eider_core::messages::deletion::emptied;
-use eider_core::messages::versions::retracted_in_queue;
+use eider_core::messages::versions::{retracted_by_room, retracted_in_queue};
 use eider_xmpp::ns;
 use eider_xmpp::payload::{carbons, retraction};
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::stanza::{MessageType, Stanza};
 
 use super::{Sent, StreamManagement};
 
@@ -57,6 +57,15 @@ impl StreamManagement {
     /// Applies the retractions in the queue before it is resent. They may have been written to a connection that was already dead,
     /// or the queue may come from a mirror.
     pub(crate) fn apply_queued_retractions(&mut self) {
+        // Nearly every queue has none, and need not be parsed.
+        if !self
+            .queue
+            .iter()
+            .any(|sent| retraction::may_be_in(&sent.bytes))
+        {
+            return;
+        }
+
         let queued = self.parsed();
         let is_request = |index: &usize| retraction::target(&queued[*index].message).is_some();
         let requests = (0..queued.len()).filter(is_request);
@@ -79,7 +88,11 @@ impl StreamManagement {
 
     fn empty_versions(&mut self, request: &Stanza, earlier: &[Queued]) {
         let messages = earlier.iter().map(|one| &one.message);
-        for index in retracted_in_queue(request, messages) {
+        let versions = match request.message_type() {
+            MessageType::Groupchat => retracted_by_room(request, messages),
+            _ => retracted_in_queue(request, messages),
+        };
+        for index in versions {
             let version = &earlier[index];
             let tombstone = emptied(&version.message, request.id().as_deref());
             let mut sent = self.queue[version.place].clone();

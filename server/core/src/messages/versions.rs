@@ -143,13 +143,8 @@ pub fn retracted_in_queue<'a>(
             && other.to().map(Jid::bare_str) == stanza.to().map(Jid::bare_str)
             && other.message_type() != MessageType::Groupchat
     };
-    let version = |(index, queued): (usize, &Stanza)| Version {
-        position: Position(index as i64),
-        at: Timestamp(0),
-        stanza: queued.clone(),
-    };
     let same_chat = queue.enumerate().filter(|(_, other)| is_same_chat(other));
-    let mut older = Vec::from_iter(same_chat.map(version));
+    let mut older = Vec::from_iter(same_chat.map(queued_version));
     let occupant = private_sender(stanza);
     let is_same_sender = |one: &Version| match occupant {
         Some(_) => private_sender(&one.stanza) == occupant,
@@ -168,6 +163,56 @@ pub fn retracted_in_queue<'a>(
         later.push(message);
     };
     Vec::from_iter(found.iter().map(|one| one.position.0 as usize))
+}
+
+/// Like [`retracted_in_queue`], for a retraction or moderation that a room has sent to an occupant.
+pub fn retracted_by_room<'a>(
+    stanza: &Stanza,
+    queue: impl Iterator<Item = &'a Stanza>,
+) -> Vec<usize> {
+    let Some((target, from)) = retraction::target(stanza).zip(stanza.from()) else {
+        return Vec::new();
+    };
+    let room = from.bare_str();
+    // A room passes on retractions that it cannot check, and a nickname alone does not prove who has sent one.
+    let author = |message: &Stanza| {
+        let id = message.find("occupant-id", ns::OCCUPANT_ID)?;
+        Some((message.from()?.clone(), id.attr("id")?.into_owned()))
+    };
+    let is_from_room = |other: &Stanza| {
+        other.message_type() == MessageType::Groupchat
+            && other.from().map(Jid::bare_str) == Some(room)
+    };
+    let queued = queue.enumerate().filter(|(_, other)| is_from_room(other));
+    let mut messages = Vec::from_iter(queued.map(queued_version).filter(Version::can_be_linked));
+
+    let sender = author(stanza);
+    let is_named = |one: &Version| {
+        let is_own = sender.is_some() && author(&one.stanza) == sender;
+        let has_id = stanza_id::id_by(&one.stanza, room).as_ref() == Some(&target);
+        (has_id && (is_own || from.is_bare()))
+            || (is_own && sender_ids(&one.stanza).contains(&target))
+    };
+    let Some(index) = messages.iter().rposition(is_named) else {
+        return Vec::new();
+    };
+    let mut later = messages.split_off(index);
+    let original = later.remove(0);
+    let writer = author(&original.stanza);
+    later.retain(|one| writer.is_some() && author(&one.stanza) == writer);
+    later.reverse();
+
+    let found = with_corrections(original, later);
+    Vec::from_iter(found.iter().map(|one| one.position.0 as usize))
+}
+
+/// A queued stanza, with its index as its position.
+fn queued_version((index, stanza): (usize, &Stanza)) -> Version {
+    Version {
+        position: Position(index as i64),
+        at: Timestamp(0),
+        stanza: stanza.clone(),
+    }
 }
 
 /// Finds all versions, oldest first, given the row of one of them in the archive of `owner`.

@@ -15,6 +15,11 @@ pub fn target(stanza: &Stanza) -> Option<String> {
     retract.attr("id").map(Cow::into_owned)
 }
 
+/// Whether unparsed XML can contain a retraction, at any depth. Unlike a namespace, an element's name cannot be escaped.
+pub fn may_be_in(xml: &[u8]) -> bool {
+    memchr::memmem::find(xml, b"retract").is_some()
+}
+
 /// XEP-0425 §3: a moderator's request to retract a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
