@@ -50,7 +50,7 @@ async fn connect(server: &Server, account: &str) -> Result<Client> {
     Ok(client)
 }
 
-async fn log_in(server: &Server, account: &str, resource: &str) -> Result<Client> {
+pub async fn log_in(server: &Server, account: &str, resource: &str) -> Result<Client> {
     let mut client = connect(server, account).await?;
     client.authenticate(PASSWORD).await?;
     client.bind(resource).await?;

@@ -161,7 +161,11 @@ impl VCards {
         let stored = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
         let public_name = stored.as_ref().and_then(display_name);
 
-        let card = public_part(&request.payload, &given, public_name.as_deref());
+        let mut card = public_part(&request.payload, &given, public_name.as_deref());
+        // Her vCard has shown her the profile's photo, so this one may be an earlier photo of the profile from an outdated copy.
+        if given.photo.is_some() && stored.as_ref().and_then(vcard::photo).is_none() {
+            card = photo::with_mark(card, true);
+        }
         let restricts = self
             .restricts_photo(request, &card, stored.as_ref())
             .await?;

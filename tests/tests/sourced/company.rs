@@ -57,6 +57,35 @@ async fn until_answer(
 }
 
 #[tokio::test]
+async fn an_outdated_vcard_shows_strangers_no_earlier_photo_from_the_directory() -> Result<()> {
+    let slapd = directory(&["anna"])?;
+    let (current, earlier) = ("/9j/4AAQSkZJRgAB", "/9j/4AAQSkZJRgAC");
+    let entry = Slapd::dn("anna");
+    slapd.change(&format!(
+        "dn: {entry}\nchangetype: modify\nadd: jpegPhoto\njpegPhoto:: {current}\n"
+    ))?;
+    let config = config(&slapd, "").replace("bind_dn", "photo_attribute = 'jpegPhoto'\nbind_dn");
+    let server = Server::start(Kind::Eider, &config)?;
+    let mut anna = online(&server, "anna").await?;
+    until_answer(&mut anna, "get", "anna@localhost", VCARD, current).await?;
+    let outdated = format!(
+        "<vCard xmlns='vcard-temp'><DESC>Gardener</DESC><PHOTO><TYPE>image/jpeg</TYPE><BINVAL>{earlier}</BINVAL></PHOTO></vCard>"
+    );
+    until_answer(&mut anna, "set", "anna@localhost", &outdated, "result").await?;
+
+    run(
+        &server,
+        "user add boss@second.localhost",
+        &format!("{PASSWORD}\n"),
+    )
+    .await?;
+    let mut boss = crate::hosts::log_in(&server, "boss@second.localhost", "desk").await?;
+    let card = until_answer(&mut boss, "get", "anna@localhost", VCARD, "Gardener").await?;
+    ensure!(!card.contains(earlier), "{card}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn colleagues_are_found_by_their_current_names_before_their_first_login() -> Result<()> {
     let slapd = directory(&["anna", "s1002"])?;
     for (attribute, value) in [
