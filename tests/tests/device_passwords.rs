@@ -209,6 +209,33 @@ async fn an_erasure_leaves_only_the_devices_with_a_token_and_only_for_a_year() -
 }
 
 #[tokio::test]
+async fn a_device_learns_that_its_user_has_deleted_the_account_or_that_its_host_was_erased()
+-> Result<()> {
+    let server = Server::start(Kind::Eider, "hosts = [{ name = 'other.test' }]")?;
+    let run =
+        async |line: &str| crate::commands::run(&server, line, &format!("{PASSWORD}\n")).await;
+    let is_told = async |token: &str| {
+        let (_, refusal) = by_token(&server, token, "").await?;
+        anyhow::Ok(refusal.to_string().contains("<logged-out"))
+    };
+    run("host add localhost").await?;
+
+    run("user add anna@localhost").await?;
+    let (mut anna, token) = with_token(&server, PASSWORD).await?;
+    let removal = "<iq type='set' id='r'><query xmlns='jabber:iq:register'><remove/></query></iq>";
+    anna.send(removal.as_bytes()).await?;
+    ends(&mut anna).await?;
+    ensure!(is_told(&token).await?);
+
+    run("user add anna@localhost").await?;
+    let (_, token) = with_token(&server, PASSWORD).await?;
+    run("host remove localhost --erase").await?;
+    run("host add localhost").await?;
+    ensure!(is_told(&token).await?);
+    Ok(())
+}
+
+#[tokio::test]
 async fn revoking_one_ends_the_push_registration_of_a_device_that_is_offline() -> Result<()> {
     let (server, ticket) = with_anna().await?;
     let browser = create(&server, &ticket, "Browser").await?;

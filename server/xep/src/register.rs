@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use eider_base::metrics::Metrics;
 use eider_config::{Action, Config, ConfigWatch, Feature, Host};
 use eider_core::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
+use eider_core::account::clients::log_out_for_erasure;
 use eider_core::account::invitations::Invitations;
 use eider_core::hooks::HostMessageSender;
 use eider_core::sessions::SessionHandle;
@@ -243,6 +244,8 @@ impl Registration {
             let unmarked = self.parts.storage.upload_keep(id, None).await;
             unmarked.map_err(|error| storage_error(&error))?;
         }
+        let logged_out = log_out_for_erasure(&*self.parts.storage, &account).await;
+        logged_out.map_err(|error| storage_error(&error))?;
         self.apply(request, account, Change::Remove).await?;
         tracing::info!(account = %session.bare, "account removed by its user");
         let (changes, own) = (self.parts.changes.clone(), session.full.clone());
