@@ -27,6 +27,8 @@ pub struct ClientRecord {
     pub token_expiry: Option<Timestamp>,
     /// When the previous token expires. That token stays valid until the newest one is used.
     pub previous_expiry: Option<Timestamp>,
+    /// A few bits of a keyed hash of the source's password with which it last logged in.
+    pub password_tag: Option<i64>,
 }
 
 /// How many logouts are remembered for one account.
@@ -36,7 +38,7 @@ const LOGOUTS_MAX: u32 = 100;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientLogout {
     pub account: AccountId,
-    /// Its last record. Only the fields from which its tokens are derived are stored.
+    /// Its last record. Only the password tag, and the fields from which its tokens are derived, are stored.
     pub client: ClientRecord,
     pub at: Timestamp,
     /// Whether the password with which it had logged in is refused for it.
@@ -71,10 +73,11 @@ pub trait Clients: Sql {
         clients_max: u32,
     ) -> Result<(), Error> {
         let sql = "INSERT INTO client
-                   (account, id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry, previous_expiry)
-                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+                   (account, id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry, previous_expiry,
+                    password_tag)
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)
                    ON CONFLICT (account, id) DO UPDATE SET software = $3, device = $4, first_seen = $6, last_seen = $7,
-                   keys_fingerprint = $8, token_expiry = $9, previous_expiry = $10";
+                   keys_fingerprint = $8, token_expiry = $9, previous_expiry = $10, password_tag = $11";
         let insert = statement!(
             sql,
             account,
@@ -86,7 +89,8 @@ pub trait Clients: Sql {
             client.last_seen,
             client.keys_fingerprint,
             client.token_expiry,
-            client.previous_expiry
+            client.previous_expiry,
+            client.password_tag
         );
         let offset = self.dialect().offset();
         let sql = format!(
@@ -104,7 +108,7 @@ pub trait Clients: Sql {
         client: &ClientRecord,
     ) -> Result<bool, Error> {
         let sql = "UPDATE client SET software = $4, device = $5, last_seen = $6, keys_fingerprint = $7, token_expiry = $8,
-                   previous_expiry = $9 WHERE account = $1 AND id = $2 AND first_seen = $3";
+                   previous_expiry = $9, password_tag = $10 WHERE account = $1 AND id = $2 AND first_seen = $3";
         let update = statement!(
             sql,
             account,
@@ -115,7 +119,8 @@ pub trait Clients: Sql {
             client.last_seen,
             client.keys_fingerprint,
             client.token_expiry,
-            client.previous_expiry
+            client.previous_expiry,
+            client.password_tag
         );
         Ok(self.execute(update).await? > 0)
     }
@@ -144,10 +149,11 @@ pub trait Clients: Sql {
     async fn client_logout_add(&self, logout: &ClientLogout) -> Result<(), Error> {
         let (account, client) = (logout.account, &logout.client);
         let sql = "INSERT INTO client_logout
-                   (id, account, first_seen, keys_fingerprint, token_expiry, previous_expiry, logged_out_at, refuses_password)
-                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
+                   (id, account, first_seen, keys_fingerprint, token_expiry, previous_expiry, logged_out_at, refuses_password,
+                    password_tag)
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)
                    ON CONFLICT (id) DO UPDATE SET account = $2, first_seen = $3, keys_fingerprint = $4, token_expiry = $5,
-                   previous_expiry = $6, logged_out_at = $7, refuses_password = $8";
+                   previous_expiry = $6, logged_out_at = $7, refuses_password = $8, password_tag = $9";
         let insert = statement!(
             sql,
             client.id,
@@ -157,7 +163,8 @@ pub trait Clients: Sql {
             client.token_expiry,
             client.previous_expiry,
             logout.at,
-            i16::from(logout.refuses_password)
+            i16::from(logout.refuses_password),
+            client.password_tag
         );
         let offset = self.dialect().offset();
         let sql = format!(
@@ -184,15 +191,15 @@ pub trait Clients: Sql {
     /// The last logout of the client with this id. Its account may no longer exist.
     async fn client_logout_get(&self, id: &str) -> Result<Option<ClientLogout>, Error> {
         // The first columns are those of `SELECT`.
-        let sql = "SELECT id, '', '', '', first_seen, logged_out_at, keys_fingerprint, token_expiry, previous_expiry, account,
-                   refuses_password FROM client_logout WHERE id = $1";
+        let sql = "SELECT id, '', '', '', first_seen, logged_out_at, keys_fingerprint, token_expiry, previous_expiry,
+                   password_tag, account, refuses_password FROM client_logout WHERE id = $1";
         let rows = self.select(statement!(sql, id)).await?;
         rows.first(|row| {
             Ok(ClientLogout {
-                account: row.get(9)?,
+                account: row.get(10)?,
                 client: read_client(row)?,
                 at: row.get(5)?,
-                refuses_password: row.get(10)?,
+                refuses_password: row.get(11)?,
             })
         })
     }
@@ -270,7 +277,7 @@ pub trait Clients: Sql {
 
 const SELECT: &str =
     "SELECT id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry,
-                      previous_expiry FROM client";
+                      previous_expiry, password_tag FROM client";
 
 fn read_client(row: &Row) -> Result<ClientRecord, Error> {
     Ok(ClientRecord {
@@ -283,5 +290,6 @@ fn read_client(row: &Row) -> Result<ClientRecord, Error> {
         keys_fingerprint: row.get(6)?,
         token_expiry: row.get(7)?,
         previous_expiry: row.get(8)?,
+        password_tag: row.get(9)?,
     })
 }

@@ -3,19 +3,20 @@
 //!
 //! The server periodically asks the service whether its users still exist, and disables the accounts of those who do not. A
 //! service may have millions of users, so a round of these checks covers only the accounts with a session or a push registration.
-//! Any other account is checked when it next logs in.
+//! Any other account is checked when it next logs in, unless it has no permanent id.
 
 use std::sync::Arc;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server, free_port};
 use parking_lot::Mutex;
 use serde_json::json;
 
-use super::{ended, is_disabled, online, token_login, until, with_token};
+use super::{ended, failure, is_disabled, online, token_login, until, with_token};
 use crate::commands::{refused, run};
+use crate::device_passwords;
 
-/// A fake web service. It accepts every password, and knows everybody who is not `gone`.
+/// A fake web service. It accepts every password, and knows everybody who is not `gone`. Only "mia" has no permanent id.
 #[derive(Default)]
 struct Service {
     gone: Vec<&'static str>,
@@ -35,9 +36,11 @@ async fn start() -> Result<(Arc<Mutex<Service>>, String)> {
             .unwrap_or_default();
         let mut service = shared.lock();
         service.lookups.push(user.to_owned());
-        std::future::ready(
-            json!({ "exists": service.gone.iter().all(|gone| *gone != user) }).to_string(),
-        )
+        let mut answer = json!({ "exists": service.gone.iter().all(|gone| *gone != user) });
+        if user != "mia" {
+            answer["permanent_id"] = json!(user);
+        }
+        std::future::ready(answer.to_string())
     });
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", free_port()?)).await?;
     let url = format!("http://{}/", listener.local_addr()?);
@@ -129,6 +132,59 @@ async fn only_active_accounts_are_polled() -> Result<()> {
     let (service, config) = start().await?;
     let server = Server::start(Kind::Eider, &config)?;
     scenario(&service, [&server; 3]).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_absence_of_an_inactive_user_without_an_id_is_recorded() -> Result<()> {
+    let (service, config) = start().await?;
+    let server = Server::start(Kind::Eider, &config)?;
+    let _stays = online(&server, "stays").await?;
+    run(&server, "user add mia@localhost --from-source", "").await?;
+    service.lock().gone = vec!["mia"];
+    until("mia is disabled", async || {
+        is_disabled(&server, "mia").await
+    })
+    .await?;
+
+    server.terminate()?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    let sql =
+        "UPDATE account SET absent_since = absent_since - 8 * 86400000000 WHERE localpart = 'mia'";
+    database.execute(sql, ())?;
+    drop(database);
+    service.lock().gone.clear();
+    server.run()?;
+    let refusal = failure(&server, "mia", "any-password").await?;
+    ensure!(refusal.contains("account-disabled"), "{refusal}");
+    Ok(())
+}
+
+/// The service shows no time of a password's change.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_password_lets_an_app_return_after_a_logout() -> Result<()> {
+    let (_, config) = start().await?;
+    let server = Server::start(Kind::Eider, &config)?;
+    let log_out = || {
+        let listed = server.json_rows(&["client", "list", "anna@localhost"])?;
+        let id = listed[0]["id"].as_str().context("no id")?;
+        server.json_rows(&["client", "revoke", "anna@localhost", id])
+    };
+    let log_in = async |password: &str| device_passwords::with_token(&server, password).await;
+
+    // A login with the token does not forget the saved password.
+    let (_, token) = log_in("saved").await?;
+    assert_eq!(token_login(&server, &token).await?, "success");
+    log_out()?;
+    let refusal = log_in("saved").await.err().context("it has returned")?;
+    ensure!(
+        refusal.to_string().contains("needs a new password"),
+        "{refusal}"
+    );
+    // One new password in 65,536 has the tag of the saved one.
+    if log_in("new").await.is_err() {
+        log_in("newer").await?;
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

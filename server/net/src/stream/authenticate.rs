@@ -36,6 +36,8 @@ pub struct VerifiedLogin {
     pub session: SessionPermit,
     /// The id of the device password that the client used, or that it got its token with.
     pub device_password: Option<i64>,
+    /// Set if the client has sent the password of an account source.
+    pub password_tag: Option<i64>,
     /// The record of a SASL2 client that has identified itself.
     pub client: Option<KnownClient>,
     /// A SASL2 client's requests to bind or resume. The account's home (the cluster member that serves it) answers them.
@@ -165,6 +167,12 @@ impl Negotiation<'_> {
             .await?;
         let mut verified = self.admit(account, Mechanism::Plain, Some(login))?;
         verified.device_password = device;
+        let account = &verified.identity.account;
+        if device.is_none() && host.is_from_source(account.localpart().unwrap_or_default()) {
+            let tokens = &self.parts.keys.tokens;
+            verified.password_tag =
+                Some(tokens.password_tag(account, plain.password.as_received()));
+        }
         // Derive the SCRAM keys that the account lacks from its own password. This must wait until the login is admitted, because
         // the time that it takes would reveal a right password.
         if let Some(login) = verified.login.as_mut().filter(|_| device.is_none()) {
@@ -265,6 +273,7 @@ impl Negotiation<'_> {
             login,
             session,
             device_password: None,
+            password_tag: None,
             client: None,
             inline: None,
         })

@@ -17,10 +17,11 @@ use serde::{Deserialize, Serialize};
 
 use super::authenticate::VerifiedLogin;
 use super::check::unavailable;
-use super::fast::{TokenOptions, UsedToken, expired, is_current};
+use super::fast::{TokenOptions, UsedToken, expired, is_current, is_other_password};
 use super::fingerprint::{is_same_password, password_fingerprint};
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
+use super::source_login::accepts_own_password;
 
 /// The maximum number of client records per account. A new one replaces the least recently seen.
 const CLIENTS_MAX: u32 = 50;
@@ -163,6 +164,9 @@ impl Negotiation<'_> {
         };
         let mut client = stored.clone().unwrap_or_else(|| new_record(id, event.now));
         (client.software, client.device) = (agent.software.clone(), agent.device.clone());
+        if used.is_none() {
+            client.password_tag = verified.password_tag;
+        }
         let mut issued = event.apply(&mut client);
         if stored.as_ref() != Some(&client) || event.should_record_time(&client) {
             client.last_seen = event.now;
@@ -218,18 +222,27 @@ impl Negotiation<'_> {
         let logout = self.parts.storage.client_logout_get(id).await;
         let logout = logout.map_err(|error| unavailable(&error, account))?;
         // The first time that a source shows changes no fingerprint, so it is compared too.
-        let is_refused = logout.is_some_and(|logout| {
+        let refusing = logout.filter(|logout| {
             logout.refuses_password
                 && logout.account == login.id
                 && is_same_password(login, logout.client.keys_fingerprint)
                 && login.status.source_password_at < Some(logout.at)
         });
-        if is_refused {
-            let refusal = Refusal::new(Failure::NotAuthorized, LoginOutcome::Forbidden);
-            let text = "this device was logged out; it needs a new password or a device password";
-            return Err(refusal.text(text).account(account));
-        }
-        Ok(())
+        let Some(logout) = refusing else {
+            return Ok(());
+        };
+
+        // A source that shows no such time leaves only the tag to recognise a new password by.
+        let is_new = is_other_password(logout.client.password_tag, verified.password_tag);
+        let shows_changes = login.status.source_password_at.is_some()
+            || accepts_own_password(host, account.localpart().unwrap_or_default(), &login.status);
+        let text = match is_new {
+            Some(true) => return Ok(()),
+            None if !shows_changes => "this device was logged out; it needs a device password",
+            _ => "this device was logged out; it needs a new password or a device password",
+        };
+        let refusal = Refusal::new(Failure::NotAuthorized, LoginOutcome::Forbidden);
+        Err(refusal.text(text).account(account))
     }
 
     /// Writes the record. Returns false if the client used a token and was revoked meanwhile.
@@ -262,6 +275,7 @@ fn new_record(id: String, now: Timestamp) -> ClientRecord {
         keys_fingerprint: 0,
         token_expiry: None,
         previous_expiry: None,
+        password_tag: None,
     }
 }
 

@@ -23,6 +23,14 @@ use super::fingerprint::is_same_password;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
 
+const TAG_BITS: u32 = u16::BITS;
+
+/// Whether two results of [`TokenKey::password_tag`] are of different passwords. `None` if they cannot be compared.
+pub(super) fn is_other_password(one: Option<i64>, other: Option<i64>) -> Option<bool> {
+    let (one, other) = one.zip(other)?;
+    (one >> TAG_BITS == other >> TAG_BITS).then_some(one != other)
+}
+
 /// The key from which tokens are derived.
 pub struct TokenKey(hmac::Key);
 
@@ -34,6 +42,17 @@ impl TokenKey {
             b"eider FAST tokens",
         );
         TokenKey(hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()))
+    }
+
+    /// Tells two passwords of an account apart, except once in 65,536 times. Too many passwords share a tag for it to reveal one.
+    pub(super) fn password_tag(&self, account: &BareJid, password: &str) -> i64 {
+        let bits = |text: String| {
+            let mac = hmac::sign(&self.0, text.as_bytes());
+            i64::from(u16::from_be_bytes([mac.as_ref()[0], mac.as_ref()[1]]))
+        };
+        // The upper half identifies this key, because another key changes the tag of the same password.
+        (bits("password tags".to_owned()) << TAG_BITS)
+            | bits(format!("password of {account} {password}"))
     }
 
     /// The token of a client for one mechanism.

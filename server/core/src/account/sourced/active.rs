@@ -1,6 +1,9 @@
 //! Limits the periodic check of accounts whose source is a web service, which may have millions of users. The check asks the
 //! source whether each user is still allowed. Only *active* accounts are polled: those with a session or a push registration. The
 //! others are checked when they log in.
+//!
+//! An account without a permanent id is protected from its name's next holder only if its absence is seen. Each round therefore
+//! also takes those from one page of all accounts.
 
 use std::collections::BTreeSet;
 
@@ -75,6 +78,23 @@ impl SourcedAccounts {
             after = *last;
             names.extend(page.iter().filter_map(|(_, jid)| name_at(jid, host)));
         }
+    }
+
+    /// The accounts without a permanent id on the page that follows `after`. Moves `after` on, and back to the start at the end.
+    pub(super) async fn next_unbound_names(
+        &self,
+        source: &HostSource,
+        after: &mut Option<String>,
+    ) -> Result<Vec<String>, Fault> {
+        let storage = &self.changes.storage;
+        let page = storage.account_list(&source.host, after.as_deref(), None, PAGE_SIZE);
+        let mut page = page.await.map_err(Fault::new)?;
+        *after = page
+            .get(PAGE_SIZE as usize - 1)
+            .map(|last| last.localpart.clone());
+
+        page.retain(|account| binding::own_subject(&account.status, source.kind).is_none());
+        Ok(page.into_iter().map(|account| account.localpart).collect())
     }
 
     /// Asks the source whether an account that is logging in is still allowed, and updates the account and `login`. If the source

@@ -82,6 +82,8 @@ struct Pass {
     recent_suspensions: u64,
     /// The number of accounts for each kind of change that the round has made.
     changes: BTreeMap<&'static str, u64>,
+    /// The accounts that a web service is asked about in this round, even if they are not active.
+    unbound: Vec<String>,
 }
 
 /// The accounts that a pass has yet to check.
@@ -153,6 +155,7 @@ impl SourcedAccounts {
     /// Checks a host's accounts in rounds. One starts every half `recheck_seconds`, which leaves the other half for the round
     /// itself.
     async fn check_periodically(self: Arc<Self>, host: String, pace: PaceWatch, shares: Shares) {
+        let mut after = None;
         while let Some(source) = self.sources.of(&host) {
             let seconds = source.settings.recheck_seconds.max(1);
             let (began, interval) = (Instant::now(), Duration::from_secs(seconds.into()) / 2);
@@ -161,7 +164,7 @@ impl SourcedAccounts {
                 now,
                 ..Pass::default()
             };
-            let result = self.check_host(&source, &mut pass).await;
+            let result = self.check_host(&source, &mut after, &mut pass).await;
             drop(source);
             self.record_changes(&host, &pass).await;
             if result.is_ok() {
@@ -207,8 +210,16 @@ impl SourcedAccounts {
     }
 
     /// Checks a host's accounts once. If the first pass left accounts enabled because the source was not yet known to work, a
-    /// second pass disables them, unless the source seems to be broken.
-    async fn check_host(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
+    /// second pass disables them, unless the source seems to be broken. `after` is where the rounds are among the inactive accounts.
+    async fn check_host(
+        &self,
+        source: &HostSource,
+        after: &mut Option<String>,
+        pass: &mut Pass,
+    ) -> Result<(), Fault> {
+        if can_poll_web_service(source) {
+            pass.unbound = self.next_unbound_names(source, after).await?;
+        }
         self.check_all_accounts(source, pass).await?;
         // A web service has been asked only about the active accounts, so ask it about some others before distrusting it.
         let has_deferred = pass.deferred_disables + pass.deferred_revocations > 0;
@@ -259,16 +270,15 @@ impl SourcedAccounts {
         Ok(false)
     }
 
-    /// Selects the accounts to check. A web service is asked only about those with a session or a push registration, and JWTs
-    /// allow no lookup. `local_accounts` are always included, so that `local_updates` sees them.
-    async fn to_check(&self, source: &HostSource) -> Result<RemainingAccounts, Fault> {
+    /// Selects the accounts to check. A web service is asked only about some (see `active.rs`), and JWTs allow no lookup.
+    /// `local_accounts` are always included, so that `local_updates` sees them.
+    async fn to_check(&self, source: &HostSource, pass: &Pass) -> Result<RemainingAccounts, Fault> {
         let mut names = match source.kind {
-            SourceKind::Http if source.settings.http.lookup_url.is_some() => {
-                self.active_names(source).await?
-            }
+            _ if can_poll_web_service(source) => self.active_names(source).await?,
             SourceKind::Http | SourceKind::Jwt => BTreeSet::new(),
             _ => return Ok(RemainingAccounts::After(None)),
         };
+        names.extend(pass.unbound.iter().cloned());
         names.extend(source.settings.local_accounts.clone());
         Ok(RemainingAccounts::Named(names))
     }
@@ -303,7 +313,7 @@ impl SourcedAccounts {
     async fn check_all_accounts(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
         // Use only a quarter of the source's concurrent queries, and leave the rest for logins.
         let concurrency = source.settings.concurrent_queries.div_ceil(4) as usize;
-        let mut remaining = self.to_check(source).await?;
+        let mut remaining = self.to_check(source, pass).await?;
         let (mut faults, mut has_answer) = (Vec::new(), false);
         loop {
             let page = self.next_page(&source.host, &mut remaining).await;
@@ -454,6 +464,10 @@ async fn passes_test(source: &HostSource) -> Result<bool, Fault> {
         Err(fault) if fault.is_overload() => Err(fault),
         tested => Ok(tested.is_ok()),
     }
+}
+
+fn can_poll_web_service(source: &HostSource) -> bool {
+    source.kind == SourceKind::Http && source.settings.http.lookup_url.is_some()
 }
 
 fn checked_hosts(config: &Config) -> Vec<(String, SourceSettings)> {

@@ -19,6 +19,7 @@ pub fn client(id: &str, seen: i64) -> ClientRecord {
         keys_fingerprint: -7,
         token_expiry: Some(at_second(99)),
         previous_expiry: None,
+        password_tag: Some(5),
     }
 }
 
