@@ -262,7 +262,7 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     // The first attempt never reaches the server, like one to a bucket.
     let attempts = 0;
     const rewriteUploadUrl = (url) =>
-      url.replace(/^https:\/\/[^/]+/, `http://${new URL(small.url).host}`) +
+      url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${small.port}`) +
       (attempts++ ? "" : "/unknown");
     const address = await small.addUser("anna");
     const anna = await deviceOf(t, { server: small, address }, { rewriteUploadUrl });
