@@ -15,6 +15,8 @@ use crate::commands::{refused, run};
 
 const ROOM: &str = "news@conference.localhost";
 const BOOKMARKS: &str = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:xmpp:bookmarks:1'/></pubsub>";
+const REGISTER: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
+    <field var='service'><value>webhook</value></field><field var='device_id'><value>phone</value></field></x></enable>";
 const LIST: &str = "<inbox xmlns='urn:xmpp:inbox:1'><select xmlns='urn:eider:conversations:0' groups='all'/></inbox>";
 
 async fn set(server: &Server, change: &str) -> Result<String> {
@@ -111,9 +113,7 @@ async fn a_company_informs_its_present_and_future_staff() -> Result<()> {
     );
     let server = with_room(&config).await?;
     let mut bert = log_in(&server, "bert").await?;
-    let register = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
-        <field var='service'><value>webhook</value></field><field var='device_id'><value>phone</value></field></x></enable>";
-    bert.ask("set", "e", register).await?;
+    bert.ask("set", "e", REGISTER).await?;
 
     set(&server, "everybody=1").await?;
     until_members(&server, &["bert", "carl"]).await?;

@@ -342,6 +342,17 @@ await step(
     await juliet.reads("Welcome");
     await romeo.reads("Welcome", "Read");
 
+    await romeo.press(
+      "Chat options",
+      "Group info",
+      "Let only admins write",
+      "Let only admins write",
+    );
+    await juliet.sees("[role=status]", "Only admins can write here");
+    await romeo.press("Let all members write", "Let all members write");
+    await juliet.control("Message");
+    await romeo.press("Close");
+
     await juliet.press("Chat options", "Group info");
     await juliet.sees(items("Members"), "Romeo", "Owner");
     assert.doesNotMatch((await juliet.texts("dialog")).join(), /Add members|Delete group/);
