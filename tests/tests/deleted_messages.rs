@@ -165,6 +165,9 @@ async fn only_administrators_read_a_kept_text() -> Result<()> {
 async fn maintenance_removes_a_chat_that_is_only_marked() -> Result<()> {
     let server = start("").await?;
     let mut anna = log_in(&server, "anna").await?;
+    let note = "<message type='chat' to='anna@localhost'><body>note</body></message>";
+    exchange(&mut anna, note).await?;
+    delete_chat(&mut anna, "anna@localhost").await?;
     // Without the record of the deletion, only its mark is stored, as by the previous release.
     let refuse =
         "CREATE TRIGGER refuse BEFORE INSERT ON deleted_chat BEGIN SELECT RAISE(IGNORE); END";
@@ -176,7 +179,9 @@ async fn maintenance_removes_a_chat_that_is_only_marked() -> Result<()> {
     assert_eq!(copies(&server, ">old<")?, 240);
 
     server.kill();
-    database(&server)?.execute("DROP TRIGGER refuse", [])?;
+    let count_writes = "DROP TRIGGER refuse; CREATE TABLE written (peer);
+                        CREATE TRIGGER count BEFORE INSERT ON deleted_chat BEGIN INSERT INTO written VALUES (new.peer); END";
+    database(&server)?.execute_batch(count_writes)?;
     server.run()?;
     let began = Instant::now();
     while copies(&server, ">old<")? > 120 {
@@ -187,6 +192,10 @@ async fn maintenance_removes_a_chat_that_is_only_marked() -> Result<()> {
         (copies(&server, ">old<")?, copies(&server, ">later<")?),
         (120, 2)
     );
+    // The finished deletion is not written again.
+    let sql = "SELECT group_concat(peer) FROM written";
+    let written: String = database(&server)?.query_row(sql, [], |row| row.get(0))?;
+    assert_eq!(written, "bert@localhost");
     Ok(())
 }
 

@@ -1,5 +1,7 @@
 //! A restore gives back no access that was taken away after its backup.
 
+mod removals;
+
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -111,6 +113,8 @@ async fn check_taken_away(server: &Server) -> Result<()> {
     let notes = Vec::from_iter(links.iter().map(|link| &link["note"]));
     assert_eq!(notes, ["kept", "kept"]);
     assert_eq!(running_hooks(server)?, ["kept"]);
+    let hooks = run(server, "--json hook list", "").await?;
+    ensure!(hooks.contains("removed after the backup"), "{hooks}");
     let expected = json!(["anna@localhost", "pardoned@localhost"]);
     assert_eq!(admins(server)?, expected);
     Ok(())
@@ -273,8 +277,21 @@ async fn a_database_without_records_counts_only_if_it_is_newer_than_the_backup()
     std::fs::copy(&database, &older)?;
     server.run()?;
     fill(&server).await?;
+    let room = "team@conference.localhost";
+    run(
+        &server,
+        &format!("room create {room} --owner anna@localhost --member pardoned@localhost"),
+        "",
+    )
+    .await?;
     let backup = back_up(&server, "backup").await?;
     take_away(&server).await?;
+    run(
+        &server,
+        &format!("room set {room} --outcast pardoned@localhost"),
+        "",
+    )
+    .await?;
     server.terminate()?;
     for path in [&database, &older, &backup] {
         let sql = "DROP TRIGGER revocation_of_list; DROP TABLE revocation";
@@ -284,6 +301,8 @@ async fn a_database_without_records_counts_only_if_it_is_newer_than_the_backup()
     restore(&server, &backup, &["--replace"])?;
     server.run()?;
     check_taken_away(&server).await?;
+    let shown = server.json_rows(&["room", "show", room])?;
+    assert_eq!(shown[0]["banned"], json!(["pardoned@localhost"]));
 
     // The accounts that an older database lacks were not removed.
     server.terminate()?;

@@ -6,6 +6,9 @@
 //! The file has a line of JSON for each revocation. Lines are appended, and [`follow`] regularly drops the outdated ones. It is
 //! separate from the list of erased accounts, because version 0.6.0 erases whatever that list names.
 
+mod deletions;
+mod describe;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::File;
 use std::io::{self, BufRead as _, Write as _};
@@ -14,15 +17,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::clock;
-use eider_storage::{Access, Cause, Revocation, Revoked, Storage, Timestamp, UNRECORDED, identity};
+use eider_storage::{
+    Access, Cause, Revocation, RevocationKind, Storage, Timestamp, UNRECORDED, identity,
+};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
+use self::describe::describe;
+
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
-/// The most revocations that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: usize = 500_000;
+/// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
+const ENTRIES_MAX: [(RevocationKind, usize); 3] = [
+    (RevocationKind::Rights, 500_000),
+    (RevocationKind::Memberships, 100_000),
+    (RevocationKind::Messages, 100_000),
+];
+/// The file is written again, and the limits are applied, when this many lines have been appended.
+const APPENDED_MAX: usize = 100_000;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How far each poll looks back beyond the previous one, because a change is dated before its commit.
 const OVERLAP: Duration = Duration::from_secs(60);
@@ -95,24 +108,31 @@ impl Entries {
 }
 
 /// The result of [`apply`].
+#[derive(Default)]
 pub struct Applied {
     /// A sentence for everything that was taken away.
     pub changes: Vec<String>,
     /// The time of the newest revocation that the file has for this database.
     pub newest: Option<Timestamp>,
+    /// The number of revocations that were given up.
+    pub undone: usize,
     pub damaged_lines: usize,
 }
 
-/// Applies the revocations in `directory` that the database has lost. It closes no session, so it belongs before a start.
+/// Applies the revocations in `directory` that the database has lost, except those from `undo_since` on, which it gives up for
+/// good. It closes no session, so it belongs before a start.
 ///
 /// # Errors
 /// If the file cannot be read, or a query fails.
-pub async fn apply(storage: &dyn Storage, directory: &Path) -> Result<Applied, Error> {
+pub async fn apply(
+    storage: &dyn Storage,
+    directory: &Path,
+    undo_since: Option<Timestamp>,
+) -> Result<Applied, Error> {
     let entries = with_file(directory, Entries::read).await?;
     let mut applied = Applied {
-        changes: Vec::new(),
-        newest: None,
         damaged_lines: entries.damaged_lines,
+        ..Applied::default()
     };
     if entries.all.is_empty() {
         return Ok(applied);
@@ -120,8 +140,9 @@ pub async fn apply(storage: &dyn Storage, directory: &Path) -> Result<Applied, E
 
     let ids = identity::ids(storage).await?;
     let times = storage.revocation_times(None).await?;
-    let forgotten_before = oldest_to_keep(&times);
+    let horizon = Horizon::of(&times);
     let times: HashMap<String, Timestamp> = times.into_iter().collect();
+    let mut lost = Vec::new();
     for entry in entries.all.into_values() {
         // A backup from before version 0.6 may have no id.
         if !ids.is_empty() && !entry.database.is_empty() && !ids.contains(&entry.database) {
@@ -130,50 +151,63 @@ pub async fn apply(storage: &dyn Storage, directory: &Path) -> Result<Applied, E
         let new = entry.revocation;
         applied.newest = applied.newest.max(Some(new.at));
         // After a rollback to a backup of 0.6.0, a password or a role may have been given without a record.
-        let is_outdated = matches!(new.access, Access::Account(_) | Access::Only(_))
-            && Some(&new.at) < times.get(UNRECORDED);
-        let is_lost = Some(new.at) >= forgotten_before && Some(&new.at) > times.get(&new.subject);
+        let is_outdated = can_be_given_back(&new.access) && Some(&new.at) < times.get(UNRECORDED);
+        let is_lost =
+            horizon.keeps(&new.subject, new.at) && Some(&new.at) > times.get(&new.subject);
         if is_lost && !is_outdated {
-            let revoked = storage.revocation_apply(&new, Cause::Consequence).await?;
-            applied.changes.extend(revoked.into_iter().map(describe));
+            lost.push(new);
         }
     }
+
+    let is_undone = |one: &mut Revocation| undo_since.is_some_and(|since| one.at >= since);
+    let undone = Vec::from_iter(lost.extract_if(.., is_undone));
+    storage.revocations_settle(&undone).await?;
+    applied.undone = undone.len();
+
+    let is_deletion =
+        |one: &mut Revocation| RevocationKind::of(&one.subject) == RevocationKind::Messages;
+    let deletions = Vec::from_iter(lost.extract_if(.., is_deletion));
+    for one in &lost {
+        let revoked = storage.revocation_apply(one, Cause::Consequence).await?;
+        applied.changes.extend(revoked.into_iter().map(describe));
+    }
+    applied
+        .changes
+        .extend(deletions::repeat(storage, deletions).await?);
     Ok(applied)
 }
 
-fn describe(revoked: Revoked) -> String {
-    match revoked {
-        Revoked::ApiToken(name) => {
-            format!("the API token {name} was revoked after the backup, and stays revoked")
-        }
-        Revoked::Account(account) => format!(
-            "{account} was disabled or removed after the backup, so it is disabled; unless it was erased, \
-             `eider user enable` lets it in again"
-        ),
-        Revoked::Password(account) => format!(
-            "the password of {account} was replaced after the backup, so it needs a new one or a reset link"
-        ),
-        Revoked::Devices(account) => {
-            format!("devices of {account} were logged out after the backup, and stay logged out")
-        }
-        Revoked::Link { id, of } => format!(
-            "the invitation or reset link {id} of {of} was revoked after the backup, and stays revoked"
-        ),
-        Revoked::Hook(name) => format!(
-            "the hook {name} was removed after the backup, so it is paused, and any filters of it follow on_failure; \
-             run `eider hook remove {name}`, or resume it with `eider hook adopt {name}`"
-        ),
-        Revoked::Admin { account, host } => format!(
-            "{account} was taken out of the admins of {host} after the backup, and stays out; \
-             `eider host set {host} admins=...` gives the role back"
-        ),
-    }
+fn can_be_given_back(access: &Access) -> bool {
+    matches!(
+        access,
+        Access::Account(_)
+            | Access::Only(_)
+            | Access::Room { .. }
+            | Access::Destroyed
+            | Access::Member { .. }
+    )
 }
 
-/// The time before which revocations are forgotten, if there are too many. `times` is sorted by time.
-fn oldest_to_keep(times: &[(String, Timestamp)]) -> Option<Timestamp> {
-    let first = times.len().checked_sub(ENTRIES_MAX)?;
-    Some(times[first].1)
+/// For each kind that has too many revocations, the time before which they are forgotten.
+struct Horizon(Vec<(RevocationKind, Timestamp)>);
+
+impl Horizon {
+    /// `times` is sorted by time.
+    fn of(times: &[(String, Timestamp)]) -> Horizon {
+        let oldest = ENTRIES_MAX.into_iter().filter_map(|(kind, max)| {
+            let newest_first = times.iter().rev();
+            let mut own = newest_first.filter(|(subject, _)| RevocationKind::of(subject) == kind);
+            Some((kind, own.nth(max - 1)?.1))
+        });
+        Horizon(oldest.collect())
+    }
+
+    fn keeps(&self, subject: &str, at: Timestamp) -> bool {
+        let own = RevocationKind::of(subject);
+        self.0
+            .iter()
+            .all(|(kind, oldest)| *kind != own || at >= *oldest)
+    }
 }
 
 /// Does [`apply`] for a starting server, whose database may have been restored with other tools.
@@ -184,7 +218,7 @@ pub async fn apply_at_start(
     storage: &dyn Storage,
     directory: &Path,
 ) -> Result<(), eider_storage::Error> {
-    match apply(storage, directory).await {
+    match apply(storage, directory, None).await {
         Ok(applied) => {
             for change in applied.changes {
                 tracing::warn!("the database was restored: {change}");
@@ -237,16 +271,19 @@ pub async fn adopt_replaced(
 pub async fn follow(storage: Arc<dyn Storage>, directory: PathBuf) {
     let mut rewritten_at: Option<Instant> = None;
     let (mut copied, mut copied_at) = (HashSet::new(), Instant::now());
-    let mut has_failed = false;
+    let (mut appended, mut has_failed) = (0, false);
     loop {
         let began = Instant::now();
-        let result = if rewritten_at.is_none_or(|at| at.elapsed() >= REWRITE_INTERVAL) {
+        let is_old = rewritten_at.is_none_or(|at| at.elapsed() >= REWRITE_INTERVAL);
+        let result = if is_old || appended >= APPENDED_MAX {
+            appended = 0;
             let rewritten = rewrite(&*storage, &directory).await;
             rewritten_at = rewritten.is_ok().then_some(began);
             rewritten
         } else {
             let age = copied_at.elapsed() + OVERLAP;
-            copy(&*storage, &directory, age, &mut copied).await
+            let count = copy(&*storage, &directory, age, &mut copied).await;
+            count.map(|count| appended += count)
         };
         match &result {
             Ok(()) => copied_at = began,
@@ -274,21 +311,22 @@ pub async fn copy_before_closing(storage: &dyn Storage, directory: &Path, age: O
     }
 }
 
-/// Appends the revocations within `age`, except those in `copied`, which then has them all.
+/// Appends the revocations within `age`, except those in `copied`, which then has them all. Returns their number.
 async fn copy(
     storage: &dyn Storage,
     directory: &Path,
     age: Duration,
     copied: &mut HashSet<(String, Timestamp)>,
-) -> Result<(), Error> {
+) -> Result<usize, Error> {
     let times = storage.revocation_times(Some(age)).await?;
     let new = Vec::from_iter(times.iter().filter(|one| !copied.contains(*one)).cloned());
-    if !new.is_empty() {
+    let count = new.len();
+    if count > 0 {
         let entries = read_entries(storage, database_id(storage).await?, new).await?;
         with_file(directory, move |path| append(path, entries)).await?;
     }
     *copied = times.into_iter().collect();
-    Ok(())
+    Ok(count)
 }
 
 /// Writes the file again, with all revocations that it lacks and without the outdated lines. It is created even if it is empty,
@@ -296,11 +334,14 @@ async fn copy(
 async fn rewrite(storage: &dyn Storage, directory: &Path) -> Result<(), Error> {
     let mut entries = with_file(directory, Entries::read).await?;
     let mut times = storage.revocation_times(None).await?;
-    if let Some(oldest) = oldest_to_keep(&times) {
-        storage.revocations_forget(oldest).await?;
-        times.retain(|(_, at)| *at >= oldest);
-        entries.all.retain(|_, entry| entry.revocation.at >= oldest);
-    }
+    let horizon = Horizon::of(&times);
+    let forgotten =
+        Vec::from_iter(times.extract_if(.., |(subject, at)| !horizon.keeps(subject, *at)));
+    storage.revocations_forget(&forgotten).await?;
+    entries
+        .all
+        .retain(|(_, subject), entry| horizon.keeps(subject, entry.revocation.at));
+
     let database = database_id(storage).await?;
     times.retain(|(subject, at)| {
         let known = entries.all.get(&(database.clone(), subject.clone()));
@@ -375,4 +416,20 @@ fn write(file: File, entries: impl IntoIterator<Item = Entry>) -> io::Result<()>
     }
     file.flush()?;
     file.get_ref().sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_retractions_displace_only_older_retractions() {
+        let mut times = vec![("token a".to_owned(), Timestamp(0))];
+        times.extend((1..=100_001).map(|at| (format!("message 1 1 {at}"), Timestamp(at))));
+        let horizon = Horizon::of(&times);
+        let forgotten = times
+            .iter()
+            .filter(|(subject, at)| !horizon.keeps(subject, *at));
+        assert_eq!(Vec::from_iter(forgotten), [&times[1]]);
+    }
 }

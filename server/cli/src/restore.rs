@@ -13,7 +13,7 @@ use eider_admin::{erasure, revocations};
 use eider_base::lifecycle::with_extended_timeout;
 use eider_config::{Config, Engine, UploadPlace};
 use eider_maintenance::ownership;
-use eider_storage::Storage;
+use eider_storage::{Storage, Timestamp};
 use eider_uploads::store::{Files, Folder};
 use eider_xmpp::datetime;
 use eider_xmpp::payload::vcard::hex;
@@ -23,6 +23,7 @@ use crate::backup::{
 };
 use crate::locate::announce_if_new;
 use crate::request::lock_data_directory;
+use crate::user::time;
 use crate::{Global, output};
 
 /// The arguments of `eider restore`.
@@ -40,6 +41,10 @@ pub struct Restore {
     /// backup do not work again
     #[arg(long, value_name = "FILE")]
     revocations: Option<PathBuf>,
+    /// Also undo what was revoked, removed or deleted from this time on, for example by accident: an age such as 2h, or a time
+    /// such as 2026-03-01T12:00:00Z
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    undo_since: Option<String>,
     /// The restored database takes the original's place, and may delete uploaded files; leave this out for a test
     #[arg(long)]
     adopt: bool,
@@ -91,7 +96,16 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
 
     let storage = eider_storage::open(&database).await?;
     // This comes first, because `finish` gives a new id to a database that has none, and the revocations name the old one.
-    let revoked = keep_revocations(&*storage, &config, has_revocations).await;
+    let undo_since = restore
+        .undo_since
+        .and_then(|time| datetime::parse(&time).ok());
+    let revoked = keep_revocations(
+        &*storage,
+        &config,
+        has_revocations,
+        undo_since.map(Timestamp),
+    )
+    .await;
     let finished = finish(global, &*storage, &config, restore.adopt).await;
     storage.close().await;
     finished.and(revoked)
@@ -175,15 +189,27 @@ async fn keep_revocations(
     storage: &dyn Storage,
     config: &Config,
     is_known: bool,
+    undo_since: Option<Timestamp>,
 ) -> Result<(), Failure> {
     let file = config.data_directory.join(revocations::FILE);
-    let applied = revocations::apply(storage, &config.data_directory).await;
+    let applied = revocations::apply(storage, &config.data_directory, undo_since).await;
     let applied = applied.map_err(|error| {
         let what = format!("cannot repeat the revocations since the backup: {error}");
         Failure::new(FailureKind::Failed, what)
             .hint("correct that; the server's start repeats them")
     })?;
     applied.changes.iter().for_each(output::warn);
+    if let Some(since) = undo_since {
+        output::warn(format_args!(
+            "revocations, removals and deletions since {} that were undone: {}; repeat those that were intended",
+            datetime::format(since.0),
+            applied.undone
+        ));
+    } else if !applied.changes.is_empty() {
+        output::warn(
+            "to undo an accident or an intruder's changes as well, restore again with --undo-since TIME",
+        );
+    }
     if applied.damaged_lines > 0 {
         output::warn(format_args!(
             "{} has damaged lines, whose revocations are not known: {}",
@@ -194,9 +220,9 @@ async fn keep_revocations(
 
     let unknown = match applied.newest {
         _ if !is_known => format!(
-            "it is not known what was revoked since this backup, so revoked tokens and links, replaced passwords, removed hooks \
-             and administrators, and disabled or removed accounts work again; to prevent that, copy the previous data \
-             directory's file to {} before the start",
+            "it is not known what was revoked since this backup, so revoked tokens and links, replaced passwords, and whatever \
+             was disabled, removed or deleted are back; to prevent that, copy the previous data directory's file to {} \
+             before the start",
             file.display()
         ),
         Some(at) => format!(
@@ -209,10 +235,6 @@ async fn keep_revocations(
         }
     };
     output::warn(unknown);
-    output::warn(
-        "rooms and groups have the members and bans of the backup, because removals and bans are not recorded; repeat those \
-         since the backup, and any removal of a host or a component",
-    );
     Ok(())
 }
 

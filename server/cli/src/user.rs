@@ -23,6 +23,7 @@ use eider_admin::operations::users::{
 use eider_admin::protocol::{AccountInfo, Count, Failure, FailureKind};
 
 use self::bulk::Accounts;
+pub(crate) use self::list::time;
 use crate::password::PasswordSource;
 use crate::request::ask;
 use crate::{Global, invite, output, session};

@@ -33,7 +33,13 @@ pub(super) async fn find(storage: &dyn Storage) -> Result<(), Error> {
         for account in accounts {
             let states = States::read(storage, account).await?;
             let deletions = Deletions::read(&states, storage, &ids, account, None).await?;
-            for (peer, up_to) in deletions.into_chats() {
+            let mut chats = deletions.into_chats();
+            for (peer, up_to) in storage.deleted_chat_list(account).await? {
+                if chats.get(&peer).is_some_and(|marked| *marked <= up_to) {
+                    chats.remove(&peer);
+                }
+            }
+            for (peer, up_to) in chats {
                 storage.deleted_chat_add(account, &peer, up_to).await?;
             }
         }

@@ -16,6 +16,9 @@ pub struct Creator {
     pub account: Option<AccountId>,
     /// The id of an API token.
     pub token: Option<String>,
+    /// Set if a restore has brought back this creator's hook or component after its removal. It is paused until it is adopted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_withheld: bool,
 }
 
 impl Creator {
@@ -28,6 +31,7 @@ impl Creator {
             name: name.to_owned(),
             account: None,
             token: None,
+            is_withheld: false,
         }
     }
 
@@ -53,6 +57,7 @@ impl Creator {
             name: format!("{}{}", Creator::TOKEN_PREFIX, token.name),
             account: None,
             token: Some(token.id.clone()),
+            is_withheld: false,
         }
     }
 }

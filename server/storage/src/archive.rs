@@ -159,6 +159,8 @@ pub struct Commit {
     pub outbox_removed: Vec<i64>,
     /// Tombstones for rows of earlier commits, at most one per row.
     pub tombstones: Vec<Tombstone>,
+    /// Whether a [revocation](crate::Revocations) covers the tombstones already. Otherwise the commit records one for each.
+    pub has_revocation: bool,
     /// Devices that may have to be woken for these messages.
     pub push_due: Vec<PushDue>,
     /// Events about these messages, for hooks.

@@ -151,6 +151,8 @@ pub(crate) async fn to_file(
     let mut file = Side::target(&config).await?;
     // The migrations add entries that a restored source can lack, which would fail the comparison.
     file.transaction(vec!["DELETE FROM meta".into()]).await?;
+    // While this mark is set, the triggers do not record the copied rows as revocations.
+    file.set_mark("backup").await?;
     // The rows are copied, and then counted on both sides.
     let total = counted.iter().sum::<u64>() + moved.row_total().await?;
     let meter = Meter::new(progress, 3 * total);
@@ -165,6 +167,8 @@ pub(crate) async fn to_file(
     }
     let sequences = postgres_tables::sequences(source).await?;
     file.set_sequences(sequences).await?;
+    let unmark = format!("DELETE FROM meta WHERE key = '{UNFINISHED_KEY}'");
+    file.transaction(vec![unmark]).await?;
     file.close()?;
     backup.flush()?;
     let read_back = async { Side::source(&config).await?.counts(&meter).await };

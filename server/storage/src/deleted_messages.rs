@@ -6,6 +6,7 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
+use crate::revocations::record_chat;
 use crate::sql::{Row, Sql, Transaction, Workload, statement};
 use crate::words::{LooseTerms, SearchTerms, joined_words};
 use crate::{AccountId, Cause, Direction, Error, NewMessage, Position};
@@ -142,7 +143,25 @@ pub trait DeletedMessages: Sql {
                    ON CONFLICT (account, peer) DO UPDATE SET up_to = excluded.up_to WHERE deleted_chat.up_to < excluded.up_to
                    RETURNING done_up_to";
         let rows = self.execute_returning(statement!(sql, account, peer, up_to.0));
-        rows.await?.first(|row| row.get(0).map(Position))
+        let done_up_to = rows.await?.first(|row| row.get(0).map(Position))?;
+        if done_up_to.is_some() {
+            self.execute(record_chat(self.dialect(), account, up_to))
+                .await?;
+        }
+        Ok(done_up_to)
+    }
+
+    /// The position up to which each of an account's chats is recorded as deleted. Its private XML limits their number.
+    async fn deleted_chat_list(
+        &self,
+        account: AccountId,
+    ) -> Result<Vec<(String, Position)>, Error> {
+        let query = statement!(
+            "SELECT peer, up_to FROM deleted_chat WHERE account = $1",
+            account
+        );
+        let rows = self.select_as(Workload::Maintenance, query).await?;
+        rows.all(|row| Ok((row.get(0)?, Position(row.get(1)?))))
     }
 
     /// Stores a chat's `done_up_to`.

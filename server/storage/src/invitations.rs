@@ -15,7 +15,7 @@ use async_trait::async_trait;
 
 use crate::account_status::group_policy;
 use crate::groups::split_names;
-use crate::sql::{Dialect, Row, Sql, Transaction, statement};
+use crate::sql::{Dialect, Row, Sql, Statement, Transaction, statement};
 use crate::tables::{Cell, row_digest};
 use crate::{AccountId, Cause, Creator, Credentials, Error, HookEvent, Timestamp};
 
@@ -364,20 +364,7 @@ pub trait Invitations: Sql {
             return Ok(());
         }
 
-        let add_rows = "INSERT INTO invitation (id, kind, host, created_at, expires_at, state)
-                        SELECT id || $2, kind, host, created_at, expires_at, 3 FROM invitation WHERE room = $1 AND state = 0
-                        ON CONFLICT DO NOTHING";
-        let end_pending = "UPDATE invitation SET room = NULL WHERE room = $1 AND contact = $2";
-        let mut statements = Vec::new();
-        for &jid in removed {
-            let suffix = use_row_id("", jid);
-            statements.push(statement!(add_rows, room, suffix));
-            statements.push(statement!(end_pending, room, jid));
-        }
-        if has_ban {
-            let drop_room = "UPDATE invitation SET room = NULL WHERE room = $1";
-            statements.push(statement!(drop_room, room));
-        }
+        let statements = exclusion(room, removed, has_ban);
         self.transact(Transaction::of(statements)).await.map(drop)
     }
 
@@ -424,6 +411,25 @@ pub trait Invitations: Sql {
     }
 }
 
+/// The statements of [`Invitations::invitation_exclude`].
+pub(crate) fn exclusion(room: AccountId, removed: &[&str], has_ban: bool) -> Vec<Statement> {
+    let add_rows = "INSERT INTO invitation (id, kind, host, created_at, expires_at, state)
+                    SELECT id || $2, kind, host, created_at, expires_at, 3 FROM invitation WHERE room = $1 AND state = 0
+                    ON CONFLICT DO NOTHING";
+    let end_pending = "UPDATE invitation SET room = NULL WHERE room = $1 AND contact = $2";
+    let mut statements = Vec::new();
+    for &jid in removed {
+        let suffix = use_row_id("", jid);
+        statements.push(statement!(add_rows, room, suffix));
+        statements.push(statement!(end_pending, room, jid));
+    }
+    if has_ban {
+        let drop_room = "UPDATE invitation SET room = NULL WHERE room = $1";
+        statements.push(statement!(drop_room, room));
+    }
+    statements
+}
+
 const SELECT: &str = "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
                       (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id),
                       created_by, creator_account, creator_token, room FROM invitation";
@@ -441,6 +447,7 @@ fn read_invitation(row: &Row) -> Result<InvitationRecord, Error> {
                 name,
                 account: row.get(12)?,
                 token: row.get(13)?,
+                is_withheld: false,
             }),
             None => None,
         },

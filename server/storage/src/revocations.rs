@@ -1,13 +1,27 @@
 //! Revocations: the access that was taken away, so that a restore does not give it back.
 //!
-//! Triggers record in the table `revocation` when a *subject* last changed, whichever code or version changed it. A subject is
-//! `account ID CREATED`, `token ID`, `meta KEY` for the time up to which an account's JWTs are revoked, `links ID CREATED` for an
-//! account's links, `link ID` for a link without an account, `list hooks` or `list hosts_version`. An account's id alone
-//! would not do, because a restored database assigns ids again. The table does not say what changed. That is read from the
-//! subject's own rows, and a restored database is cut down to it.
+//! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
+//! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
+//! except for the subjects `meta`, `message` and `chat`.
+//!
+//! | Subject | Stands for |
+//! |---|---|
+//! | `account ACCOUNT`, `token ID` | An account's logins, and an API token |
+//! | `meta KEY` | The time up to which an account's JWTs are revoked |
+//! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
+//! | `list KEY` | The hooks, the components, or the stored hosts with their administrators |
+//! | `groups ACCOUNT` | An account's shared groups |
+//! | `room ROOM` | A persistent room and its settings |
+//! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation of an account, or of a remote user or a domain |
+//! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
+//!
+//! An account or a room is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
 
+mod accounts;
 mod lists;
+mod messages;
 mod replaced;
+mod rooms;
 
 use std::time::Duration;
 
@@ -16,25 +30,25 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use self::lists::List;
+pub use self::messages::{DeletedPeers, LostDeletion};
+pub(crate) use self::messages::{record_chat, record_tombstones};
 pub use self::replaced::{Replaced, read_replaced};
-use crate::codec::{decode_credentials, encode_credentials};
+use self::rooms::Member;
 use crate::postgres::NOW_US;
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
-use crate::{
-    AccountId, Cause, Credentials, DevicePassword, DisabledBy, Error, HOSTS_VERSION_KEY, Timestamp,
-    device_passwords,
-};
+use crate::{AccountId, Cause, Error, HOSTS_VERSION_KEY, Position, Timestamp};
 
 /// The key of `meta` with the salt for the keys that stand for names.
 pub const NAME_SALT_KEY: &str = "name_salt";
 /// The subject whose time is the last login before the database had the triggers.
 pub const UNRECORDED: &str = "unrecorded";
 /// The key of `meta` with the hooks that were added at run time.
-const HOOKS_KEY: &str = "hooks";
+pub const HOOKS_KEY: &str = "hooks";
+/// The key of `meta` with the components that were added by command.
+pub const COMPONENTS_KEY: &str = "components";
+/// A random value in `meta` that exists from the first start on, and never changes.
+const SECRET_SALT_KEY: &str = "stanza_id_key";
 const PAGE: u32 = 1_000;
-/// Limits the size of a revocation, which a user can cause as often as she likes.
-const LOGOUTS_MAX: u32 = 20;
-const BY_ADMINISTRATOR: i16 = DisabledBy::Administrator as i16;
 
 /// A subject's last change, and the access that it has left.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,8 +62,10 @@ pub struct Revocation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
-    /// The API token or the link is revoked.
+    /// The API token or the link is revoked, or the link is used up.
     Nothing,
+    /// How often a link can be used after its next use.
+    ExtraUses(u32),
     /// A digest of each entry that a list still has.
     Only(Vec<i64>),
     Account(AccountAccess),
@@ -58,12 +74,30 @@ pub enum Access {
         until: Vec<u8>,
         salt: Vec<u8>,
     },
+    Room {
+        /// The switches of its configuration that have their stricter value.
+        limits: Vec<String>,
+        /// A digest of its password.
+        password: Option<i64>,
+    },
+    /// The room no longer exists.
+    Destroyed,
+    Member {
+        affiliation: String,
+        is_subscribed: bool,
+    },
+    Retracted {
+        /// Whether the text was kept for administrators.
+        is_kept: bool,
+    },
+    /// A digest of the other side of each deleted chat.
+    Chats(Vec<i64>),
 }
 
 /// A removed account counts as disabled by an administrator, and its other fields are unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountAccess {
-    /// 0, or the number of a [`DisabledBy`].
+    /// 0, or the number of a [`DisabledBy`](crate::DisabledBy).
     pub disabled: i16,
     /// A digest of each of the password's keys. A login can add keys, so one match means the same password.
     pub password: Option<Vec<i64>>,
@@ -92,7 +126,7 @@ pub struct Logout {
     pub at: Timestamp,
 }
 
-/// What [`Revocations::revocation_apply`] has taken away. A text is an account's address, or a token's or hook's name.
+/// What [`Revocations::revocation_apply`] has taken away. A text is the address or the name of what it concerns.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Revoked {
     ApiToken(String),
@@ -104,40 +138,120 @@ pub enum Revoked {
         id: String,
         of: String,
     },
+    /// The link has fewer uses left.
+    LinkUses {
+        id: String,
+        of: String,
+    },
     Hook(String),
+    Component(String),
+    Host(String),
+    Group {
+        account: String,
+        group: String,
+    },
+    /// A destroyed room was closed.
+    Room(String),
+    RoomSettings {
+        room: String,
+        has_new_password: bool,
+    },
+    /// `before` and `now` are affiliations.
+    Member {
+        room: String,
+        jid: String,
+        before: String,
+        now: String,
+    },
     Admin {
         account: String,
         host: String,
     },
 }
 
+/// The kinds of subjects. Each has its own limit, so that the frequent ones cannot displace the others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RevocationKind {
+    Rights,
+    /// Rooms and shared groups.
+    Memberships,
+    Messages,
+}
+
+impl RevocationKind {
+    pub fn of(subject: &str) -> RevocationKind {
+        match subject.split(' ').next() {
+            Some("room" | "member" | "groups") => RevocationKind::Memberships,
+            Some("message" | "chat") => RevocationKind::Messages,
+            _ => RevocationKind::Rights,
+        }
+    }
+}
+
+/// Identifies an account or a room in any copy of the database.
+#[derive(Clone, Copy)]
+struct Stamp {
+    id: AccountId,
+    created_at: Timestamp,
+}
+
+impl Stamp {
+    fn parse(id: &str, created_at: &str) -> Option<Stamp> {
+        Some(Stamp {
+            id: AccountId(id.parse().ok()?),
+            created_at: Timestamp(created_at.parse().ok()?),
+        })
+    }
+
+    /// The account's bare JID, if it exists.
+    async fn address<S: Sql + ?Sized>(self, sql: &S) -> Result<Option<String>, Error> {
+        let text = "SELECT localpart || '@' || host FROM account WHERE id = $1 AND created_at = $2";
+        let rows = sql
+            .select(statement!(text, self.id, self.created_at))
+            .await?;
+        rows.first(|row| row.get(0))
+    }
+}
+
 enum Subject<'a> {
-    Account(AccountId, Timestamp),
+    Account(Stamp),
     Token(&'a str),
     Meta(&'a str),
     Link(&'a str),
     List(List),
+    Room(Stamp),
+    Member(Stamp, Member<'a>),
+    Message(Stamp, Position),
+    Chats(Stamp, Position),
 }
 
 impl Subject<'_> {
     fn parse(text: &str) -> Option<Subject<'_>> {
-        let account = |rest: &str| {
-            let (id, created_at) = rest.split_once(' ')?;
-            Some((
-                AccountId(id.parse().ok()?),
-                Timestamp(created_at.parse().ok()?),
-            ))
-        };
-        match text.split_once(' ')? {
-            ("account", rest) => account(rest).map(|(id, at)| Subject::Account(id, at)),
-            ("links", rest) => account(rest).map(|(id, at)| Subject::List(List::Links(id, at))),
-            ("link", id) => Some(Subject::Link(id)),
-            ("list", HOOKS_KEY) => Some(Subject::List(List::Hooks)),
-            ("list", HOSTS_VERSION_KEY) => Some(Subject::List(List::Admins)),
-            ("token", id) => Some(Subject::Token(id)),
-            ("meta", key) => Some(Subject::Meta(key)),
-            _ => None,
+        if let Some(key) = text.strip_prefix("meta ") {
+            return Some(Subject::Meta(key));
         }
+        let stamp = Stamp::parse;
+        let position = |text: &str| text.parse().ok().map(Position);
+        Some(match Vec::from_iter(text.split(' '))[..] {
+            ["account", id, at] => Subject::Account(stamp(id, at)?),
+            ["token", id] => Subject::Token(id),
+            ["link", id] => Subject::Link(id),
+            ["links", id, at] => Subject::List(List::Links(stamp(id, at)?)),
+            ["groups", id, at] => Subject::List(List::Groups(stamp(id, at)?)),
+            ["list", HOOKS_KEY] => Subject::List(List::Hooks),
+            ["list", COMPONENTS_KEY] => Subject::List(List::Components),
+            ["list", HOSTS_VERSION_KEY] => Subject::List(List::Hosts),
+            ["room", id, at] => Subject::Room(stamp(id, at)?),
+            ["member", room, at, address] => {
+                Subject::Member(stamp(room, at)?, Member::Address(address))
+            }
+            ["member", room, at, id, created_at] => {
+                Subject::Member(stamp(room, at)?, Member::Account(stamp(id, created_at)?))
+            }
+            ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
+            ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
+            _ => return None,
+        })
     }
 }
 
@@ -145,11 +259,7 @@ impl Subject<'_> {
 pub trait Revocations: Sql {
     /// Records that this key of `meta` has been set to revoke an account's JWTs.
     async fn revocation_of_jwts(&self, key: &str) -> Result<(), Error> {
-        let sql = format!(
-            "INSERT INTO revocation (subject, at) VALUES ($1, {}) ON CONFLICT (subject) DO UPDATE
-             SET at = CASE WHEN excluded.at > revocation.at THEN excluded.at ELSE revocation.at + 1 END",
-            now(self.dialect())
-        );
+        let sql = record(self.dialect(), "SELECT CAST($1 AS text) AS subject");
         let subject = format!("meta {key}");
         self.execute(statement!(sql, subject)).await.map(drop)
     }
@@ -183,19 +293,8 @@ pub trait Revocations: Sql {
     /// The access that a subject gives now. `None` if there is nothing to take away from an older database.
     async fn revocation_access(&self, subject: &str) -> Result<Option<Access>, Error> {
         Ok(match Subject::parse(subject) {
-            Some(Subject::Account(id, created_at)) => {
-                let removed = AccountAccess {
-                    disabled: BY_ADMINISTRATOR,
-                    password: None,
-                    devices: None,
-                };
-                let found = read_account(self, id, created_at).await?;
-                let access = found.map_or(removed, |found| AccountAccess {
-                    disabled: found.disabled,
-                    password: Some(digests(&found.credentials)),
-                    devices: Some(found.devices),
-                });
-                Some(Access::Account(access))
+            Some(Subject::Account(account)) => {
+                Some(Access::Account(accounts::read_access(self, account).await?))
             }
             Some(Subject::Token(id)) => {
                 let is_gone = token_name(self, id).await?.is_none();
@@ -208,7 +307,16 @@ pub trait Revocations: Sql {
                 both.map(|(until, salt)| Access::Jwts { until, salt })
             }
             Some(Subject::Link(id)) => {
-                (!lists::has_link(self, id).await?).then_some(Access::Nothing)
+                let extra_uses = lists::extra_uses(self, id).await?;
+                Some(extra_uses.map_or(Access::Nothing, Access::ExtraUses))
+            }
+            Some(Subject::Room(room)) => Some(rooms::read_room(self, room).await?),
+            Some(Subject::Member(room, member)) => rooms::read_member(self, room, member).await?,
+            Some(Subject::Message(owner, pos)) => {
+                Some(messages::read_message(self, owner, pos).await?)
+            }
+            Some(Subject::Chats(account, up_to)) => {
+                messages::read_chats(self, account, up_to).await?
             }
             Some(Subject::List(list)) => list.read(self).await?.map(Access::Only),
             None => None,
@@ -224,8 +332,8 @@ pub trait Revocations: Sql {
     ) -> Result<Vec<Revoked>, Error> {
         let mut plan = Plan::default();
         match (Subject::parse(&revocation.subject), &revocation.access) {
-            (Some(Subject::Account(id, created_at)), Access::Account(access)) => {
-                let Some(found) = read_account(self, id, created_at).await? else {
+            (Some(Subject::Account(Stamp { id, created_at })), Access::Account(access)) => {
+                let Some(found) = accounts::read_account(self, id, created_at).await? else {
                     return Ok(Vec::new());
                 };
                 plan.reduce_account(found, access);
@@ -251,21 +359,58 @@ pub trait Revocations: Sql {
             (Some(Subject::List(list)), Access::Only(kept)) => {
                 list.reduce(self, (kept, revocation.at), &mut plan).await?;
             }
+            (Some(Subject::Link(id)), Access::ExtraUses(left)) => {
+                lists::reduce_uses(self, id, *left, &mut plan).await?;
+            }
+            (Some(Subject::Room(room)), access @ (Access::Room { .. } | Access::Destroyed)) => {
+                rooms::reduce_room(self, room, access, &mut plan).await?;
+            }
+            (
+                Some(Subject::Member(room, member)),
+                Access::Member {
+                    affiliation,
+                    is_subscribed,
+                },
+            ) => {
+                let standing = (affiliation.as_str(), *is_subscribed);
+                rooms::reduce_member(self, (room, member), standing, &mut plan).await?;
+            }
             _ => return Ok(Vec::new()),
         }
 
-        // This replaces the time that the triggers set, which would hide a later revocation that only another member knows.
-        let sql = "INSERT INTO revocation (subject, at) VALUES ($1, $2) ON CONFLICT (subject) DO UPDATE SET at = $2";
-        plan.add(statement!(sql, revocation.subject, revocation.at));
+        plan.add(set_time(revocation));
         self.transact(Transaction::of(plan.statements)).await?;
         Ok(plan.revoked)
     }
 
-    /// Forgets the subjects that last changed before this time.
-    async fn revocations_forget(&self, before: Timestamp) -> Result<(), Error> {
-        let delete = statement!("DELETE FROM revocation WHERE at < $1", before);
-        let transaction = Transaction::of([delete]).for_maintenance();
-        self.transact(transaction).await.map(drop)
+    /// What a revocation of the kind [`RevocationKind::Messages`] has deleted. `None` if the archive's owner does not exist.
+    async fn revocation_deletion(
+        &self,
+        revocation: &Revocation,
+    ) -> Result<Option<LostDeletion>, Error> {
+        messages::deletion(self, revocation).await
+    }
+
+    /// Records the times of revocations without applying them, so that they no longer count as lost.
+    async fn revocations_settle(&self, revocations: &[Revocation]) -> Result<(), Error> {
+        for page in revocations.chunks(PAGE as usize) {
+            let transaction = Transaction::of(page.iter().map(set_time));
+            self.transact(transaction.for_maintenance()).await?;
+        }
+        Ok(())
+    }
+
+    /// Forgets these subjects, unless they have changed since the given times.
+    async fn revocations_forget(&self, times: &[(String, Timestamp)]) -> Result<(), Error> {
+        let sql = "DELETE FROM revocation WHERE subject = $1 AND at = $2";
+        for page in times.chunks(PAGE as usize) {
+            let deletes = page
+                .iter()
+                .map(|(subject, at)| statement!(sql, subject, at));
+            self.transact(Transaction::of(deletes).for_maintenance())
+                .await?;
+        }
+        Ok(())
     }
 }
 
@@ -279,65 +424,20 @@ fn now(dialect: Dialect) -> &'static str {
     }
 }
 
-/// The parts of an account that decide who can use it.
-struct StoredAccount {
-    id: AccountId,
-    address: String,
-    disabled: i16,
-    credentials: Credentials,
-    device_passwords: Vec<DevicePassword>,
-    devices: Devices,
+/// The statement that records a change of the subjects in a query's column `subject`.
+fn record(dialect: Dialect, subjects: &str) -> String {
+    format!(
+        "INSERT INTO revocation (subject, at) SELECT subject, {} FROM ({subjects}) s WHERE subject IS NOT NULL ORDER BY subject
+         ON CONFLICT (subject) DO UPDATE
+         SET at = CASE WHEN excluded.at > revocation.at THEN excluded.at ELSE revocation.at + 1 END",
+        now(dialect)
+    )
 }
 
-async fn read_account<S: Sql + ?Sized>(
-    sql: &S,
-    id: AccountId,
-    created_at: Timestamp,
-) -> Result<Option<StoredAccount>, Error> {
-    let text = "SELECT localpart || '@' || host, disabled, credentials, device_passwords,
-                (SELECT string_agg(CAST(first_seen AS text), ' ') FROM client WHERE account = $1 AND token_expiry IS NOT NULL),
-                (SELECT string_agg(CAST(device AS text), ' ') FROM push_registration WHERE account = $1)
-                FROM account WHERE id = $1 AND created_at = $2";
-    let numbers = |list: Option<String>| -> Vec<i64> {
-        let list = list.unwrap_or_default();
-        list.split(' ').flat_map(str::parse::<i64>).collect()
-    };
-    let rows = sql.select(statement!(text, id, created_at)).await?;
-    if rows.is_empty() {
-        return Ok(None);
-    }
-
-    let logouts = read_logouts(sql, id).await?;
-    rows.first(|row| {
-        let device_passwords = device_passwords::decode(&row.get::<Vec<u8>>(3)?)?;
-        Ok(StoredAccount {
-            id,
-            address: row.get(0)?,
-            disabled: row.get(1)?,
-            credentials: decode_credentials(&row.get::<Vec<u8>>(2)?)?,
-            devices: Devices {
-                passwords: device_passwords.iter().map(|one| one.id).collect(),
-                tokens: numbers(row.get(4)?),
-                push: numbers(row.get(5)?),
-                logouts: logouts.clone(),
-            },
-            device_passwords,
-        })
-    })
-}
-
-async fn read_logouts<S: Sql + ?Sized>(sql: &S, id: AccountId) -> Result<Vec<Logout>, Error> {
-    let text = "SELECT id, keys_fingerprint, logged_out_at FROM client_logout
-                WHERE account = $1 AND refuses_password = 1 AND id NOT IN (SELECT id FROM client WHERE account = $1)
-                ORDER BY logged_out_at DESC LIMIT $2";
-    let rows = sql.select(statement!(text, id, LOGOUTS_MAX)).await?;
-    rows.all(|row| {
-        Ok(Logout {
-            client: row.get(0)?,
-            keys_fingerprint: row.get(1)?,
-            at: row.get(2)?,
-        })
-    })
+/// This replaces the time that the triggers have set, which would hide a later revocation that only another member knows.
+fn set_time(revocation: &Revocation) -> Statement {
+    let sql = "INSERT INTO revocation (subject, at) VALUES ($1, $2) ON CONFLICT (subject) DO UPDATE SET at = $2";
+    statement!(sql, revocation.subject, revocation.at)
 }
 
 async fn token_name<S: Sql + ?Sized>(sql: &S, id: &str) -> Result<Option<String>, Error> {
@@ -350,29 +450,17 @@ async fn meta<S: Sql + ?Sized>(sql: &S, key: &str) -> Result<Option<Vec<u8>>, Er
     sql.select(query).await?.first(|row| row.get(0))
 }
 
-/// Without the salt, a digest does not help to guess the password.
-fn digests(credentials: &Credentials) -> Vec<i64> {
-    let all = [&credentials.sha1, &credentials.sha256, &credentials.sha512];
-    let digests = all.into_iter().flatten().map(|keys| {
-        let digest = digest(&SHA256, &keys.stored_key);
-        i64::from_be_bytes(*digest.as_ref().first_chunk().expect("32 bytes"))
-    });
-    digests.collect()
+fn digest_of(bytes: impl AsRef<[u8]>) -> i64 {
+    let digest = digest(&SHA256, bytes.as_ref());
+    i64::from_be_bytes(*digest.as_ref().first_chunk().expect("32 bytes"))
 }
 
-/// Keys that match no password. They keep their hashes, because a host withholds the mechanisms for which an account has none.
-fn unusable(mut credentials: Credentials) -> Credentials {
-    let Credentials {
-        sha1,
-        sha256,
-        sha512,
-    } = &mut credentials;
-    for keys in [sha1, sha256, sha512].into_iter().flatten() {
-        for key in [&mut keys.stored_key, &mut keys.server_key] {
-            aws_lc_rs::rand::fill(key).expect("the system has randomness");
-        }
-    }
-    credentials
+/// The digest of a room's or a component's secret. Its salt is in the database, so it does not help to guess the secret.
+async fn secret_digest<S: Sql + ?Sized>(sql: &S, name: &str, secret: &str) -> Result<i64, Error> {
+    let salt = meta(sql, SECRET_SALT_KEY).await?.unwrap_or_default();
+    Ok(digest_of(
+        [&salt[..], name.as_bytes(), b" ", secret.as_bytes()].concat(),
+    ))
 }
 
 /// The statements that apply one revocation, and their effects.
@@ -385,72 +473,5 @@ struct Plan {
 impl Plan {
     fn add(&mut self, statement: Statement) {
         self.statements.push(statement);
-    }
-
-    fn reduce_account(&mut self, found: StoredAccount, access: &AccountAccess) {
-        let id = found.id;
-        // A source can enable what it has disabled, so an administrator's decision replaces its own.
-        let is_overruled =
-            found.disabled == DisabledBy::Source as i16 && access.disabled == BY_ADMINISTRATOR;
-        if (found.disabled == 0 && access.disabled != 0) || is_overruled {
-            let sql = "UPDATE account SET disabled = $2 WHERE id = $1";
-            self.add(statement!(sql, id, access.disabled));
-            self.revoked.push(Revoked::Account(found.address.clone()));
-        }
-
-        let own = digests(&found.credentials);
-        let differs = |newer: &Vec<i64>| !newer.iter().any(|one| own.contains(one));
-        if !own.is_empty() && access.password.as_ref().is_some_and(differs) {
-            // As with any new password, the other logins end too. Login tokens are tied to the keys.
-            let keys = encode_credentials(&unusable(found.credentials));
-            let sql = "UPDATE account SET credentials = $2, device_passwords = $3 WHERE id = $1";
-            self.add(statement!(sql, id, keys, device_passwords::encode(&[])));
-            let sql = "DELETE FROM push_registration WHERE account = $1";
-            self.add(statement!(sql, id));
-            self.add(statement!(crate::invitations::REVOKE_RESETS, id));
-            self.revoked.push(Revoked::Password(found.address));
-        } else if let Some(kept) = &access.devices {
-            self.reduce_devices(found, kept);
-        }
-    }
-
-    fn reduce_devices(&mut self, mut found: StoredAccount, kept: &Devices) {
-        let (id, before) = (found.id, self.statements.len());
-        let passwords = &mut found.device_passwords;
-        passwords.retain(|one| kept.passwords.contains(&one.id));
-        if passwords.len() < found.devices.passwords.len() {
-            let sql = "UPDATE account SET device_passwords = $2 WHERE id = $1";
-            self.add(statement!(sql, id, device_passwords::encode(passwords)));
-        }
-
-        let of_tokens = "DELETE FROM client WHERE account = $1 AND first_seen = $2";
-        let of_push = "DELETE FROM push_registration WHERE account = $1 AND device = $2";
-        for (sql, all, kept) in [
-            (of_tokens, &found.devices.tokens, &kept.tokens),
-            (of_push, &found.devices.push, &kept.push),
-        ] {
-            for device in all.iter().filter(|one| !kept.contains(one)) {
-                self.add(statement!(sql, id, *device));
-            }
-        }
-        for logout in &kept.logouts {
-            if !found.devices.logouts.contains(logout) {
-                self.log_out(id, logout);
-            }
-        }
-        if self.statements.len() > before {
-            self.revoked.push(Revoked::Devices(found.address));
-        }
-    }
-
-    /// The row has no tokens, so the device is refused, but not told to delete its data.
-    fn log_out(&mut self, account: AccountId, logout: &Logout) {
-        let (client, fingerprint) = (&logout.client, logout.keys_fingerprint);
-        let sql = "DELETE FROM client WHERE account = $1 AND id = $2";
-        self.add(statement!(sql, account, client));
-        let sql = "INSERT INTO client_logout (id, account, first_seen, keys_fingerprint, logged_out_at, refuses_password)
-                   VALUES ($1, $2, 0, $3, $4, 1) ON CONFLICT (id) DO UPDATE SET account = $2, keys_fingerprint = $3,
-                   token_expiry = NULL, previous_expiry = NULL, logged_out_at = $4, refuses_password = 1";
-        self.add(statement!(sql, client, account, fingerprint, logout.at));
     }
 }

@@ -58,7 +58,7 @@ pub struct List {
 }
 
 /// Converts an age such as `2h`, or a date, to the XEP-0082 timestamp that the server expects.
-fn time(text: &str) -> Result<String, String> {
+pub(crate) fn time(text: &str) -> Result<String, String> {
     if let Ok(age) = parse_duration(text) {
         let then = eider_base::clock::timestamp().minus_seconds(age.as_secs());
         return Ok(date(then.max(eider_storage::Timestamp(0))));

@@ -44,6 +44,34 @@ impl Deletions {
         })
     }
 
+    /// Repeats the deletion of a chat that a restore has undone, and returns whether it had been. This stores only the mark, which
+    /// hides the messages and makes maintenance remove them. It bypasses the account cache, so it belongs before a start.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn mark_again(
+        storage: &dyn Storage,
+        ids: &StanzaIds,
+        account: AccountId,
+        chat: &str,
+        up_to: Position,
+    ) -> Result<bool, Error> {
+        let mut states = States::read(storage, account).await?;
+        let marked = Deletions::read(&states, storage, ids, account, Some(chat)).await?;
+        if marked.up_to(chat) >= Some(up_to) {
+            return Ok(false);
+        }
+        states.flags.entry(chat.to_owned()).or_default().deleted =
+            Some(ids.encode(account, up_to.0));
+        let [.., flags] = states.lists(eider_base::clock::timestamp());
+        // The mark was within the account's limit when she set it.
+        let (xml, bytes_max) = (flags.to_xml(), u64::from(u32::MAX));
+        storage
+            .private_set(account, flags.ns(), flags.name(), &xml, bytes_max)
+            .await?;
+        Ok(true)
+    }
+
     pub fn up_to(&self, chat: &str) -> Option<Position> {
         self.0.get(chat).copied()
     }

@@ -5,14 +5,12 @@
 
 use eider_config::{Hook, HookEventKind, HookFallback, HookFilter, Secret};
 use eider_net::access::grants::Rights;
-use eider_storage::{Creator, Error, Storage};
+use eider_storage::{Creator, Error, HOOKS_KEY, Storage};
 use serde::{Deserialize, Serialize};
 
 use super::{Hooks, discard};
 use crate::peers::messages;
 
-/// The database entry with the list.
-const KEY: &str = "hooks";
 /// The most attempts to write the list while other members change it too.
 const ATTEMPTS: usize = 8;
 
@@ -69,7 +67,7 @@ impl Added {
 }
 
 async fn read(storage: &dyn Storage) -> Result<Vec<Added>, Error> {
-    let Some(bytes) = storage.meta_get(KEY).await? else {
+    let Some(bytes) = storage.meta_get(HOOKS_KEY).await? else {
         return Ok(Vec::new());
     };
     parse(&bytes)
@@ -116,12 +114,12 @@ impl Hooks {
             None => None,
         };
         for _ in 0..ATTEMPTS {
-            let before = storage.meta_init(KEY, b"[]").await?;
+            let before = storage.meta_init(HOOKS_KEY, b"[]").await?;
             let mut added = parse(&before)?;
             let result = edit(&mut added)?;
             let bytes = serde_json::to_vec(&added).expect("texts and numbers");
             read_rights(storage, &mut added).await?;
-            if !storage.meta_swap(KEY, &before, &bytes).await? {
+            if !storage.meta_swap(HOOKS_KEY, &before, &bytes).await? {
                 continue;
             }
             if let Some(shared) = &self.0 {

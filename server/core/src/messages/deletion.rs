@@ -171,17 +171,7 @@ pub fn empty_next<'a>(
         let tombstones = messages
             .iter()
             .map(|one| deleted_tombstone(chat.account, one, sent.contains(&one.position)));
-        let commit = Commit {
-            tombstones: tombstones.collect(),
-            ..Commit::default()
-        };
-        if !commit.is_empty() {
-            match storage.archive_commit(commit).await {
-                Ok(_) => {}
-                Err(CommitError::Failed(error)) => return Err(error),
-                Err(unknown) => return Err(Error::Unknown(unknown.to_string())),
-            }
-        }
+        commit_recorded(storage, tombstones.collect()).await?;
 
         chat.done_up_to = match page.rows.last() {
             _ if page.complete => chat.up_to,
@@ -194,6 +184,43 @@ pub fn empty_next<'a>(
         };
         storage.deleted_chat_advance(chat).await
     })
+}
+
+/// Commits tombstones that a revocation covers already.
+async fn commit_recorded(storage: &dyn Storage, tombstones: Vec<Tombstone>) -> Result<(), Error> {
+    if tombstones.is_empty() {
+        return Ok(());
+    }
+    let commit = Commit {
+        tombstones,
+        has_revocation: true,
+        ..Commit::default()
+    };
+    match storage.archive_commit(commit).await {
+        Ok(_) => Ok(()),
+        Err(CommitError::Failed(error)) => Err(error),
+        Err(unknown) => Err(Error::Unknown(unknown.to_string())),
+    }
+}
+
+/// Repeats a retraction that a restore has undone, in the archive of an account or a room. Returns whether the row had its text.
+///
+/// # Errors
+/// If the database fails.
+pub async fn retract_again(
+    storage: &dyn Storage,
+    owner: AccountId,
+    row: &ArchivedRow,
+    keeps_text: bool,
+) -> Result<bool, Error> {
+    let Some(message) = Version::parse(row).filter(|one| !one.is_retracted()) else {
+        return Ok(false);
+    };
+    let tombstones = vec![tombstone(owner, &message, None)];
+    if keeps_text {
+        keep_for_administrators(storage, owner, &[message]).await?;
+    }
+    commit_recorded(storage, tombstones).await.map(|()| true)
 }
 
 /// Whether a row is the tombstone of a sent message that had the file with this hash.

@@ -34,6 +34,8 @@ pub enum GrantProblem {
     Demoted,
     #[error("its account administers a host that its creator does not")]
     Outranked,
+    #[error("it was removed after the backup that has been restored")]
+    Withheld,
 }
 
 /// What the database says about a creator now.
@@ -93,6 +95,7 @@ impl Rights {
     /// If the database fails.
     pub async fn of(storage: &dyn Storage, creator: Option<&Creator>) -> Result<Rights, Error> {
         match creator {
+            Some(creator) if creator.is_withheld => Ok(Rights::Lost(GrantProblem::Withheld)),
             Some(Creator {
                 token: Some(id), ..
             }) => Rights::of_token(storage, id).await,

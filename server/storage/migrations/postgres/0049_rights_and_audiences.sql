@@ -1,7 +1,7 @@
 -- first: LOCK TABLE account IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room_affiliation, metric_history IN ACCESS EXCLUSIVE MODE;
--- first: LOCK TABLE api_token, client, push_registration, invitation, meta IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE api_token, client, push_registration, invitation, room, group_member, meta IN SHARE ROW EXCLUSIVE MODE;
 
 INSERT INTO meta (key, value) VALUES ('schema/49/usable_from', '47') ON CONFLICT DO NOTHING;
 
@@ -25,6 +25,9 @@ ALTER TABLE account ADD COLUMN retired_credentials bytea;
 -- Since when a source without permanent ids has not known its name.
 ALTER TABLE account ADD COLUMN absent_since bigint;
 
+-- Tells a new password in an account source from the one that a client has saved. It has too few bits to find the password.
+ALTER TABLE client ADD COLUMN password_tag bigint;
+
 -- What is needed to recognise a client that was logged out. It outlasts the account, whose erasure the client has yet to learn of.
 CREATE TABLE client_logout (
     id text COLLATE "C" PRIMARY KEY,
@@ -34,7 +37,8 @@ CREATE TABLE client_logout (
     token_expiry bigint,
     previous_expiry bigint,
     logged_out_at bigint NOT NULL,
-    refuses_password smallint NOT NULL
+    refuses_password smallint NOT NULL,
+    password_tag bigint
 );
 
 CREATE INDEX client_logout_account ON client_logout (account);
@@ -60,7 +64,7 @@ CREATE TABLE deleted_chat (
 
 CREATE INDEX deleted_chat_due ON deleted_chat (account, peer) WHERE done_up_to < up_to;
 
--- When an account, a token, a link or a list of rights changed. Triggers maintain it, so it stays complete while 0.6.0 runs.
+-- When something changed that a restore must not give back. Triggers maintain it, so the rights stay complete while 0.6.0 runs.
 CREATE TABLE revocation (
     subject text COLLATE "C" PRIMARY KEY,
     at bigint NOT NULL
@@ -83,6 +87,10 @@ BEGIN
         changed := 'account ' || old.id || ' ' || old.created_at;
     ELSIF TG_TABLE_NAME = 'meta' THEN
         changed := 'list ' || old.key;
+    ELSIF TG_TABLE_NAME = 'room' THEN
+        changed := 'room ' || old.id || ' ' || old.created_at;
+    ELSIF TG_TABLE_NAME = 'invitation' AND TG_OP = 'UPDATE' THEN
+        changed := 'link ' || old.id;
     ELSIF TG_TABLE_NAME = 'invitation' THEN
         IF old.creator_account IS NOT NULL AND NOT EXISTS (SELECT 1 FROM account WHERE id = old.creator_account) THEN
             RETURN NULL;
@@ -114,7 +122,61 @@ CREATE TRIGGER revocation_of_link AFTER DELETE ON invitation FOR EACH ROW
     WHEN (old.state = 0 AND old.expires_at > extract(epoch FROM now()) * 1000000) EXECUTE FUNCTION record_revocation();
 -- Additions count too, so that an older record cannot take away what was given back.
 CREATE TRIGGER revocation_of_list AFTER UPDATE ON meta FOR EACH ROW
-    WHEN (old.key IN ('hooks', 'hosts_version')) EXECUTE FUNCTION record_revocation();
+    WHEN (old.key IN ('hooks', 'components', 'hosts_version')) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_link_use AFTER UPDATE OF state, extra_uses ON invitation FOR EACH ROW
+    WHEN (old.state = 0 AND (new.state <> 0 OR new.extra_uses < old.extra_uses)) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room FOR EACH ROW
+    WHEN (old.persistent = 1 AND old.config <> new.config) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room FOR EACH ROW
+    WHEN (old.persistent = 1) EXECUTE FUNCTION record_revocation();
+
+-- A local member is named by her account, so nothing is recorded for the affiliations that go with an account or a room.
+CREATE FUNCTION record_membership() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    entry record;
+    changed text;
+    is_addition boolean := TG_OP = 'INSERT';
+BEGIN
+    IF is_addition THEN
+        -- The rows that a restore or a copy inserts are no changes.
+        IF EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') THEN
+            RETURN NULL;
+        END IF;
+        entry := new;
+    ELSE
+        entry := old;
+    END IF;
+
+    IF TG_TABLE_NAME = 'group_member' THEN
+        SELECT 'groups ' || id || ' ' || created_at INTO changed FROM account WHERE id = entry.account;
+    ELSE
+        is_addition := is_addition AND entry.affiliation <> 'outcast';
+        SELECT 'member ' || r.id || ' ' || r.created_at || ' ' || coalesce(
+            (SELECT a.id || ' ' || a.created_at FROM account a
+                WHERE a.host = split_part(entry.jid, '@', 2) COLLATE "C"
+                AND a.localpart = split_part(entry.jid, '@', 1) COLLATE "C"),
+            (SELECT entry.jid WHERE NOT EXISTS (SELECT 1 FROM host_size WHERE host = split_part(entry.jid, '@', 2) COLLATE "C")))
+            INTO changed FROM room r WHERE r.id = entry.room AND r.persistent = 1;
+    END IF;
+
+    -- An addition only renews an existing record.
+    IF is_addition THEN
+        UPDATE revocation SET at = greatest((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, at + 1)
+            WHERE subject = changed;
+    ELSIF changed IS NOT NULL THEN
+        INSERT INTO revocation (subject, at) VALUES (changed, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)
+            ON CONFLICT (subject) DO UPDATE SET at = greatest(excluded.at, revocation.at + 1);
+    END IF;
+    RETURN NULL;
+END $$;
+
+CREATE TRIGGER revocation_of_member AFTER DELETE ON room_affiliation FOR EACH ROW
+    WHEN (old.affiliation <> 'none' OR old.nodes IS NOT NULL) EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_rank AFTER UPDATE OF affiliation, nodes ON room_affiliation FOR EACH ROW
+    WHEN (old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS NULL)) EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_new_member AFTER INSERT ON room_affiliation FOR EACH ROW EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_group_member AFTER INSERT OR DELETE ON group_member FOR EACH ROW
+    EXECUTE FUNCTION record_membership();
 
 -- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.
 CREATE TABLE upload_withdrawn (

@@ -19,6 +19,9 @@ ALTER TABLE account ADD COLUMN retired_credentials BLOB;
 -- Since when a source without permanent ids has not known its name.
 ALTER TABLE account ADD COLUMN absent_since INTEGER;
 
+-- Tells a new password in an account source from the one that a client has saved. It has too few bits to find the password.
+ALTER TABLE client ADD COLUMN password_tag INTEGER;
+
 -- What is needed to recognise a client that was logged out. It outlasts the account, whose erasure the client has yet to learn of.
 CREATE TABLE client_logout (
     id TEXT PRIMARY KEY,
@@ -28,7 +31,8 @@ CREATE TABLE client_logout (
     token_expiry INTEGER,
     previous_expiry INTEGER,
     logged_out_at INTEGER NOT NULL,
-    refuses_password INTEGER NOT NULL
+    refuses_password INTEGER NOT NULL,
+    password_tag INTEGER
 ) STRICT, WITHOUT ROWID;
 
 CREATE INDEX client_logout_account ON client_logout (account);
@@ -54,7 +58,7 @@ CREATE TABLE deleted_chat (
 
 CREATE INDEX deleted_chat_due ON deleted_chat (account, peer) WHERE done_up_to < up_to;
 
--- When an account, a token, a link or a list of rights changed. Triggers maintain it, so it stays complete while 0.6.0 runs.
+-- When something changed that a restore must not give back. Triggers maintain it, so the rights stay complete while 0.6.0 runs.
 CREATE TABLE revocation (
     subject TEXT PRIMARY KEY,
     at INTEGER NOT NULL
@@ -117,10 +121,96 @@ WHEN old.state = 0 AND old.expires_at > unixepoch() * 1000000
 END;
 
 -- Additions count too, so that an older record cannot take away what was given back.
-CREATE TRIGGER revocation_of_list AFTER UPDATE ON meta WHEN old.key IN ('hooks', 'hosts_version') BEGIN
+CREATE TRIGGER revocation_of_list AFTER UPDATE ON meta WHEN old.key IN ('hooks', 'components', 'hosts_version') BEGIN
     INSERT INTO revocation (subject, at)
         SELECT 'list ' || old.key, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
         WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_link_use AFTER UPDATE OF state, extra_uses ON invitation
+WHEN old.state = 0 AND (new.state <> 0 OR new.extra_uses < old.extra_uses) BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'link ' || old.id AS changed)
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room WHEN old.persistent = 1 AND old.config <> new.config BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'room ' || old.id || ' ' || old.created_at AS changed)
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room WHEN old.persistent = 1 BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'room ' || old.id || ' ' || old.created_at AS changed)
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- A local member is named by her account, so nothing is recorded for the affiliations that go with an account or a room.
+CREATE TRIGGER revocation_of_member AFTER DELETE ON room_affiliation WHEN old.affiliation <> 'none' OR old.nodes IS NOT NULL BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'member ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(old.jid, instr(old.jid, '@') + 1)
+                    AND a.localpart = substr(old.jid, 1, instr(old.jid, '@') - 1)),
+                (SELECT old.jid WHERE instr(old.jid, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(old.jid, instr(old.jid, '@') + 1)))) AS changed
+            FROM room WHERE id = old.room AND persistent = 1)
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_rank AFTER UPDATE OF affiliation, nodes ON room_affiliation
+WHEN old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS NULL) BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'member ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(old.jid, instr(old.jid, '@') + 1)
+                    AND a.localpart = substr(old.jid, 1, instr(old.jid, '@') - 1)),
+                (SELECT old.jid WHERE instr(old.jid, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(old.jid, instr(old.jid, '@') + 1)))) AS changed
+            FROM room WHERE id = old.room AND persistent = 1)
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_ban AFTER INSERT ON room_affiliation
+WHEN new.affiliation = 'outcast' AND NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'member ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(new.jid, instr(new.jid, '@') + 1)
+                    AND a.localpart = substr(new.jid, 1, instr(new.jid, '@') - 1)),
+                (SELECT new.jid WHERE instr(new.jid, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(new.jid, instr(new.jid, '@') + 1)))) AS changed
+            FROM room WHERE id = new.room AND persistent = 1)
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_group_member AFTER DELETE ON group_member BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'groups ' || id || ' ' || created_at AS changed FROM account WHERE id = old.account)
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- An addition only renews an existing record. The rows that a restore or a copy inserts are no changes.
+CREATE TRIGGER revocation_of_new_member AFTER INSERT ON room_affiliation
+WHEN new.affiliation <> 'outcast' AND NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+    UPDATE revocation SET at = max(CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER), at + 1) WHERE subject = (
+            SELECT 'member ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(new.jid, instr(new.jid, '@') + 1)
+                    AND a.localpart = substr(new.jid, 1, instr(new.jid, '@') - 1)),
+                (SELECT new.jid WHERE instr(new.jid, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(new.jid, instr(new.jid, '@') + 1)))) AS changed
+            FROM room WHERE id = new.room AND persistent = 1);
+END;
+
+CREATE TRIGGER revocation_of_new_group_member AFTER INSERT ON group_member
+WHEN NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+    UPDATE revocation SET at = max(CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER), at + 1) WHERE subject = (
+            SELECT 'groups ' || id || ' ' || created_at AS changed FROM account WHERE id = new.account);
 END;
 
 -- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.

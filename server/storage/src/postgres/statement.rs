@@ -18,6 +18,8 @@ use sqlx::postgres::PgArguments;
 use super::outbox::{self, ClearedCache};
 use crate::codec::{encode_flags, encode_ranges, searchable};
 use crate::packing::pack;
+use crate::revocations::record_tombstones;
+use crate::sql::Dialect;
 use crate::words::joined_words;
 use crate::{Commit, Error, Position, Timestamp};
 
@@ -336,8 +338,14 @@ fn tombstones(builder: &mut Builder, batch: &Commit) -> Result<Option<String>, E
     let owner: Vec<_> = all.iter().map(|tombstone| tombstone.owner.0).collect();
     let pos: Vec<_> = all.iter().map(|tombstone| tombstone.pos.0).collect();
     let bytes: Vec<_> = all.iter().map(|tombstone| &tombstone.bytes[..]).collect();
-    let columns = [builder.add(owner)?, builder.add(pos)?, builder.add(bytes)?].join(", ");
-    Ok(Some(format!("SELECT archive_tombstones({columns})")))
+    let keys = [builder.add(owner)?, builder.add(pos)?].join(", ");
+    let bytes = builder.add(bytes)?;
+    if !batch.has_revocation {
+        let record =
+            record_tombstones(Dialect::Postgres, &format!("unnest({keys}) t (owner, pos)"));
+        builder.parts.push(format!("revoked AS ({record})"));
+    }
+    Ok(Some(format!("SELECT archive_tombstones({keys}, {bytes})")))
 }
 
 #[cfg(test)]

@@ -1,26 +1,28 @@
-//! Revocations of links, hooks and the administrators of stored hosts.
+//! Revocations of links, memberships of shared groups, hooks, components, stored hosts and their administrators.
 //!
 //! Most are recorded as the list of what is left. An entry that was added again is therefore never withheld, and a user who
 //! creates and revokes links has only one subject.
 
-use aws_lc_rs::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
-use super::{HOOKS_KEY, Plan, Revoked, meta, now};
+use super::{COMPONENTS_KEY, HOOKS_KEY, Plan, Revoked, Stamp, digest_of, meta, now, secret_digest};
+use crate::groups::MARK_ACCOUNT;
 use crate::sql::{Sql, Statement, statement};
-use crate::{AccountId, Creator, Error, HOSTS_VERSION_KEY, Timestamp};
+use crate::{Creator, Error, HOSTS_VERSION_KEY, StoredHostState, Timestamp};
 
-/// The token that is named as the creator of a withheld hook. No token has this id, so the hook is paused until it is adopted.
-const WITHHELD: &str = "withheld by a restore";
+const SERVED: i16 = StoredHostState::Served as i16;
 
 /// What has a list.
 #[derive(Clone, Copy)]
 pub(super) enum List {
     /// The links that invite for an account, or reset its password.
-    Links(AccountId, Timestamp),
+    Links(Stamp),
+    /// An account's shared groups.
+    Groups(Stamp),
     Hooks,
-    /// The stored hosts, and the `admins` of each.
-    Admins,
+    Components,
+    /// The stored hosts, whether each is served, and its `admins`.
+    Hosts,
 }
 
 impl List {
@@ -28,7 +30,7 @@ impl List {
     pub(super) async fn read<S: Sql + ?Sized>(self, sql: &S) -> Result<Option<Vec<i64>>, Error> {
         let mut all = Vec::new();
         match self {
-            List::Links(id, created_at) => {
+            List::Links(Stamp { id, created_at }) => {
                 let text = "SELECT i.id FROM account a LEFT JOIN invitation i ON i.account = a.id AND i.id NOT LIKE '%/%'
                             WHERE a.id = $1 AND a.created_at = $2";
                 let rows = sql.select(statement!(text, id, created_at)).await?;
@@ -36,16 +38,24 @@ impl List {
                     return Ok(None);
                 }
                 let ids: Vec<Option<String>> = rows.all(|row| row.get(0))?;
-                all.extend(ids.iter().flatten().map(|id| digest_of(id)));
+                all.extend(ids.iter().flatten().map(digest_of));
             }
-            List::Hooks => {
-                let Some((_, hooks)) = read_hooks(sql).await? else {
+            List::Groups(account) => {
+                if account.address(sql).await?.is_none() {
+                    return Ok(None);
+                }
+                let groups = read_groups(sql, account).await?;
+                all.extend(groups.into_iter().flat_map(|group| group.digests));
+            }
+            List::Hooks | List::Components => {
+                let Some(mut added) = Added::read(sql, self).await? else {
                     return Ok(None);
                 };
-                all.extend(hooks.iter().filter_map(hook_digest));
+                all.extend(added.digests(sql).await?.into_iter().flatten());
             }
-            List::Admins => {
-                for (host, options) in read_hosts(sql).await? {
+            List::Hosts => {
+                for (host, state, options) in read_hosts(sql).await? {
+                    all.extend((state == SERVED).then(|| served_digest(&host)));
                     let Ok(options) = serde_json::from_str::<Value>(&options) else {
                         continue;
                     };
@@ -67,25 +77,48 @@ impl List {
         plan: &mut Plan,
     ) -> Result<(), Error> {
         match self {
-            List::Links(id, created_at) => {
+            List::Links(Stamp { id, created_at }) => {
                 let condition = "a.id = $1 AND a.created_at = $2 AND i.created_at <= $3";
                 let query = statement!(select_links(sql, condition), id, created_at, at);
                 revoke_links(sql, query, kept, plan).await
             }
-            List::Hooks => pause_hooks(sql, kept, plan).await,
-            List::Admins => dismiss_admins(sql, kept, plan).await,
+            List::Groups(account) => leave_groups(sql, account, kept, plan).await,
+            List::Hooks | List::Components => pause(sql, self, kept, plan).await,
+            List::Hosts => reduce_hosts(sql, kept, plan).await,
         }
     }
 }
 
-fn digest_of(text: &str) -> i64 {
-    let digest = digest(&SHA256, text.as_bytes());
-    i64::from_be_bytes(*digest.as_ref().first_chunk().expect("32 bytes"))
+/// `None` if the link is revoked or used up.
+pub(super) async fn extra_uses<S: Sql + ?Sized>(sql: &S, id: &str) -> Result<Option<u32>, Error> {
+    let query = statement!(
+        "SELECT extra_uses FROM invitation WHERE id = $1 AND state = 0",
+        id
+    );
+    sql.select(query).await?.first(|row| row.get(0))
 }
 
-pub(super) async fn has_link<S: Sql + ?Sized>(sql: &S, id: &str) -> Result<bool, Error> {
-    let query = statement!("SELECT 1 FROM invitation WHERE id = $1", id);
-    Ok(!sql.select(query).await?.is_empty())
+pub(super) async fn reduce_uses<S: Sql + ?Sized>(
+    sql: &S,
+    id: &str,
+    left: u32,
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let query = statement!(
+        select_links(sql, "i.id = $1 AND i.extra_uses > $2"),
+        id,
+        left
+    );
+    if let Some(of) = sql.select(query).await?.first(|row| row.get(1))? {
+        plan.add(statement!(
+            "UPDATE invitation SET extra_uses = $2 WHERE id = $1",
+            id,
+            left
+        ));
+        let id = id.to_owned();
+        plan.revoked.push(Revoked::LinkUses { id, of });
+    }
+    Ok(())
 }
 
 pub(super) async fn revoke_link<S: Sql + ?Sized>(
@@ -124,62 +157,161 @@ async fn revoke_links<S: Sql + ?Sized>(
     Ok(())
 }
 
-/// The stored list, and its entries. Nothing runs from a list that cannot be parsed, so it counts as missing.
-async fn read_hooks<S: Sql + ?Sized>(sql: &S) -> Result<Option<(Vec<u8>, Vec<Value>)>, Error> {
-    Ok(meta(sql, HOOKS_KEY).await?.and_then(|bytes| {
-        let hooks = serde_json::from_slice(&bytes).ok()?;
-        Some((bytes, hooks))
-    }))
+struct Group {
+    host: String,
+    name: String,
+    /// A group has no id, so its room and its entry in a directory identify it after a rename.
+    digests: Vec<i64>,
 }
 
-/// A hook's queue has a random suffix, so a replacement with the same name differs. A withheld hook still counts as removed.
-fn hook_digest(hook: &Value) -> Option<i64> {
-    let queue = hook["queue"].as_str()?;
-    (hook["creator"]["token"] != WITHHELD).then(|| digest_of(queue))
+async fn read_groups<S: Sql + ?Sized>(sql: &S, account: Stamp) -> Result<Vec<Group>, Error> {
+    let text = "SELECT g.host, g.name, 'name ' || g.name, 'room ' || g.room_id, 'entry ' || g.entry_id
+                FROM group_member m JOIN shared_group g ON g.host = m.host AND g.name = m.name WHERE m.account = $1";
+    sql.select(statement!(text, account.id)).await?.all(|row| {
+        let identities: [Option<String>; 3] = [row.get(2)?, row.get(3)?, row.get(4)?];
+        Ok(Group {
+            host: row.get(0)?,
+            name: row.get(1)?,
+            digests: identities.iter().flatten().map(digest_of).collect(),
+        })
+    })
 }
 
-async fn pause_hooks<S: Sql + ?Sized>(sql: &S, kept: &[i64], plan: &mut Plan) -> Result<(), Error> {
-    let Some((old, mut hooks)) = read_hooks(sql).await? else {
+/// The account becomes due, so that it also loses the groups' rooms and bookmarks.
+async fn leave_groups<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+    kept: &[i64],
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let Some(address) = account.address(sql).await? else {
         return Ok(());
     };
-    for hook in &mut hooks {
-        if hook_digest(hook).is_some_and(|digest| !kept.contains(&digest)) {
-            hook["creator"] = json!(Creator {
-                name: WITHHELD.to_owned(),
-                account: None,
-                token: Some(WITHHELD.to_owned()),
+    for group in read_groups(sql, account).await? {
+        if !group.digests.iter().any(|one| kept.contains(one)) {
+            let text = "DELETE FROM group_member WHERE account = $1 AND name = $2";
+            plan.add(statement!(text, account.id, group.name));
+            plan.add(statement!(MARK_ACCOUNT, account.id));
+            plan.revoked.push(Revoked::Group {
+                account: address.clone(),
+                group: format!("{}@{}", group.name, group.host),
             });
-            let name = hook["name"].as_str().unwrap_or_default();
-            plan.revoked.push(Revoked::Hook(name.to_owned()));
         }
-    }
-    if !plan.revoked.is_empty() {
-        let new = Value::Array(hooks).to_string().into_bytes();
-        let text = "UPDATE meta SET value = $3 WHERE key = $1 AND value = $2";
-        plan.add(statement!(text, HOOKS_KEY, old, new));
     }
     Ok(())
 }
 
-async fn read_hosts<S: Sql + ?Sized>(sql: &S) -> Result<Vec<(String, String)>, Error> {
-    let query = statement!("SELECT name, options FROM stored_host ORDER BY name");
+/// The stored list of hooks or of components.
+struct Added {
+    key: &'static str,
+    stored: Vec<u8>,
+    parsed: Value,
+}
+
+impl Added {
+    /// Nothing runs from a list that cannot be parsed, so it counts as missing.
+    async fn read<S: Sql + ?Sized>(sql: &S, list: List) -> Result<Option<Added>, Error> {
+        let key = match list {
+            List::Components => COMPONENTS_KEY,
+            _ => HOOKS_KEY,
+        };
+        Ok(meta(sql, key).await?.and_then(|stored| {
+            let parsed = serde_json::from_slice(&stored).ok()?;
+            Some(Added {
+                key,
+                stored,
+                parsed,
+            })
+        }))
+    }
+
+    fn entries(&mut self) -> impl Iterator<Item = &mut Value> {
+        let list = match self.key {
+            COMPONENTS_KEY => self.parsed.get_mut("components"),
+            _ => Some(&mut self.parsed),
+        };
+        let entries = list.and_then(Value::as_array_mut).into_iter().flatten();
+        entries.filter(|entry| entry.is_object())
+    }
+
+    /// A digest for each entry, or `None` for one that is withheld and so still counts as removed. A replacement with the same
+    /// name differs: a hook by the random suffix of its queue, and a component by its secret.
+    async fn digests<S: Sql + ?Sized>(&mut self, sql: &S) -> Result<Vec<Option<i64>>, Error> {
+        let (key, mut all) = (self.key, Vec::new());
+        for entry in Vec::from_iter(self.entries()) {
+            let text = |field: &str| entry[field].as_str().unwrap_or_default().to_owned();
+            all.push(match key {
+                _ if entry["creator"]["is_withheld"] == true => None,
+                COMPONENTS_KEY => Some(secret_digest(sql, &text("name"), &text("secret")).await?),
+                _ => Some(digest_of(text("queue"))),
+            });
+        }
+        Ok(all)
+    }
+}
+
+async fn pause<S: Sql + ?Sized>(
+    sql: &S,
+    list: List,
+    kept: &[i64],
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let Some(mut added) = Added::read(sql, list).await? else {
+        return Ok(());
+    };
+    let digests = added.digests(sql).await?;
+    for (entry, digest) in added.entries().zip(digests) {
+        if digest.is_some_and(|digest| !kept.contains(&digest)) {
+            let creator = serde_json::from_value(entry["creator"].take());
+            entry["creator"] = json!(Creator {
+                is_withheld: true,
+                ..creator.unwrap_or_else(|_| Creator::named("unknown"))
+            });
+            let name = entry["name"].as_str().unwrap_or_default().to_owned();
+            plan.revoked.push(match list {
+                List::Components => Revoked::Component(name),
+                _ => Revoked::Hook(name),
+            });
+        }
+    }
+    if !plan.revoked.is_empty() {
+        let new = added.parsed.to_string().into_bytes();
+        let text = "UPDATE meta SET value = $3 WHERE key = $1 AND value = $2";
+        plan.add(statement!(text, added.key, added.stored, new));
+    }
+    Ok(())
+}
+
+/// Each host with its state and its options.
+async fn read_hosts<S: Sql + ?Sized>(sql: &S) -> Result<Vec<(String, i16, String)>, Error> {
+    let query = statement!("SELECT name, state, options FROM stored_host ORDER BY name");
     let rows = sql.select(query).await?;
-    rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    rows.all(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))
+}
+
+fn served_digest(host: &str) -> i64 {
+    digest_of(format!("{host}/served"))
 }
 
 fn admin_digest(host: &str, admin: &Value) -> i64 {
-    digest_of(&format!("{host} {}", admin.as_str().unwrap_or_default()))
+    digest_of(format!("{host} {}", admin.as_str().unwrap_or_default()))
 }
 
-async fn dismiss_admins<S: Sql + ?Sized>(
+async fn reduce_hosts<S: Sql + ?Sized>(
     sql: &S,
     kept: &[i64],
     plan: &mut Plan,
 ) -> Result<(), Error> {
-    for (host, old) in read_hosts(sql).await? {
+    for (host, state, old) in read_hosts(sql).await? {
+        if state == SERVED && !kept.contains(&served_digest(&host)) {
+            let text = "UPDATE stored_host SET state = $2 WHERE name = $1";
+            plan.add(statement!(text, host, StoredHostState::Removed as i16));
+            plan.revoked.push(Revoked::Host(host.clone()));
+        }
+
         let mut options: Value = serde_json::from_str(&old).unwrap_or_default();
         let admins = options.get_mut("admins").and_then(Value::as_array_mut);
-        // A host that was erased later comes back as it was, because nobody was taken out of its list.
+        // A host that was erased later keeps its administrators, because nobody was taken out of its list.
         let Some(admins) = admins.filter(|_| kept.contains(&digest_of(&host))) else {
             continue;
         };

@@ -1,18 +1,18 @@
 //! Reads the revocations of an SQLite database that a restore is about to replace. It is neither migrated nor written to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use async_trait::async_trait;
 use rusqlite::Connection;
 use tokio::sync::Mutex;
 
-use super::{Revocation, Revocations as _, meta};
+use super::{COMPONENTS_KEY, HOOKS_KEY, Revocation, Revocations as _, meta};
 use crate::sql::{Dialect, Rows, Sql, Statement, Transaction, Workload, statement};
 use crate::sqlite::error;
 use crate::sqlite::maintenance::open_to_read;
 use crate::sqlite::sql::fetch;
-use crate::{Error, Timestamp, identity};
+use crate::{Error, HOSTS_VERSION_KEY, Timestamp, identity};
 
 /// The subjects of a database, in the form of the triggers.
 const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM account
@@ -20,8 +20,17 @@ const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM accoun
                         UNION ALL SELECT 'link ' || id FROM invitation WHERE account IS NULL AND state = 0
                         UNION ALL SELECT 'links ' || id || ' ' || created_at FROM account
                             WHERE id IN (SELECT account FROM invitation WHERE state = 0)
-                        UNION ALL SELECT 'list ' || key FROM meta WHERE key IN ('hooks', 'hosts_version')";
-const JWT_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'";
+                        UNION ALL SELECT 'groups ' || id || ' ' || created_at FROM account
+                            WHERE id IN (SELECT account FROM group_member)
+                        UNION ALL SELECT 'room ' || id || ' ' || created_at FROM room WHERE persistent = 1";
+/// The subjects that are found in the newer database: revoked JWTs, and the links that may have been used.
+const LATER_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'
+                              UNION ALL SELECT 'link ' || id FROM invitation WHERE id NOT LIKE '%/%'";
+/// The subjects of the affiliations in the room `$1` that was created at `$2`.
+const MEMBER_SUBJECTS: &str = "SELECT 'member ' || r.id || ' ' || r.created_at || ' '
+    || coalesce(a.id || ' ' || a.created_at, m.jid) FROM room r JOIN room_affiliation m ON m.room = r.id LEFT JOIN account a
+    ON a.host = substr(m.jid, instr(m.jid, '@') + 1) AND a.localpart = substr(m.jid, 1, instr(m.jid, '@') - 1)
+    WHERE r.id = $1 AND r.created_at = $2";
 /// Stands in for a table that 0.6.0 lacks.
 const NO_LOGOUTS: &str = "CREATE TEMP VIEW client_logout (id, account, keys_fingerprint, logged_out_at, refuses_password)
                           AS SELECT '', 0, 0, 0, 0";
@@ -61,9 +70,7 @@ pub async fn read_replaced(
     }
     replaced.is_complete = backup.has_revocations().await?;
     if !replaced.is_complete && database.continues(&backup).await? {
-        let mut subjects = backup.texts(SUBJECTS).await?;
-        subjects.extend(database.texts(JWT_SUBJECTS).await?);
-        for subject in subjects {
+        for subject in database.subjects_since(&backup).await? {
             let before = backup.revocation_access(&subject).await?;
             if before != database.revocation_access(&subject).await? {
                 times.entry(subject).or_insert(now);
@@ -98,6 +105,31 @@ impl File {
 
     async fn texts(&self, sql: &'static str) -> Result<Vec<String>, Error> {
         self.select(statement!(sql)).await?.all(|row| row.get(0))
+    }
+
+    /// The subjects that can have changed since a backup. The members of a destroyed room are left out, as by the triggers.
+    async fn subjects_since(&self, backup: &File) -> Result<BTreeSet<String>, Error> {
+        let mut all = BTreeSet::from(
+            [HOOKS_KEY, COMPONENTS_KEY, HOSTS_VERSION_KEY].map(|key| format!("list {key}")),
+        );
+        all.extend(backup.texts(SUBJECTS).await?);
+        all.extend(self.texts(LATER_SUBJECTS).await?);
+
+        let rooms = self
+            .select(statement!(
+                "SELECT id, created_at FROM room WHERE persistent = 1"
+            ))
+            .await?;
+        let rooms: Vec<(i64, i64)> = rooms.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
+        for (id, created_at) in rooms {
+            for file in [backup, self] {
+                let rows = file
+                    .select(statement!(MEMBER_SUBJECTS, id, created_at))
+                    .await?;
+                all.extend(rows.all(|row| row.get::<String>(0))?);
+            }
+        }
+        Ok(all)
     }
 
     async fn has_revocations(&self) -> Result<bool, Error> {

@@ -38,7 +38,7 @@ pub(super) const API_TOKEN: Table = Table {
     ],
 };
 
-/// When an account, a token, a link or a list of rights last changed. Subjects are ids and salted hashes.
+/// When something that a restore must not give back last changed. Subjects name accounts by id, and only remote users by address.
 pub(super) const REVOCATION: Table = Table {
     name: "revocation",
     key: 1,

@@ -8,14 +8,12 @@ use std::time::Duration;
 
 use eider_config::{Config, ExternalComponent};
 use eider_net::access::grants::{GrantProblem, Grants, Rights};
-use eider_storage::{Creator, Error, Storage};
+use eider_storage::{COMPONENTS_KEY, Creator, Error, Storage};
 use serde::{Deserialize, Serialize};
 
 use super::Added;
 use crate::runtime::reload::Reloader;
 
-/// The database key of the list.
-const KEY: &str = "components";
 /// The format version of the list.
 const VERSION: u32 = 1;
 /// The most attempts to write the list while other requests change it too.
@@ -71,7 +69,11 @@ fn encode(components: Vec<StoredComponent>) -> Vec<u8> {
 
 /// `None` if there is no readable list.
 async fn read(storage: &dyn Storage) -> Result<Option<Vec<StoredComponent>>, Error> {
-    Ok(storage.meta_get(KEY).await?.as_deref().and_then(parse))
+    Ok(storage
+        .meta_get(COMPONENTS_KEY)
+        .await?
+        .as_deref()
+        .and_then(parse))
 }
 
 /// Like [`read`], and checks the creators' rights.
@@ -141,10 +143,15 @@ pub(super) async fn change<T, E: From<Error>>(
     mut edit: impl FnMut(&mut Vec<StoredComponent>) -> Result<T, E>,
 ) -> Result<T, E> {
     for _ in 0..ATTEMPTS {
-        let before = storage.meta_init(KEY, &encode(Vec::new())).await?;
+        let before = storage
+            .meta_init(COMPONENTS_KEY, &encode(Vec::new()))
+            .await?;
         let mut list = parse(&before).unwrap_or_default();
         let result = edit(&mut list)?;
-        if storage.meta_swap(KEY, &before, &encode(list)).await? {
+        if storage
+            .meta_swap(COMPONENTS_KEY, &before, &encode(list))
+            .await?
+        {
             return Ok(result);
         }
     }

@@ -1,0 +1,145 @@
+//! Repeats the retractions and the deletions of chats that a restore has undone.
+//!
+//! A row that was stored after a deletion is never touched, even if a restored database has given it the same position.
+
+use eider_base::sealed_ids::{STANZA_ID_KEY, SealedIds};
+use eider_core::conversations::Deletions;
+use eider_core::messages::deletion::retract_again;
+use eider_core::messages::stanza_ids::StanzaIds;
+use eider_storage::{
+    AccountId, ArchiveFilter, DeletedPeers, Direction, Error, LostDeletion, PageRequest, Position,
+    Revocation, Storage, Timestamp,
+};
+
+const PEERS_PER_QUERY: u32 = 1_000;
+
+/// Repeats the deletions, and returns a sentence about them if there were any.
+pub(super) async fn repeat(
+    storage: &dyn Storage,
+    lost: Vec<Revocation>,
+) -> Result<Vec<String>, Error> {
+    let (mut messages, mut chats, mut waiting) = (0, 0, 0);
+    let mut settled = Vec::new();
+    for revocation in lost {
+        let repeated = match storage.revocation_deletion(&revocation).await? {
+            Some(LostDeletion::Message {
+                owner,
+                pos,
+                is_kept,
+            }) => {
+                let found = retract(storage, (owner, pos), revocation.at, is_kept).await;
+                found.map(|was_intact| messages += usize::from(was_intact))
+            }
+            Some(LostDeletion::Chats {
+                account,
+                up_to,
+                peers,
+            }) => {
+                let found = delete_chats(storage, (account, up_to), revocation.at, &peers).await;
+                found.map(|count| chats += count)
+            }
+            None => Ok(()),
+        };
+        if let Err(error) = repeated {
+            // An archive database that is unavailable must not stop the start.
+            storage.ping().await?;
+            tracing::debug!(%error, "cannot repeat a deletion");
+            waiting += 1;
+        } else {
+            settled.push(revocation);
+        }
+    }
+    storage.revocations_settle(&settled).await?;
+
+    let mut sentences = Vec::new();
+    if messages + chats > 0 {
+        sentences.push(format!(
+            "messages and chats that were deleted after the backup stay deleted; copies of messages: {messages}, chats: {chats}"
+        ));
+    }
+    if waiting > 0 {
+        sentences.push(format!(
+            "deletions of messages that cannot be repeated now: {waiting}; run `eider check`; the next start tries again"
+        ));
+    }
+    Ok(sentences)
+}
+
+/// Returns whether the message had its text.
+async fn retract(
+    storage: &dyn Storage,
+    (owner, pos): (AccountId, Position),
+    deleted_at: Timestamp,
+    is_kept: bool,
+) -> Result<bool, Error> {
+    let filter = ArchiveFilter {
+        ids: Some(vec![pos]),
+        ..ArchiveFilter::default()
+    };
+    let mut rows = storage
+        .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
+        .await?
+        .rows;
+    // A message that is stored only until its delivery is not in the archive. Rooms have no such messages.
+    if rows.is_empty() {
+        rows = storage
+            .archive_debts(owner, Position(pos.0 - 1), 1, 0)
+            .await?
+            .rows;
+    }
+    match rows
+        .first()
+        .filter(|row| row.pos == pos && row.at <= latest(deleted_at))
+    {
+        Some(row) => retract_again(storage, owner, row, is_kept).await,
+        None => Ok(false),
+    }
+}
+
+/// Returns the number of chats that had come back.
+async fn delete_chats(
+    storage: &dyn Storage,
+    (account, up_to): (AccountId, Position),
+    deleted_at: Timestamp,
+    deleted: &DeletedPeers,
+) -> Result<usize, Error> {
+    let ids = StanzaIds::new(SealedIds::load(storage, STANZA_ID_KEY).await?);
+    let newest = PageRequest {
+        direction: Direction::Backward,
+        ..PageRequest::FIRST_ROW
+    };
+    let (mut after, mut count) = (String::new(), 0);
+    loop {
+        let peers = storage
+            .archive_peers(account, &after, PEERS_PER_QUERY)
+            .await?;
+        let Some((last, _)) = peers.last() else {
+            return Ok(count);
+        };
+        after.clone_from(last);
+
+        for (peer, _) in peers.iter().filter(|(peer, _)| deleted.contains(peer)) {
+            let filter = ArchiveFilter {
+                with: Some((peer.clone(), None)),
+                before: Some(Position(up_to.0.saturating_add(1))),
+                end: Some(latest(deleted_at)),
+                ..ArchiveFilter::default()
+            };
+            if let Some(row) = storage
+                .archive_query(account, &filter, &newest)
+                .await?
+                .rows
+                .last()
+            {
+                let was_back = Deletions::mark_again(storage, &ids, account, peer, row.pos).await?;
+                count += usize::from(was_back);
+            }
+        }
+    }
+}
+
+/// The latest time of a message that was deleted at this time. The two come from different clocks: a server's and the database's.
+fn latest(deleted_at: Timestamp) -> Timestamp {
+    const CLOCK_DIFFERENCE_MICROS: i64 = 5_000_000;
+    Timestamp(deleted_at.0.saturating_add(CLOCK_DIFFERENCE_MICROS))
+}

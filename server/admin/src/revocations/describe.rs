@@ -1,0 +1,69 @@
+//! Tells the operator what a restore has withheld, and how to give it back.
+
+use eider_storage::Revoked;
+
+pub(super) fn describe(revoked: Revoked) -> String {
+    match revoked {
+        Revoked::ApiToken(name) => {
+            format!("the API token {name} was revoked after the backup, and stays revoked")
+        }
+        Revoked::Account(account) => format!(
+            "{account} was disabled or removed after the backup, so it is disabled; unless it was erased, \
+             `eider user enable` lets it in again"
+        ),
+        Revoked::Password(account) => format!(
+            "the password of {account} was replaced after the backup, so it needs a new one or a reset link"
+        ),
+        Revoked::Devices(account) => {
+            format!("devices of {account} were logged out after the backup, and stay logged out")
+        }
+        Revoked::Link { id, of } => format!(
+            "the invitation or reset link {id} of {of} was revoked or used after the backup, and stays revoked"
+        ),
+        Revoked::Hook(name) => format!(
+            "the hook {name} was removed after the backup, so it is paused, and any filters of it follow on_failure; \
+             run `eider hook remove {name}`, or resume it with `eider hook adopt {name}`"
+        ),
+        Revoked::LinkUses { id, of } => format!(
+            "the invitation {id} of {of} was used after the backup, and has fewer uses left"
+        ),
+        Revoked::Component(name) => format!(
+            "the component {name} was removed after the backup, so it is paused; run `eider component remove {name}`, or \
+             resume it with `eider component adopt {name}`"
+        ),
+        Revoked::Host(name) => format!(
+            "the host {name} was removed after the backup, so it is not served; `eider host add {name}` serves it with its data"
+        ),
+        Revoked::Group { account, group } => format!(
+            "{account} left the group {group} after the backup, and stays out; \
+             `eider group set {group} --add {account}` undoes that"
+        ),
+        Revoked::Room(room) => format!(
+            "the room {room} was destroyed after the backup, so it is members-only and unlisted, and has a random password; run \
+             `eider room destroy {room}`, or let its members in with `eider room set {room} passwordprotectedroom=0`"
+        ),
+        Revoked::RoomSettings {
+            room,
+            has_new_password: true,
+        } => format!(
+            "the room {room} got a new password after the backup, so it has a random one, and any stricter settings; \
+             `eider room set {room} roomsecret=...` sets another"
+        ),
+        Revoked::RoomSettings { room, .. } => format!(
+            "the room {room} got stricter settings after the backup, and keeps them; `eider room set {room}` changes them"
+        ),
+        Revoked::Member {
+            room,
+            jid,
+            before,
+            now,
+        } => format!(
+            "the affiliation of {jid} in {room} was lowered to {now} after the backup, and stays so; \
+             `eider room set {room} --{before} {jid}` undoes that"
+        ),
+        Revoked::Admin { account, host } => format!(
+            "{account} was taken out of the admins of {host} after the backup, and stays out; \
+             `eider host set {host} admins=...` gives the role back"
+        ),
+    }
+}

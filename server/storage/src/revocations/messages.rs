@@ -1,0 +1,112 @@
+//! Revocations of texts: retracted messages and deleted chats. They name positions in an archive, and never contain a text.
+//!
+//! The code that deletes records them, because a row may be in an archive database, where no trigger would see it. Repeating one
+//! needs a stanza to be rewritten, so this crate only says what was deleted.
+
+use super::{Access, Revocation, Stamp, Subject, digest_of, record};
+use crate::sql::{Dialect, Sql, Statement, statement};
+use crate::{AccountId, Error, Position};
+
+/// A deletion that a restored database may have lost.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LostDeletion {
+    Message {
+        /// An account or a room.
+        owner: AccountId,
+        pos: Position,
+        /// Whether its text was kept for administrators.
+        is_kept: bool,
+    },
+    Chats {
+        account: AccountId,
+        up_to: Position,
+        peers: DeletedPeers,
+    },
+}
+
+/// The other sides of deleted chats, as digests.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeletedPeers(Vec<i64>);
+
+impl DeletedPeers {
+    pub fn contains(&self, peer: &str) -> bool {
+        self.0.contains(&digest_of(peer))
+    }
+}
+
+/// The statement that records tombstones. `rows` is a table `t` with their `owner` and `pos`.
+pub(crate) fn record_tombstones(dialect: Dialect, rows: &str) -> String {
+    let subjects = format!(
+        "SELECT DISTINCT 'message ' || t.owner || ' ' || coalesce(a.created_at, r.created_at) || ' ' || t.pos AS subject
+         FROM {rows} LEFT JOIN account a ON a.id = t.owner LEFT JOIN room r ON r.id = t.owner"
+    );
+    record(dialect, &subjects)
+}
+
+/// The statement that records the deletion of a chat.
+pub(crate) fn record_chat(dialect: Dialect, account: AccountId, up_to: Position) -> Statement {
+    let subjects = "SELECT 'chat ' || id || ' ' || created_at || ' ' || CAST($2 AS bigint) AS subject FROM account WHERE id = $1";
+    statement!(record(dialect, subjects), account, up_to.0)
+}
+
+pub(super) async fn read_message<S: Sql + ?Sized>(
+    sql: &S,
+    owner: Stamp,
+    pos: Position,
+) -> Result<Access, Error> {
+    let query = statement!(
+        "SELECT 1 FROM deleted_text WHERE account = $1 AND pos = $2",
+        owner.id,
+        pos.0
+    );
+    let is_kept = !sql.select(query).await?.is_empty();
+    Ok(Access::Retracted { is_kept })
+}
+
+/// `None` if the chats have been deleted up to a later position since, or their account is gone.
+pub(super) async fn read_chats<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+    up_to: Position,
+) -> Result<Option<Access>, Error> {
+    let text = "SELECT c.peer FROM deleted_chat c JOIN account a ON a.id = c.account
+                WHERE a.id = $1 AND a.created_at = $2 AND c.up_to = $3";
+    let query = statement!(text, account.id, account.created_at, up_to.0);
+    let peers = sql
+        .select(query)
+        .await?
+        .all(|row| row.get::<String>(0).map(digest_of))?;
+    Ok((!peers.is_empty()).then_some(Access::Chats(peers)))
+}
+
+/// `None` if the revocation is of another kind, or the archive's owner does not exist.
+pub(super) async fn deletion<S: Sql + ?Sized>(
+    sql: &S,
+    revocation: &Revocation,
+) -> Result<Option<LostDeletion>, Error> {
+    let (owner, deletion) = match (Subject::parse(&revocation.subject), &revocation.access) {
+        (Some(Subject::Message(owner, pos)), Access::Retracted { is_kept }) => (
+            owner,
+            LostDeletion::Message {
+                owner: owner.id,
+                pos,
+                is_kept: *is_kept,
+            },
+        ),
+        (Some(Subject::Chats(account, up_to)), Access::Chats(peers)) => (
+            account,
+            LostDeletion::Chats {
+                account: account.id,
+                up_to,
+                peers: DeletedPeers(peers.clone()),
+            },
+        ),
+        _ => return Ok(None),
+    };
+    let text = "SELECT 1 FROM account WHERE id = $1 AND created_at = $2
+                UNION ALL SELECT 1 FROM room WHERE id = $1 AND created_at = $2";
+    let rows = sql
+        .select(statement!(text, owner.id, owner.created_at))
+        .await?;
+    Ok((!rows.is_empty()).then_some(deletion))
+}

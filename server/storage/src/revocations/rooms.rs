@@ -1,0 +1,236 @@
+//! Revocations in persistent rooms: a member's lower rank, stricter settings, and the room's destruction.
+//!
+//! Each member is a subject, so a change in a large room costs as little as one in a small room.
+
+use serde_json::Value;
+
+use super::{Access, Plan, Revoked, Stamp, secret_digest};
+use crate::Error;
+use crate::invitations::exclusion;
+use crate::sql::{Sql, statement};
+
+/// The affiliations, from the lowest to the highest.
+const RANKS: [&str; 5] = ["outcast", NONE, "member", "admin", "owner"];
+const NONE: &str = "none";
+/// The switches of a room's configuration that decide who reads and writes: the key, the stricter value, and the value of a
+/// missing key. A destroyed room comes back with the first [`CLOSING`].
+const LIMITS: [(&str, bool, bool); 8] = [
+    ("members_only", true, false),
+    ("public", false, true),
+    ("public_log", false, true),
+    ("hides_history", true, false),
+    ("open_history", false, false),
+    ("moderated", true, false),
+    ("open_invitations", false, false),
+    ("shows_jids", false, false),
+];
+const CLOSING: usize = 3;
+
+/// Who has an affiliation.
+#[derive(Clone, Copy)]
+pub(super) enum Member<'a> {
+    Account(Stamp),
+    /// A remote user, or a domain.
+    Address(&'a str),
+}
+
+impl Member<'_> {
+    /// `None` if the account does not exist.
+    async fn address<S: Sql + ?Sized>(self, sql: &S) -> Result<Option<String>, Error> {
+        match self {
+            Member::Address(address) => Ok(Some(address.to_owned())),
+            Member::Account(account) => account.address(sql).await,
+        }
+    }
+}
+
+struct StoredRoom {
+    address: String,
+    config: Value,
+}
+
+impl StoredRoom {
+    async fn read<S: Sql + ?Sized>(sql: &S, room: Stamp) -> Result<Option<StoredRoom>, Error> {
+        let text =
+            "SELECT name || '@' || service, config FROM room WHERE id = $1 AND created_at = $2";
+        let query = statement!(text, room.id, room.created_at);
+        sql.select(query).await?.first(|row| {
+            Ok(StoredRoom {
+                address: row.get(0)?,
+                config: serde_json::from_slice(&row.get::<Vec<u8>>(1)?).unwrap_or_default(),
+            })
+        })
+    }
+
+    /// The keys of the [`LIMITS`] that are in force.
+    fn limits(&self) -> Vec<String> {
+        let in_force = LIMITS.iter().filter(|(key, strict, default)| {
+            self.config[key].as_bool().unwrap_or(*default) == *strict
+        });
+        in_force.map(|(key, ..)| (*key).to_owned()).collect()
+    }
+
+    async fn password<S: Sql + ?Sized>(&self, sql: &S) -> Result<Option<i64>, Error> {
+        match self.config["password"].as_str() {
+            Some(password) => secret_digest(sql, &self.address, password).await.map(Some),
+            None => Ok(None),
+        }
+    }
+}
+
+pub(super) async fn read_room<S: Sql + ?Sized>(sql: &S, room: Stamp) -> Result<Access, Error> {
+    let Some(found) = StoredRoom::read(sql, room).await? else {
+        return Ok(Access::Destroyed);
+    };
+    Ok(Access::Room {
+        limits: found.limits(),
+        password: found.password(sql).await?,
+    })
+}
+
+/// Plans to make a room as strict as `access`. A password that is not known is replaced with a random one.
+pub(super) async fn reduce_room<S: Sql + ?Sized>(
+    sql: &S,
+    room: Stamp,
+    access: &Access,
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let found = StoredRoom::read(sql, room).await?;
+    let Some(mut found) = found.filter(|found| found.config.is_object()) else {
+        return Ok(());
+    };
+    let (wanted, needs_password) = match access {
+        Access::Room { limits, password } => {
+            let differs = password.is_some() && *password != found.password(sql).await?;
+            (Vec::from_iter(limits.iter().map(String::as_str)), differs)
+        }
+        _ => (
+            Vec::from_iter(LIMITS[..CLOSING].iter().map(|one| one.0)),
+            true,
+        ),
+    };
+    let own = found.limits();
+    let missing = LIMITS
+        .iter()
+        .filter(|(key, ..)| wanted.contains(key) && !own.iter().any(|one| one == key));
+    let missing = Vec::from_iter(missing);
+    if missing.is_empty() && !needs_password {
+        return Ok(());
+    }
+
+    let config = &mut found.config;
+    for (key, strict, _) in missing {
+        config[key] = Value::Bool(*strict);
+        // Occupant ids depend on this counter.
+        if *key == "shows_jids" {
+            config["anonymity_changes"] =
+                (config["anonymity_changes"].as_u64().unwrap_or(0) + 1).into();
+        }
+    }
+    if needs_password {
+        let mut random = [0_u8; 16];
+        aws_lc_rs::rand::fill(&mut random).expect("the system has randomness");
+        config["password"] = format!("{:032x}", u128::from_be_bytes(random)).into();
+    }
+    let is_listed = i16::from(config["public"] != false);
+    let text = "UPDATE room SET config = $2, public = public * $3 WHERE id = $1";
+    plan.add(statement!(
+        text,
+        room.id,
+        config.to_string().into_bytes(),
+        is_listed
+    ));
+    // A saved occupant would be in the room without passing its checks.
+    if needs_password || config["members_only"] == true {
+        plan.add(statement!(
+            "DELETE FROM room_occupant WHERE room = $1",
+            room.id
+        ));
+    }
+    plan.revoked.push(match access {
+        Access::Room { .. } => Revoked::RoomSettings {
+            room: found.address,
+            has_new_password: needs_password,
+        },
+        _ => Revoked::Room(found.address),
+    });
+    Ok(())
+}
+
+/// An address's affiliation, and whether it is subscribed.
+async fn standing<S: Sql + ?Sized>(
+    sql: &S,
+    room: Stamp,
+    jid: &str,
+) -> Result<(String, bool), Error> {
+    let text = "SELECT a.affiliation, a.nodes IS NOT NULL FROM room_affiliation a JOIN room r ON r.id = a.room
+                WHERE r.id = $1 AND r.created_at = $2 AND a.jid = $3";
+    let rows = sql
+        .select(statement!(text, room.id, room.created_at, jid))
+        .await?;
+    let found = rows.first(|row| Ok((row.get(0)?, row.get(1)?)))?;
+    Ok(found.unwrap_or((NONE.to_owned(), false)))
+}
+
+/// `None` for a removed account, which comes back disabled and with its rooms.
+pub(super) async fn read_member<S: Sql + ?Sized>(
+    sql: &S,
+    room: Stamp,
+    member: Member<'_>,
+) -> Result<Option<Access>, Error> {
+    let Some(jid) = member.address(sql).await? else {
+        return Ok(None);
+    };
+    let (affiliation, is_subscribed) = standing(sql, room, &jid).await?;
+    Ok(Some(Access::Member {
+        affiliation,
+        is_subscribed,
+    }))
+}
+
+/// Plans to lower a member to `affiliation`, and to end her subscription unless she still has one. Her nickname and hats stay.
+pub(super) async fn reduce_member<S: Sql + ?Sized>(
+    sql: &S,
+    (room, member): (Stamp, Member<'_>),
+    (affiliation, is_subscribed): (&str, bool),
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let rank = |name: &str| RANKS.iter().position(|one| *one == name);
+    let found = StoredRoom::read(sql, room).await?;
+    let (Some(found), Some(jid), Some(_)) = (found, member.address(sql).await?, rank(affiliation))
+    else {
+        return Ok(());
+    };
+    let (before, was_subscribed) = standing(sql, room, &jid).await?;
+    let is_lower = rank(affiliation) < rank(&before);
+
+    if was_subscribed && !is_subscribed {
+        let text = "UPDATE room_affiliation SET nodes = NULL, subscribed_after = 0 WHERE room = $1 AND jid = $2";
+        plan.add(statement!(text, room.id, jid));
+    }
+    if is_lower {
+        let text = "INSERT INTO room_affiliation (room, jid, affiliation) VALUES ($1, $2, $3)
+                    ON CONFLICT (room, jid) DO UPDATE SET affiliation = $3, reason = NULL";
+        plan.add(statement!(text, room.id, jid, affiliation));
+        let text = "DELETE FROM room_occupant WHERE room = $1 AND substr(jid, 1, length($2)) = $2";
+        plan.add(statement!(text, room.id, format!("{jid}/")));
+    }
+    // This applies also to somebody who joined after the backup, because the link with which she did may have uses left.
+    if rank(affiliation) <= rank(NONE) && !is_subscribed {
+        let text = "DELETE FROM room_affiliation WHERE room = $1 AND jid = $2
+                    AND affiliation = 'none' AND nick IS NULL AND hats = ''";
+        plan.add(statement!(text, room.id, jid));
+        let is_new_ban = is_lower && affiliation != NONE;
+        plan.statements
+            .extend(exclusion(room.id, &[jid.as_str()], is_new_ban));
+    }
+    if is_lower {
+        plan.revoked.push(Revoked::Member {
+            room: found.address,
+            jid,
+            before,
+            now: affiliation.to_owned(),
+        });
+    }
+    Ok(())
+}
