@@ -320,13 +320,24 @@ for (const address of [BERT, SUBSCRIBED, JOINED]) {
     chat.conversation(address).markRead(row(address).latest);
     await clock.pass(60_000);
     assert.deepEqual([row(address).unread, server.conversation(address).unread()], [0, 0]);
-    // These groups are small enough for a marker beside the private position.
     assert.deepEqual(
       server.received.map((frame) => frame.match(/<(displayed|publish) /)?.[1]),
-      address === BERT ? ["displayed"] : ["displayed", "publish"],
+      ["displayed"],
     );
   });
 }
+
+test("a group that is too large for markers gets only the private position", async (t) => {
+  const { clock, server, chat, row, requests } = await start(t);
+  for (let count = 0; count < 40; count++) server.members.set(`user${count}`, "member");
+  server.write(SUBSCRIBED, "bert", body("Hello"));
+  await clock.pass(1000);
+  server.received.length = 0;
+  chat.conversation(SUBSCRIBED).markRead(row(SUBSCRIBED).latest);
+  await clock.pass(60_000);
+  assert.equal(server.conversation(SUBSCRIBED).unread(), 0);
+  assert.deepEqual([requests(/<publish /).length, requests(/<message|<inbox/).length], [1, 0]);
+});
 
 test("a busy group's entry is read once after an edit, also from a slow server", async (t) => {
   const { clock, server, row, requests } = await start(t);

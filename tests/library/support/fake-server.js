@@ -220,7 +220,7 @@ export class FakeServer {
     const lagMs = this.lag();
     if (!lagMs && undelivered.length === 0) return this.#deliver(address, user, stanza);
     undelivered.push(() => this.#deliver(address, user, stanza));
-    setTimeout(() => undelivered.shift()(), lagMs);
+    setTimeout(() => undelivered.shift()?.(), lagMs);
   }
 
   #deliver(address, user, stanza) {
@@ -286,8 +286,11 @@ export class FakeServer {
       socket.write("<features/>");
     }
     if (name === "presence") this.#receivePresence(socket, attrs);
-    if (name === "message" && this.#mayAccess(attrs.to))
+    if (name === "message" && this.#mayAccess(attrs.to)) {
       this.write(attrs.to, "anna", element.children.join(""), { id: attrs.id });
+      // The sender's own copy precedes the acknowledgement.
+      for (const deliver of this.conversation(attrs.to).undelivered.splice(0)) deliver();
+    }
     if (name === "iq") {
       const payload =
         this.#answer(socket, attrs, element.getChildElements()[0]) ??

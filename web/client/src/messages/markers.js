@@ -254,8 +254,9 @@ export class Markers {
         if (!stanza) return this.lost.emit(conversation);
 
         if (group && id && (await this.#isSmall(connection, group).catch(ignoreRefusal))) {
-            const marker = xml('displayed', { xmlns: ns.MARKERS, id: announcement ?? stanza });
-            connection.send(markerMessage(conversation, marker, 'groupchat'));
+            const isStored = await this.#tellGroup(connection, group, announcement ?? stanza);
+            // The server counts a marker in the archive of a listed group, and the other devices get it too.
+            if (isStored && !announcement && entries.get(conversation)?.group) return;
         }
         const position = xml('stanza-id', {
             xmlns: ns.STANZA_ID,
@@ -271,6 +272,24 @@ export class Markers {
             ignoreRefusal(error);
             this.lost.emit(conversation);
         });
+    }
+
+    /**
+     * Returns whether the marker has come back from the group's archive by the time of its acknowledgement.
+     * @param {Connection} connection
+     * @param {import('../groups/group.js').Group} group
+     * @param {string} id
+     */
+    async #tellGroup(connection, { address }, id) {
+        const marker = xml('displayed', { xmlns: ns.MARKERS, id });
+        const message = markerMessage(address, marker, 'groupchat');
+        let isStored = false;
+        const stop = this.#parts.feed.arrived.on(({ record, isArchived }) => {
+            isStored ||= isArchived && record.author === OWN && record.ids.id === message.attrs.id;
+        });
+        connection.send(message);
+        await connection.acknowledged().finally(stop);
+        return isStored;
     }
 
     /**
