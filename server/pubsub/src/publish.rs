@@ -99,18 +99,32 @@ impl Engine {
         };
         self.publishes.inc();
         let mut answer = Answer::with_payload(ns::PUBSUB, [result]);
+        self.announce(call, &node, outcome, notification, &mut answer)
+            .await?;
+        Ok(answer)
+    }
+
+    /// Adds the notifications of a publication to its answer. `outcome` is `None` if no item was stored.
+    async fn announce(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        outcome: Option<PublishOutcome>,
+        notification: Element,
+        answer: &mut Answer,
+    ) -> Result<(), Problem> {
         // Read positions are published all the time, to nodes that have no relations to read.
         let recipients = match &outcome {
             Some(outcome) if !outcome.has_relations => {
-                self.recipients_by(call, &node, &[], &[]).await?
+                self.recipients_by(call, node, &[], &[]).await?
             }
-            _ => self.recipients(call, &node).await?,
+            _ => self.recipients(call, node).await?,
         };
         let trimmed = outcome.map(|outcome| outcome.trimmed).unwrap_or_default();
         // `trimmed` lists the older items that were removed to make room. With PEP, the same recipients get a retraction for them
         // after the new item. For a standalone service, `store_item` has already queued it.
-        let retracted = notifies_trimmed(config).filter(|()| !trimmed.is_empty());
-        let retracted = retracted.map(|()| retraction(call, &node)(&trimmed));
+        let retracted = notifies_trimmed(&node.config).filter(|()| !trimmed.is_empty());
+        let retracted = retracted.map(|()| retraction(call, node)(&trimmed));
         let everybody: Vec<Jid> = match retracted {
             Some(_) => recipients
                 .trusted
@@ -121,11 +135,11 @@ impl Engine {
             None => Vec::new(),
         };
         // The `trusted` recipients, the account and its presence subscribers, are also told which resource has published.
-        push_published(&mut answer, recipients, call.from, notification);
+        push_published(answer, recipients, call.from, notification);
         if let Some(retracted) = retracted {
-            push_notice(&mut answer, everybody, retracted);
+            push_notice(answer, everybody, retracted);
         }
-        Ok(answer)
+        Ok(())
     }
 
     /// Creates a PEP node together with its owner's first item, in one write. Returns `None` for any other request, and for one

@@ -30,20 +30,7 @@ pub async fn as_stranger(
     };
     let heads = s.conversation_heads(&[unknown(stranger)]).await.unwrap();
     assert_eq!(s.conversation_heads(&heads).await.unwrap(), []);
-    s.conversation_cache_put(owner, b"own").await.unwrap();
-    let cached = s.conversation_cache(stranger).await.unwrap();
-    s.conversation_cache_put(stranger, b"other").await.unwrap();
-    let kept = s.conversation_cache(owner).await.unwrap();
-    let lists = vec![
-        (stranger, b"long list".to_vec()),
-        (AccountId(-1), Vec::new()),
-    ];
-    s.conversation_caches_put(lists).await.unwrap();
-    let short = s.conversation_caches(&[owner], 3).await.unwrap();
-    let long = s
-        .conversation_caches(&[stranger, AccountId(-1)], 3)
-        .await
-        .unwrap();
+    let [cache, cache_put, caches, caches_put] = caches_as_stranger(s, owner, stranger).await;
 
     let message = |text: &'static str| NewMessage {
         bytes: text.into(),
@@ -79,9 +66,37 @@ pub async fn as_stranger(
             "conversation_heads",
             heads.len() == 1 && heads[0].last == Position(0),
         ),
-        ("conversation_caches", long == [(stranger, None)]),
-        ("conversation_caches_put", short == [(owner, kept.clone())]),
-        ("conversation_cache", cached.is_none()),
-        ("conversation_cache_put", kept == Some(b"own".to_vec())),
+        ("conversation_caches", caches),
+        ("conversation_caches_put", caches_put),
+        ("conversation_cache", cache),
+        ("conversation_cache_put", cache_put),
+    ]
+}
+
+/// Whether reading and storing one cached list, and then several, leave that of `owner` alone.
+async fn caches_as_stranger(
+    s: &Arc<dyn Storage>,
+    owner: AccountId,
+    stranger: AccountId,
+) -> [bool; 4] {
+    s.conversation_cache_put(owner, b"own").await.unwrap();
+    let cached = s.conversation_cache(stranger).await.unwrap();
+    s.conversation_cache_put(stranger, b"other").await.unwrap();
+    let kept = s.conversation_cache(owner).await.unwrap();
+    let lists = vec![
+        (stranger, b"long list".to_vec()),
+        (AccountId(-1), Vec::new()),
+    ];
+    s.conversation_caches_put(lists).await.unwrap();
+    let short = s.conversation_caches(&[owner], 3).await.unwrap();
+    let long = s
+        .conversation_caches(&[stranger, AccountId(-1)], 3)
+        .await
+        .unwrap();
+    [
+        cached.is_none(),
+        kept == Some(b"own".to_vec()),
+        long == [(stranger, None)],
+        short == [(owner, kept)],
     ]
 }
