@@ -60,7 +60,7 @@ async fn rows_names_and_contacts_take_few_statements() -> Result<()> {
     let (statements, list) = per_item(&counts)?;
     let repeated = counts.calls("INSERT INTO search_entry")? > u64::from(ITEMS);
     ensure!(
-        statements <= if repeated { 35 } else { 28 },
+        statements <= if repeated { 34 } else { 26 },
         "{statements}: {list}"
     );
 

@@ -216,6 +216,10 @@ async fn require_account(context: &Context, account: &Account) -> Result<(), Fai
             let what = format!("cannot look up {jid}: {fault}");
             Failure::new(FailureKind::Failed, what)
         })?;
+        // `ensure` has usually cached the account.
+        if live.accounts.cache.load(&jid).await?.is_some() {
+            return Ok(());
+        }
     }
     context.account_id(account).await.map(drop)
 }
