@@ -128,23 +128,25 @@ async fn send(client: &mut Connection, targets: &[String]) -> Result<()> {
 /// Waits until the webhook has accepted all events, and checks their order.
 async fn receive(events: &mut mpsc::UnboundedReceiver<String>) -> Result<()> {
     let mut next_rounds = HashMap::<String, u32>::new();
-    for count in 0..EVENTS {
+    let mut count = 0;
+    while count < EVENTS {
         let body = tokio::time::timeout(SILENCE_MAX, events.recv()).await;
         let body = body
             .ok()
             .flatten()
             .with_context(|| format!("only {count} events have arrived"))?;
         let mut parts = body.split('~').skip(1);
-        let (subject, round) = parts
-            .next()
-            .zip(parts.next())
-            .context("an event has no text")?;
+        // Creating a room causes other events.
+        let Some((subject, round)) = parts.next().zip(parts.next()) else {
+            continue;
+        };
         let next = next_rounds.entry(subject.to_owned()).or_default();
         ensure!(
             round.parse() == Ok(*next),
             "{subject} got event {round} instead of {next}"
         );
         *next += 1;
+        count += 1;
     }
     Ok(())
 }
