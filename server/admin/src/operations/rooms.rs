@@ -1,13 +1,14 @@
 //! Operations on group chat rooms.
 
 mod affiliations;
+mod excerpt;
 mod members;
 
 use std::collections::BTreeMap;
 
 use eider_base::{clock, tasks};
 use eider_config::{Config, Host};
-use eider_core::account::changes::{AccountChanges, ChangedRoom};
+use eider_core::account::changes::AccountChanges;
 use eider_core::conversations;
 use eider_core::hooks::room_members;
 use eider_core::peers::FeatureLevel;
@@ -16,13 +17,13 @@ use eider_muc::RoomConfig;
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
 use eider_xmpp::payload::data_forms::{Field, FieldKind};
-use futures_util::TryFutureExt as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 pub use self::affiliations::{
     AffiliationInfo, ChangedAffiliations, RoomAffiliate, RoomAffiliations,
 };
+use self::excerpt::Excerpt;
 use super::{
     AddressField, Context, Declaration, Entry, Input, Needs, Operation, Paging, Placement, Request,
     addresses_in, data,
@@ -613,77 +614,6 @@ async fn changed(
 ) -> Result<(RoomSettings, Vec<RoomAffiliation>), Failure> {
     let work = move || eider_muc::change_stored(&settings, &known, &change, archives);
     tasks::compute(work).await.map_err(Failure::usage)
-}
-
-/// A stored room with only the rows of the addresses that a change names.
-struct Excerpt {
-    record: RoomRecord,
-    rows: Vec<RoomAffiliation>,
-}
-
-/// The bare JIDs and domains whose rows a change names, in their normal form and order.
-fn named_in(change: &RoomChange) -> Vec<String> {
-    let affiliated = change.affiliations.iter().map(|(jid, _)| jid);
-    let subscribed = change.subscriptions.iter().map(|(jid, _)| jid);
-    let muted = change.mutes.iter().map(|(jid, _)| jid);
-    let all = affiliated.chain(subscribed).chain(muted);
-    let mut jids =
-        Vec::from_iter(all.filter_map(|jid| Some(BareJid::parse(jid).ok()?.to_string())));
-    jids.sort();
-    jids.dedup();
-    jids
-}
-
-impl Excerpt {
-    async fn read(
-        storage: &dyn Storage,
-        room: &BareJid,
-        change: &RoomChange,
-    ) -> Result<Excerpt, Failure> {
-        let record = record(storage, room).await?;
-        let rows = storage.room_rows_of(record.id, &named_in(change)).await?;
-        Ok(Excerpt { record, rows })
-    }
-
-    /// Applies a change. The running room checks it against all its rows, which it has in memory, so the excerpt only has to
-    /// predict the result. All rows are read if that fails, to report why the change is invalid or to store it without a server.
-    async fn apply(
-        self,
-        storage: &dyn Storage,
-        config: &Config,
-        accounts: &AccountChanges,
-        room: &BareJid,
-        change: RoomChange,
-    ) -> Result<(), Failure> {
-        let archives = host_of(config, room).archives();
-        let plan = |record: RoomRecord, known| {
-            let changing = changed(record.settings, known, change.clone(), archives);
-            changing.map_ok(move |(settings, rows)| ChangedRoom {
-                id: record.id,
-                settings,
-                rows,
-                complete: eider_muc::with_private_past,
-            })
-        };
-
-        let expected = match plan(self.record, self.rows).await {
-            Ok(expected) => expected,
-            // For example, the excerpt lacks the other owners of a room.
-            Err(_) => {
-                let (record, all) = find(storage, room).await?;
-                plan(record, all).await?
-            }
-        };
-        if accounts.order_room_change(room, &change, expected).await? {
-            return Ok(());
-        }
-
-        let (record, all) = find(storage, room).await?;
-        let planned = plan(record, all).await?;
-        Ok(accounts
-            .store_room_change(config, room, &change, planned)
-            .await?)
-    }
 }
 
 /// Changes a room.

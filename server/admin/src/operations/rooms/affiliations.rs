@@ -7,7 +7,8 @@ use eider_storage::RoomAffiliation;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Excerpt, details, members, named, named_in, record};
+use super::excerpt::{Excerpt, named_in};
+use super::{details, members, named, record};
 use crate::operations::{Context, Declaration, Needs, Operation, Paging};
 use crate::protocol::Failure;
 

@@ -1,0 +1,82 @@
+//! Changes a room after reading only the rows that the change names.
+
+use eider_config::Config;
+use eider_core::account::changes::{AccountChanges, ChangedRoom};
+use eider_core::presence::RoomChange;
+use eider_storage::{RoomAffiliation, RoomRecord, Storage};
+use eider_xmpp::jid::BareJid;
+use futures_util::TryFutureExt as _;
+
+use super::{changed, find, host_of, record};
+use crate::protocol::Failure;
+
+/// A stored room with only the rows of the addresses that a change names.
+pub(super) struct Excerpt {
+    pub(super) record: RoomRecord,
+    pub(super) rows: Vec<RoomAffiliation>,
+}
+
+/// The bare JIDs and domains whose rows a change names, in their normal form and order.
+pub(super) fn named_in(change: &RoomChange) -> Vec<String> {
+    let affiliated = change.affiliations.iter().map(|(jid, _)| jid);
+    let subscribed = change.subscriptions.iter().map(|(jid, _)| jid);
+    let muted = change.mutes.iter().map(|(jid, _)| jid);
+    let all = affiliated.chain(subscribed).chain(muted);
+    let mut jids =
+        Vec::from_iter(all.filter_map(|jid| Some(BareJid::parse(jid).ok()?.to_string())));
+    jids.sort();
+    jids.dedup();
+    jids
+}
+
+impl Excerpt {
+    pub(super) async fn read(
+        storage: &dyn Storage,
+        room: &BareJid,
+        change: &RoomChange,
+    ) -> Result<Excerpt, Failure> {
+        let record = record(storage, room).await?;
+        let rows = storage.room_rows_of(record.id, &named_in(change)).await?;
+        Ok(Excerpt { record, rows })
+    }
+
+    /// Applies a change. The running room checks it against all its rows, which it has in memory, so the excerpt only has to
+    /// predict the result. All rows are read if that fails, to report why the change is invalid or to store it without a server.
+    pub(super) async fn apply(
+        self,
+        storage: &dyn Storage,
+        config: &Config,
+        accounts: &AccountChanges,
+        room: &BareJid,
+        change: RoomChange,
+    ) -> Result<(), Failure> {
+        let archives = host_of(config, room).archives();
+        let plan = |record: RoomRecord, known| {
+            let changing = changed(record.settings, known, change.clone(), archives);
+            changing.map_ok(move |(settings, rows)| ChangedRoom {
+                id: record.id,
+                settings,
+                rows,
+                complete: eider_muc::with_private_past,
+            })
+        };
+
+        let expected = match plan(self.record, self.rows).await {
+            Ok(expected) => expected,
+            // For example, the excerpt lacks the other owners of a room.
+            Err(_) => {
+                let (record, all) = find(storage, room).await?;
+                plan(record, all).await?
+            }
+        };
+        if accounts.order_room_change(room, &change, expected).await? {
+            return Ok(());
+        }
+
+        let (record, all) = find(storage, room).await?;
+        let planned = plan(record, all).await?;
+        Ok(accounts
+            .store_room_change(config, room, &change, planned)
+            .await?)
+    }
+}
