@@ -187,13 +187,18 @@ fn is_declared(key: &str) -> bool {
 }
 
 /// Whether a source file writes only declared keys of `meta`. The key is the first argument of each call. If that is a constant
-/// of the same file, its value must be declared. Otherwise the file must at least contain a string that starts with a declared
-/// key.
+/// of the same file or of the storage crate, its value must be declared. Otherwise the file must at least contain a string that
+/// starts with a declared key.
 fn writes_declared_keys(source: &str) -> bool {
     let calls = [".meta_init(", ".meta_set(", ".meta_swap("];
     let mut calls = calls.iter().flat_map(|call| source.split(*call).skip(1));
     calls.all(|arguments| {
         let first = arguments.split(',').next().unwrap_or_default().trim();
+        match first {
+            "HOOKS_KEY" => return is_declared(eider_storage::HOOKS_KEY),
+            "COMPONENTS_KEY" => return is_declared(eider_storage::COMPONENTS_KEY),
+            _ => {}
+        }
         match source.split_once(&format!("const {first}: &str = \"")) {
             Some((_, rest)) => is_declared(rest.split('"').next().unwrap_or_default()),
             None => {
