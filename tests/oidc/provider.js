@@ -13,7 +13,6 @@ const FORM =
 
 /** The subjects that are disabled. A subject is a user name, with a suffix such as `#2` for another person of that name. */
 const disabled = new Set();
-const grants = [];
 const counts = { keys: 0, refreshed: 0, failed: 0 };
 let state = "up";
 
@@ -95,7 +94,6 @@ async function interact(request, response) {
     return provider.interactionFinished(request, response, { error: "access_denied" });
   const grant = new provider.Grant({ accountId, clientId: "eider" });
   grant.addOIDCScope(params.scope);
-  grants.push(grant);
   return provider.interactionFinished(request, response, {
     login: { accountId },
     consent: { grantId: await grant.save() },
@@ -119,8 +117,6 @@ const commands = {
   count: (name) => counts[name],
   disable: (subject) => void disabled.add(subject),
   enable: (subject) => void disabled.delete(subject),
-  /** Ends all sign-ins so far, as a provider does when it resets a stolen password. */
-  revoke: () => Promise.all(grants.splice(0).map((grant) => grant.destroy())).then(() => ""),
   describe: ({ subject, ...all }) => void described.set(subject, all),
   rotate() {
     keys.reverse();

@@ -195,30 +195,6 @@ async fn a_passing_refusal_needs_no_new_sign_in() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_devices_of_a_revoked_sign_in_do_not_return_with_the_next() -> Result<()> {
-    let provider = OidcProvider::start()?;
-    let server = Server::start(Kind::Eider, &config(&provider))?;
-    let page = sign_in([&server; 3], &provider, "anna").await?;
-    let password = create(&server, page.ticket()?, "Thief").await?;
-    let (mut thief, token) = with_token(&server, &password).await?;
-    provider.command("revoke", json!(null))?;
-    ends(&mut thief).await?;
-
-    let page = sign_in([&server; 3], &provider, "anna").await?;
-    let own = create(&server, page.ticket()?, "Phone").await?;
-    assert_eq!(scram(&server, Hash::Sha256, &own).await?, "success");
-    assert_eq!(
-        scram(&server, Hash::Sha256, &password).await?,
-        "not-authorized"
-    );
-    assert_eq!(
-        outcome(&by_token(&server, &token, "").await?.1),
-        "credentials-expired"
-    );
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refusal_of_everybody_is_taken_for_an_outage() -> Result<()> {
     let provider = OidcProvider::start()?;
     // The periodic check is off at first, so that the provider refuses all users when it first runs. Five is the smallest number

@@ -17,7 +17,7 @@ use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
 pub use self::device_passwords::DEVICE_PASSWORDS_MAX;
-pub(super) use self::device_passwords::{delete_device_passwords, forget_device_passwords};
+pub(super) use self::device_passwords::forget_device_passwords;
 use crate::account::changes::{self, AccountChanges};
 use crate::peers::messages;
 pub use crate::peers::payload::Client;

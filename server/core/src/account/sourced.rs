@@ -27,18 +27,15 @@ use eider_config::sources::SourceKind;
 use eider_net::stream::{NoAccount, SourceAccounts};
 use eider_sources::{AccountSources, Fault, Found, HostSource, Person, Sender};
 use eider_storage::{
-    AccountId, AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
+    AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
 };
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
-use serde_json::json;
 
 use self::revocation::ErasedAt;
 use crate::account::cache::AccountCache;
 use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
-use crate::account::clients::delete_device_passwords;
-use crate::automatic;
 
 /// Tells an administrator what to do about [`binding::Binding::Mismatch`].
 pub const MISMATCH: &str = "the account belongs to an earlier user of this name in the source; \
@@ -326,24 +323,6 @@ impl SourceAccounts for SourcedAccounts {
                     tracing::info!(%account, %fault, "cannot check an account with its source at a login");
                 }
             }
-            Ok(())
-        })
-    }
-
-    fn revoke_devices<'a>(
-        &'a self,
-        account: &'a BareJid,
-        id: AccountId,
-    ) -> BoxFuture<'a, Result<(), Fault>> {
-        Box::pin(async move {
-            let deleted = delete_device_passwords(&*self.changes.storage, id).await;
-            deleted.map_err(Fault::new)?;
-            let revocation = Change::Update(StatusUpdate::DisabledBySource(true));
-            self.change(account, revocation).await.map_err(Fault::new)?;
-
-            let details = json!({ "cause": "the provider has ended the earlier sign-in", "account": account.as_str() });
-            let host = Some(account.domain());
-            automatic::record(&*self.changes.storage, host, "logins-ended", details).await;
             Ok(())
         })
     }

@@ -4,7 +4,7 @@ use eider_base::metrics::LoginOutcome;
 use eider_config::Host;
 use eider_config::sources::SourceKind;
 use eider_sources::oidc::{AuthenticatedUser, Rejected};
-use eider_storage::{DisabledBy, LoginRecord};
+use eider_storage::LoginRecord;
 use eider_xmpp::sasl::{Failure, Mechanism, OAuthBearer};
 use serde_json::json;
 
@@ -69,25 +69,15 @@ impl LoginCheck<'_> {
             let refusal = Refusal::new(Failure::AccountDisabled, LoginOutcome::Forbidden);
             refusal.text(text).account(account)
         };
-        let Some(source) = self.source()? else {
+        if self.source()?.is_none() {
             return Err(refused("the name belongs to a local account"));
-        };
+        }
         let (grants, subject) = (
             self.parts.keys.grants(&self.parts.storage),
             vouched.person.id.as_deref(),
         );
         let known = self.look_up().await?;
         let existing = known.filter(|login| login.status.subject.as_deref() == subject);
-        // Whoever had the earlier sign-in may have been a thief, whose devices must not return with the account.
-        if let Some((login, oidc)) = existing.as_ref().zip(source.oidc())
-            && login.status.disabled_by == Some(DisabledBy::Source)
-        {
-            let has_ended = grants.has_ended(oidc, login.id, &vouched.evidence).await;
-            if has_ended.map_err(|fault| self.outage(&fault))? {
-                let revoked = self.parts.accounts.revoke_devices(account, login.id).await;
-                revoked.map_err(|fault| self.outage(&fault))?;
-            }
-        }
         // A token is outdated if it is older than the provider's last refusal of this person. `vouched` enables a disabled
         // account, which such a token must not do. So for an existing account, record the evidence first, which rejects that
         // token.

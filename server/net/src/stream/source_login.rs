@@ -8,7 +8,7 @@ use eider_base::waiting::Overloaded;
 use eider_config::Host;
 use eider_config::sources::{OfferScram, SourceKind};
 use eider_sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps, Unchecked};
-use eider_storage::{AccountId, AccountStatus, LoginRecord, OwnPassword};
+use eider_storage::{AccountStatus, LoginRecord, OwnPassword};
 use eider_xmpp::error::StreamCondition;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, ScramHash, ScramKeys};
@@ -40,13 +40,6 @@ pub trait SourceAccounts: Send + Sync {
         account: &'a BareJid,
         login: &'a mut LoginRecord,
     ) -> BoxFuture<'a, Result<(), Overloaded>>;
-
-    /// Deletes the login tokens, device passwords and push registrations of an account that its source has suspended.
-    fn revoke_devices<'a>(
-        &'a self,
-        account: &'a BareJid,
-        id: AccountId,
-    ) -> BoxFuture<'a, Result<(), Fault>>;
 }
 
 /// Why somebody whom the source knows gets no account.

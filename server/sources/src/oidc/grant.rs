@@ -2,7 +2,6 @@
 //! redeemed: a provider refuses it once the person is disabled. The stored state of one account is its *grant*.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use eider_base::tasks::run_to_completion;
 use eider_storage::{AccountId, Storage};
@@ -18,8 +17,6 @@ use crate::{Fault, Person};
 const ATTEMPTS: usize = 8;
 /// How long one cluster member has the exclusive right to redeem a token. It exceeds the timeouts of a refresh's three requests.
 const CLAIM_SECONDS: i64 = 4 * 60;
-/// The pause before a sign-in looks again whether another check has ended.
-const CHECK_WAIT: Duration = Duration::from_millis(500);
 /// For this long, a refusal may be an outage: Keycloak refuses all tokens while the directory behind it is down.
 const OUTAGE_GRACE_SECONDS: i64 = 3_600;
 /// A refused token is tried again for this long.
@@ -42,10 +39,6 @@ struct Grant {
 }
 
 impl Grant {
-    fn is_refused_after(&self, evidence: &Evidence) -> bool {
-        matches!(evidence, Evidence::AccessToken { issued, .. } if *issued < self.refused_at)
-    }
-
     /// Records that the provider has refused the refresh token.
     fn refused(&mut self, now: i64) -> GrantStatus {
         if self.refused_at == 0 {
@@ -107,7 +100,7 @@ impl Grants {
                     grant.userinfo_claim.clone_from(userinfo_claim);
                     (grant.refresh_token, grant.claimed_until) = (Some(token.clone()), 0);
                 }
-                _ if grant.is_refused_after(evidence) => return false,
+                Evidence::AccessToken { issued, .. } if *issued < grant.refused_at => return false,
                 Evidence::AccessToken { expires, .. } => {
                     grant.bearer_until = grant.bearer_until.max(*expires);
                     // Drop a refused refresh token. Another refusal would disable a user whom the provider has just authenticated.
@@ -120,36 +113,6 @@ impl Grants {
             true
         })
         .await
-    }
-
-    /// Whether the provider still refuses an account's earlier sign-in, although it has just vouched for the person with
-    /// `evidence`. That rules out an outage. Call it before [`Grants::record`].
-    pub async fn has_ended(
-        &self,
-        oidc: &Oidc,
-        account: AccountId,
-        evidence: &Evidence,
-    ) -> Result<bool, Fault> {
-        let was_refused =
-            |grant: &mut Grant| grant.refused_at != 0 && !grant.is_refused_after(evidence);
-        if !self.update(account, was_refused).await? {
-            return Ok(false);
-        }
-        // Only one check at a time can redeem the token, and the periodic one may be under way.
-        for _ in 0..ATTEMPTS {
-            match self.check(oidc, account).await? {
-                GrantStatus::Undecided => tokio::time::sleep(CHECK_WAIT).await,
-                status => {
-                    return Ok(matches!(
-                        status,
-                        GrantStatus::Refused | GrantStatus::Revoked
-                    ));
-                }
-            }
-        }
-        Err(Fault::new(
-            "another check of the earlier sign-in is still under way",
-        ))
     }
 
     /// Redeems an account's refresh token. This continues even if the caller is cancelled, because the response may contain the

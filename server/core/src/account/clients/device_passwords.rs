@@ -110,7 +110,7 @@ impl Clients {
 }
 
 /// Deletes the device passwords of an account that its source has disabled, so that they do not work again when it is enabled.
-/// OpenID Connect accounts keep theirs, because they get here if their refresh token is missing, which says nothing of the user.
+/// OpenID Connect accounts keep theirs, because an expired refresh token looks the same as a disabled user.
 pub async fn forget_device_passwords(
     storage: &dyn Storage,
     config: &Config,
@@ -119,14 +119,9 @@ pub async fn forget_device_passwords(
 ) -> Result<(), Error> {
     let kind = config.host(&account.host).and_then(|host| host.source.kind);
     if kind != Some(SourceKind::Oidc) {
-        delete_device_passwords(storage, id).await?;
+        change_passwords(storage, id, |all| all.clear()).await?;
     }
     Ok(())
-}
-
-/// Deletes all device passwords of an account that has no session.
-pub async fn delete_device_passwords(storage: &dyn Storage, id: AccountId) -> Result<(), Error> {
-    change_passwords(storage, id, Vec::clear).await.map(drop)
 }
 
 /// Changes the list atomically, and returns whether it differs now. The write succeeds only if the stored list is still the one
