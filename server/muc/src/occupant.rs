@@ -17,6 +17,7 @@ use foldhash::fast::RandomState;
 use smallvec::SmallVec;
 
 use crate::config::RoomConfig;
+use crate::large_rooms::{Acquaintance, KNOWN_TO_ALL};
 use crate::read_position::DeliveryState;
 use crate::role;
 use crate::role::Rank;
@@ -32,6 +33,8 @@ pub struct Client {
     /// Whether it was readmitted after its session or the room moved to another cluster member. Such a client has missed
     /// nothing.
     pub has_rejoined: bool,
+    /// Its number among the clients that have joined since the room became large, or 0. See `large_rooms.rs`.
+    pub arrival: i64,
 }
 
 impl Client {
@@ -88,6 +91,10 @@ pub struct Occupant {
     pub joined_step: Step,
     /// The step of the latest broadcast of its presence, if there was one yet.
     pub presence_step: Step,
+    /// The step of the latest one that was not only for moderators.
+    pub public_step: Step,
+    /// The clients whose `arrival` is less than this have been sent its presence.
+    pub known_below: i64,
 }
 
 impl Occupant {
@@ -98,11 +105,14 @@ impl Occupant {
         }
     }
 
+    fn has_granted_role(&self, config: &RoomConfig) -> bool {
+        self.role != role::initial(self.affiliation, config)
+    }
+
     /// Whether it belongs in the index of exceptions: its role does not follow from its affiliation, or its presence is
     /// broadcast in a room that hides ordinary occupants.
     fn is_notable(&self, config: &RoomConfig) -> bool {
-        self.role != role::initial(self.affiliation, config)
-            || (hides_most(config) && config.broadcast.has(self.role))
+        self.has_granted_role(config) || (hides_most(config) && config.broadcast.has(self.role))
     }
 
     /// The client whose presence is shown.
@@ -235,9 +245,21 @@ pub struct Occupants {
     departed: Vec<Jid>,
     /// The keys of those that are [notable](Occupant::is_notable). With this index, a join need not visit every occupant.
     notable: BTreeSet<String>,
+    /// The keys of those whose role does not follow from their affiliation.
+    granted: BTreeSet<String>,
+    /// Whether the granted roles may have changed since they were last compared with the stored ones.
+    pub have_roles_changed: bool,
     version: u64,
     /// Whether users of different domains have joined since the room was last empty.
     is_mixed: bool,
+    /// The number of clients that have joined since the room became large. `None` while it is small.
+    arrivals: Option<i64>,
+    /// Set while a cluster member of the previous release runs, which could not take over a large room.
+    pub must_stay_small: bool,
+    /// The keys of the moderators, in a large room.
+    moderators: BTreeSet<String>,
+    /// The keys of those that not only moderators know, in a large room.
+    announced: BTreeSet<String>,
 }
 
 impl Occupants {
@@ -288,10 +310,123 @@ impl Occupants {
         candidates.filter(|occupant| config.broadcast.has(occupant.role))
     }
 
-    /// Rebuilds the index. Call it after roles, affiliations or the configuration have changed.
+    /// Rebuilds the indexes. Call it after roles, affiliations or the configuration have changed.
     pub fn reindex(&mut self, config: &RoomConfig) {
         let notable = self.iter().filter(|(_, o)| o.is_notable(config));
         self.notable = notable.map(|(key, _)| key.clone()).collect();
+        let granted = self.iter().filter(|(_, o)| o.has_granted_role(config));
+        self.granted = granted.map(|(key, _)| key.clone()).collect();
+        self.have_roles_changed = true;
+
+        self.moderators.clear();
+        self.announced.clear();
+        let next_arrival = self.next_arrival();
+        for (key, occupant) in &mut self.by_nick {
+            // A former moderator is known to all who are here now.
+            occupant.known_below = if occupant.is_moderator() {
+                KNOWN_TO_ALL
+            } else {
+                occupant.known_below.min(next_arrival)
+            };
+            if self.arrivals.is_some() && occupant.is_moderator() {
+                self.moderators.insert(key.clone());
+            }
+            if self.arrivals.is_some() && occupant.known_below > 0 {
+                self.announced.insert(key.clone());
+            }
+        }
+    }
+
+    pub fn is_large(&self) -> bool {
+        self.arrivals.is_some()
+    }
+
+    /// A number above the `arrival` of all present clients.
+    pub fn next_arrival(&self) -> i64 {
+        self.arrivals.unwrap_or(0) + 1
+    }
+
+    /// Changes whether the room is large. At that moment, everybody counts as known to everybody.
+    pub fn set_large(&mut self, is_large: bool, config: &RoomConfig) {
+        self.arrivals = is_large.then_some(0);
+        for occupant in self.by_nick.values_mut() {
+            occupant.known_below = 1;
+            for client in &mut occupant.clients {
+                client.arrival = 0;
+            }
+        }
+        self.reindex(config);
+    }
+
+    /// The moderators of a large room.
+    pub fn moderators(&self) -> impl Iterator<Item = &Occupant> {
+        self.moderators.iter().filter_map(|key| self.get(key))
+    }
+
+    /// The occupants of a large room that not only its moderators know.
+    pub fn announced(&self) -> impl Iterator<Item = &Occupant> {
+        self.announced.iter().filter_map(|key| self.get(key))
+    }
+
+    /// Records that the clients below this arrival have been sent the presence of a session's occupant.
+    pub fn make_known(&mut self, session: u64, below: i64) {
+        let Some(key) = self.by_session.get(&session) else {
+            return;
+        };
+        if let Some(occupant) = self.by_nick.get_mut(key) {
+            occupant.known_below = occupant.known_below.max(below);
+            if self.arrivals.is_some() && below > 0 {
+                self.announced.insert(key.clone());
+            }
+        }
+    }
+
+    pub fn acquaintance(&self, session: u64) -> Option<Acquaintance> {
+        let occupant = self.of(session)?;
+        let client = occupant.clients.iter().find(|c| c.handle.key == session)?;
+        Some(Acquaintance {
+            arrival: client.arrival,
+            known_below: occupant.known_below,
+        })
+    }
+
+    /// Gives a client that has been added again what it had before.
+    pub fn restore_acquaintance(&mut self, session: u64, had: Acquaintance) {
+        let key = self.by_session.get(&session);
+        let occupant = key.and_then(|key| self.by_nick.get_mut(key));
+        let mut clients = occupant.into_iter().flat_map(|one| &mut one.clients);
+        if let Some(client) = clients.find(|client| client.handle.key == session) {
+            client.arrival = had.arrival;
+        }
+        self.make_known(session, had.known_below);
+    }
+
+    /// Restores who knows whom, for the sessions that a load has readmitted. The room was large if anybody has an arrival.
+    pub fn load_acquaintances(&mut self, stored: &[(u64, Acquaintance)], config: &RoomConfig) {
+        // A number that an occupant counts as informed must not be given out again, even if its client has left.
+        let highest = |had: &Acquaintance| match had.known_below {
+            KNOWN_TO_ALL => had.arrival,
+            known_below => had.arrival.max(known_below - 1),
+        };
+        let last_arrival = stored.iter().map(|(_, had)| highest(had)).max();
+        let Some(last_arrival) = last_arrival.filter(|last| *last > 0) else {
+            return;
+        };
+        self.arrivals = Some(last_arrival);
+        for occupant in self.by_nick.values_mut() {
+            occupant.known_below = 0;
+        }
+        for (session, had) in stored {
+            self.restore_acquaintance(*session, *had);
+        }
+        self.reindex(config);
+    }
+
+    fn unindex(&mut self, key: &str) {
+        self.notable.remove(key);
+        self.have_roles_changed |= self.granted.remove(key);
+        self.moderators.remove(key);
+        self.announced.remove(key);
     }
 
     /// All clients, each with its occupant.
@@ -344,10 +479,17 @@ impl Occupants {
     pub fn enter(
         &mut self,
         key: &str,
-        client: Client,
+        mut client: Client,
         config: &RoomConfig,
         new: impl FnOnce(Client) -> Occupant,
     ) -> bool {
+        if let Some(had) = self.acquaintance(client.handle.key) {
+            client.arrival = had.arrival;
+        } else if let Some(arrivals) = &mut self.arrivals {
+            *arrivals += 1;
+            client.arrival = *arrivals;
+        }
+
         let session = &client.handle;
         if let Some(replaced) = self.by_jid.insert(session.full.clone(), session.key) {
             self.by_session.remove(&replaced);
@@ -362,8 +504,21 @@ impl Occupants {
             return false;
         }
         self.version += 1;
-        let occupant = Box::new(new(client));
+        let mut occupant = Box::new(new(client));
+        occupant.known_below = match (occupant.is_moderator(), self.is_large()) {
+            (true, _) => KNOWN_TO_ALL,
+            (false, true) => 0,
+            (false, false) => 1,
+        };
+        if self.is_large() && occupant.is_moderator() {
+            self.moderators.insert(key.to_owned());
+            self.announced.insert(key.to_owned());
+        }
         self.is_mixed = self.may_differ_from(occupant.account.domain());
+        if occupant.has_granted_role(config) {
+            self.granted.insert(key.to_owned());
+            self.have_roles_changed = true;
+        }
         if occupant.is_notable(config) {
             self.notable.insert(key.to_owned());
         }
@@ -398,7 +553,7 @@ impl Occupants {
         self.departed.push(client.handle.full.clone());
         if occupant.clients.is_empty() {
             let occupant = self.by_nick.remove(&key)?;
-            self.notable.remove(&key);
+            self.unindex(&key);
             self.version += 1;
             return Some(LeaveOutcome::Occupant(occupant, client));
         }
@@ -416,7 +571,7 @@ impl Occupants {
     /// Removes an occupant with all its clients.
     pub fn remove(&mut self, key: &str) -> Option<Occupant> {
         let occupant = self.by_nick.remove(key)?;
-        self.notable.remove(key);
+        self.unindex(key);
         self.version += 1;
         for client in &occupant.clients {
             self.by_session.remove(&client.handle.key);
@@ -433,6 +588,10 @@ impl Occupants {
         self.departed
             .extend(self.by_jid.drain().map(|(full, _)| full));
         self.notable.clear();
+        self.granted.clear();
+        self.have_roles_changed = true;
+        self.moderators.clear();
+        self.announced.clear();
         std::mem::take(&mut self.by_nick)
             .into_values()
             .map(|occupant| *occupant)

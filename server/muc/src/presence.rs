@@ -29,6 +29,7 @@ use smallvec::SmallVec;
 use crate::change::{Change, RankChanges, Update};
 use crate::config::RoomConfig;
 use crate::history::no_subject;
+use crate::large_rooms::{Acquaintance, Audience};
 use crate::occupant::{Client, LeaveOutcome, Occupant, PresenceDetails};
 use crate::read_position::DeliveryState;
 use crate::room::{Effect, Effects, Incoming, Room};
@@ -140,6 +141,7 @@ impl Room {
         let role = before.as_ref().map(|before| before.role);
         let role = role.or_else(|| self.take_granted(&input.from.bare));
         let before = before.filter(|_| is_new_nick);
+        let had = self.occupants.acquaintance(input.from.key);
         let old_key = before.and_then(|before| self.rename(input, &before, &nick, out));
         // The nickname's presence before this join. The others are notified only if it changes.
         let old_presence = self
@@ -147,19 +149,21 @@ impl Room {
             .get(&key)
             .map(|existing| existing.shown(true));
         self.add_client(input, &nick, &key, role);
+        if let Some(had) = had {
+            self.occupants.restore_acquaintance(input.from.key, had);
+        }
         let Some(occupant) = self.occupants.get(&key) else {
             return Ok(());
         };
         let is_renamed = occupant.nick() != wanted;
+        self.show_occupants(&input.from, had.is_none(), out);
         self.show_room(occupant, input, now, join, is_renamed, out);
         let has_changed = old_presence.is_none_or(|old| old != occupant.shown(true));
         if has_changed {
             let details = PresenceDetails::default();
             // This is for the occupant's other clients. `show_room` has already told the joining one.
             self.send_self_presence(occupant, Some(input.from.key), &details, out);
-            if self.config.broadcast.has(occupant.role) {
-                out.broadcast_presence(occupant.both_forms(), occupant);
-            }
+            self.announce_status(occupant, had.is_some() && is_new_nick, out);
         }
         // An admin who joins is sent the membership requests that await approval.
         self.show_requests(occupant, out);
@@ -221,6 +225,7 @@ impl Room {
             presence: Bytes::copy_from_slice(presence.rewrite().from(from).build().as_bytes()),
             delivery_state: DeliveryState::Live,
             has_rejoined: false,
+            arrival: 0,
         };
         self.occupants
             .enter(key, client, config, |client| Occupant {
@@ -234,11 +239,13 @@ impl Room {
                 clients: SmallVec::from_iter([client]),
                 joined_step: Step::NONE,
                 presence_step: Step::NONE,
+                public_step: Step::NONE,
+                known_below: 0,
             });
     }
 
-    /// §7.1: sends a joining client the others' presence, its own presence, the history and the subject. A full mailbox refuses
-    /// none of them. An `Effect::Show` is left out if the client blocks its sender, and an `Effect::Answer` never is.
+    /// §7.1: sends a joining client its own presence, the history and the subject. A full mailbox refuses none of them.
+    /// An `Effect::Show` is left out if the client blocks its sender, and an `Effect::Answer` never is.
     fn show_room(
         &self,
         occupant: &Occupant,
@@ -249,12 +256,6 @@ impl Room {
         out: &mut Effects,
     ) {
         let to = &input.from;
-        let sees_jids = self.sees_jids(occupant.role);
-        for other in self.occupants.shown(&self.config) {
-            if other.jid != occupant.jid {
-                out.0.push(Effect::Show(to.clone(), other.shown(sees_jids)));
-            }
-        }
         let mut codes: SmallVec<[u16; 4]> = SmallVec::new();
         for (applies, code) in [
             (self.config.shows_jids, 100),
@@ -340,6 +341,7 @@ impl Room {
         };
         // `add_client` below replaces the client with one that counts as up to date, so its state is restored afterwards.
         let delivery_state = self.delivery_state(input.from.key).unwrap_or_default();
+        let had = self.occupants.acquaintance(input.from.key);
         let (mut role, mut codes, mut old_key) = (None, &[][..], None);
         if self.given_nick(input).is_some() {
             codes = &[210];
@@ -360,15 +362,17 @@ impl Room {
         }
         self.add_client(input, nick, &key, role);
         self.set_delivery_state(input.from.key, delivery_state);
+        if let Some(had) = had {
+            self.occupants.restore_acquaintance(input.from.key, had);
+        }
         if let Some(occupant) = self.occupants.get(&key) {
             let details = PresenceDetails {
                 codes,
                 ..PresenceDetails::default()
             };
             self.send_self_presence(occupant, None, &details, out);
-            if self.config.broadcast.has(occupant.role) {
-                out.broadcast_presence(occupant.both_forms(), occupant);
-            }
+            // Only a new nickname passes on the role.
+            self.announce_status(occupant, role.is_some(), out);
         }
         self.announce_old_nick(old_key, out);
         Ok(())
@@ -389,6 +393,11 @@ impl Room {
             self.rename(&input, &before, nick, out);
             self.add_client(&input, nick, &key, Some(before.role));
             self.set_delivery_state(input.from.key, client.delivery_state);
+            let had = Acquaintance {
+                arrival: client.arrival,
+                known_below: before.known_below,
+            };
+            self.occupants.restore_acquaintance(input.from.key, had);
         }
         self.announce_presence(&key, before.role, None, out);
     }
@@ -499,7 +508,7 @@ impl Room {
             Role::from_name(&stored.role).is_some_and(|role| !self.config.broadcast.has(role));
         let real = FullJid::parse(&stored.jid).map(|real| real.bare());
         if !is_hidden && let Some(gone) = self.departure(&stored.nick, real.ok().as_ref()) {
-            out.broadcast(gone);
+            out.reflect_to(Audience::below(stored.known_below), gone, None);
         }
     }
 

@@ -13,6 +13,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::{IqType, Kind, MessageType, PresenceType};
 
+use crate::large_rooms::CrowdLimit;
 use crate::message::is_subject;
 use crate::nick;
 use crate::room::{Incoming, Room};
@@ -24,6 +25,7 @@ pub struct RateLimiter {
     /// Accounts that have sent a message since they last joined. Their next join is free, so that a bot which joins for each
     /// message can send as many as one that stays.
     recent_senders: HashSet<BareJid>,
+    pub crowd: CrowdLimit,
 }
 
 impl RateLimiter {
@@ -62,11 +64,11 @@ impl RateLimiter {
 }
 
 impl Room {
-    fn is_from_admin(&self, input: &Incoming) -> bool {
+    pub(crate) fn is_from_admin(&self, input: &Incoming) -> bool {
         self.affiliations.of(&input.from.bare) >= Affiliation::Admin
     }
 
-    fn is_from_moderator(&self, input: &Incoming) -> bool {
+    pub(crate) fn is_from_moderator(&self, input: &Incoming) -> bool {
         let sender = self.participant(input);
         sender.is_ok_and(|sender| sender.role == Role::Moderator)
     }

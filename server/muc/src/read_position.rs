@@ -16,19 +16,20 @@ use std::collections::VecDeque;
 
 use eider_core::sessions::step::Step;
 use eider_storage::{Position, RoomOccupant, Timestamp};
-use eider_xmpp::payload::muc::{Role, user};
+use eider_xmpp::payload::muc::user;
 use eider_xmpp::stanza::{Kind, Stanza};
 use smallvec::SmallVec;
 
 use crate::delivery::is_unavailable_presence;
+use crate::large_rooms::Audience;
 use crate::message::is_subject;
 use crate::nick;
-use crate::occupant::{Forms, Occupant, PresenceDetails};
+use crate::occupant::{Client, Forms, Occupant, PresenceDetails};
 use crate::room::{Frame, Room};
 use crate::stored_steps::{StoredSteps, Topic};
 
 /// Maximum number of notes. A client that needs older ones is removed and must join again.
-const NOTES_MAX: usize = 2_000;
+pub(crate) const NOTES_MAX: usize = 2_000;
 /// Maximum number of entries in [`Notes::presences`]. For a client that has missed more, all occupants are visited.
 pub(crate) const PRESENCES_MAX: usize = 128;
 
@@ -71,6 +72,7 @@ pub enum DeliveryState {
 /// A broadcast that is not archived: a departure, a subject change, or a message from the room itself.
 struct Note {
     step: Step,
+    audience: Audience,
     /// For a departure, the step at which the occupant had joined.
     joined_step: Step,
     forms: Forms,
@@ -88,6 +90,11 @@ pub struct Notes {
     /// The step of the newest note that was dropped.
     dropped_step: Step,
     entries: VecDeque<Note>,
+    /// The notes that only moderators need. They are kept apart, so that a crowd that leaves pushes out no other note.
+    moderators_entries: VecDeque<Note>,
+    moderators_dropped_step: Step,
+    /// The step of the newest available presence that only moderators were sent. Those are not in `presences`.
+    moderators_presence_step: Step,
     /// The latest available presences, each with its step and its occupant's key. This is an index that saves visiting all
     /// occupants, because every inactive client of a large room may need the same few presences.
     presences: VecDeque<(Step, String)>,
@@ -144,12 +151,55 @@ impl Notes {
     }
 
     fn keep(&mut self, note: Note) {
-        if self.entries.len() == NOTES_MAX
-            && let Some(oldest) = self.entries.pop_front()
+        let (entries, dropped_step) = if note.audience.is_only_moderators() {
+            (
+                &mut self.moderators_entries,
+                &mut self.moderators_dropped_step,
+            )
+        } else {
+            (&mut self.entries, &mut self.dropped_step)
+        };
+        if entries.len() == NOTES_MAX
+            && let Some(oldest) = entries.pop_front()
         {
-            self.dropped_step = oldest.step;
+            *dropped_step = oldest.step.max(*dropped_step);
         }
-        self.entries.push_back(note);
+        entries.push_back(note);
+    }
+
+    /// The broadcasts of all notes after a step.
+    pub fn entries_after(&self, step: Step) -> impl Iterator<Item = (&Audience, &Forms)> {
+        let notes = self.entries.iter().chain(&self.moderators_entries);
+        let later = notes.filter(move |note| note.step > step);
+        later.map(|note| (&note.audience, &note.forms))
+    }
+
+    /// Records the broadcast of an occupant's available presence.
+    fn record_presence(
+        &mut self,
+        occupant: &mut Occupant,
+        key: String,
+        step: Step,
+        audience: &Audience,
+    ) {
+        occupant.presence_step = step;
+        if audience.is_only_moderators() {
+            self.moderators_presence_step = step;
+        } else {
+            occupant.public_step = step;
+            self.keep_presence(step, key);
+        }
+    }
+}
+
+impl Occupant {
+    /// The step of the latest broadcast of its presence that was meant for this occupant.
+    fn step_for(&self, recipient: &Occupant) -> Step {
+        if recipient.is_moderator() {
+            self.presence_step
+        } else {
+            self.public_step
+        }
     }
 }
 
@@ -166,6 +216,7 @@ impl Room {
         for key in &keys {
             if let Some(occupant) = self.occupants.get_mut(key) {
                 (occupant.joined_step, occupant.presence_step) = (Step::FIRST, Step::FIRST);
+                occupant.public_step = Step::FIRST;
             }
         }
         self.notes.dropped_presence_step = Step::FIRST;
@@ -173,13 +224,18 @@ impl Room {
 
         for (step, topic) in stored.in_order() {
             self.notes.newest_step = step;
-            if let Some(stanza) = self.load_step(step, &topic) {
+            let audience = match topic {
+                Topic::NickForModerators(_) => Audience::MODERATORS,
+                _ => Audience::EVERYBODY,
+            };
+            if let Some(stanza) = self.load_step(step, &topic, &audience) {
                 let forms = Forms {
                     with_jid: stanza.clone(),
                     without_jid: stanza,
                 };
                 self.notes.keep(Note {
                     step,
+                    audience,
                     joined_step: Step::NONE,
                     forms,
                     showed_jids: false,
@@ -193,18 +249,20 @@ impl Room {
     }
 
     /// Restores one step. Returns the stanza for its note, if it needs one.
-    fn load_step(&mut self, step: Step, topic: &Topic) -> Option<Stanza> {
+    fn load_step(&mut self, step: Step, topic: &Topic, audience: &Audience) -> Option<Stanza> {
         match topic {
-            Topic::Nick(nick) => {
+            Topic::Nick(nick) | Topic::NickForModerators(nick) => {
                 let (key, shown_roles) = (nick::key(nick)?, &self.config.broadcast);
                 let Some(occupant) = self.occupants.get_mut(&key) else {
                     return self.departure(nick, None);
                 };
-                if occupant.nick() != nick.as_str() || !shown_roles.has(occupant.role) {
+                // If only moderators know the occupant, a broadcast to others was about an earlier holder of the nickname.
+                let is_unknown = occupant.known_below == 0 && !audience.is_only_moderators();
+                if occupant.nick() != nick.as_str() || !shown_roles.has(occupant.role) || is_unknown
+                {
                     return self.departure(nick, None);
                 }
-                occupant.presence_step = step;
-                self.notes.keep_presence(step, key);
+                self.notes.record_presence(occupant, key, step, audience);
                 None
             }
             Topic::Subject => self.subject.clone(),
@@ -220,20 +278,33 @@ impl Room {
                 self.notes.dropped_step = step;
                 None
             }
+            Topic::DroppedForModerators => {
+                self.notes.moderators_dropped_step = step;
+                None
+            }
         }
     }
 
-    /// After each checkpoint, forgets the stored steps that no client needs or can use any more. Returns the last dropped step if
-    /// a client would have needed it. Call this only together with a new step, which keeps the next load's steps higher.
-    pub fn forget_old_steps(&mut self) -> Option<Step> {
+    /// After each checkpoint, forgets the stored steps that no client needs or can use any more. Returns the last dropped steps if
+    /// a client may have needed them. Call this only together with a new step, which keeps the next load's steps higher.
+    pub fn forget_old_steps(&mut self) -> Vec<(Topic, Step)> {
         if !std::mem::take(&mut self.notes.has_new_checkpoint) || self.stored_steps.is_empty() {
-            return None;
+            return Vec::new();
         }
         let known = self.step_known_to_all().min(self.notes.settled_step());
         let dropped = self.notes.dropped_step;
-        self.stored_steps
-            .forget_up_to(&self.jid, known.max(dropped));
-        (dropped > known).then_some(dropped)
+        let moderators_dropped = self.notes.moderators_dropped_step;
+        self.stored_steps.forget_where(&self.jid, |topic, step| {
+            let is_for_moderators = matches!(topic, Topic::NickForModerators(_));
+            step <= known.max(dropped) || (is_for_moderators && step <= moderators_dropped)
+        });
+
+        let mut gaps = vec![
+            (Topic::Dropped, dropped),
+            (Topic::DroppedForModerators, moderators_dropped),
+        ];
+        gaps.retain(|(_, step)| *step > known);
+        gaps
     }
 
     /// Records a frame that is about to be broadcast. Returns the position before it.
@@ -253,18 +324,21 @@ impl Room {
 
         // An available presence is recorded in its occupant. Everything else becomes a note.
         match topic {
-            Topic::Nick(nick) if !is_unavailable_presence(&frame.forms.with_jid) => {
+            Topic::Nick(nick) | Topic::NickForModerators(nick)
+                if !is_unavailable_presence(&frame.forms.with_jid) =>
+            {
                 let key = nick::key(&nick).unwrap_or_default();
                 if let Some(occupant) = self.occupants.get_mut(&key) {
                     if occupant.joined_step.is_none() {
                         occupant.joined_step = step;
                     }
-                    occupant.presence_step = step;
-                    self.notes.keep_presence(step, key);
+                    self.notes
+                        .record_presence(occupant, key, step, &frame.audience);
                 }
             }
             _ => self.notes.keep(Note {
                 step,
+                audience: frame.audience.clone(),
                 joined_step: frame.joined_step,
                 forms: frame.forms.clone(),
                 showed_jids: self.config.shows_jids,
@@ -278,17 +352,26 @@ impl Room {
     /// client is not in the room, or if the notes that it needs were dropped.
     pub fn missed_broadcasts(&self, session: u64, since: Step) -> Option<Vec<(Step, Stanza)>> {
         let own = self.occupants.of(session)?;
-        if since < self.notes.dropped_step {
+        let client = own.clients.iter().find(|c| c.handle.key == session)?;
+        let is_moderator = own.is_moderator();
+        if since < self.notes.dropped_step
+            || (is_moderator && since < self.notes.moderators_dropped_step)
+        {
             return None;
         }
         let sees_jids = self.sees_jids(own.role);
-        let shows_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
-        let notes = self.notes.entries.iter();
+        let shows_jids = |note: &Note| note.showed_jids || is_moderator;
+        let for_moderators = is_moderator.then_some(&self.notes.moderators_entries);
+        let notes = self
+            .notes
+            .entries
+            .iter()
+            .chain(for_moderators.into_iter().flatten());
+        let notes = notes.filter(|note| note.audience.has(own, client));
         // The departure of an occupant that joined after `since` is skipped, because the client never saw that occupant. A client
         // that has rejoined after a move to another member gets all departures, because it is unknown whom it saw.
-        let has_rejoined = (own.clients.iter()).any(|c| c.handle.key == session && c.has_rejoined);
         let is_relevant = |note: &Note| {
-            if !has_rejoined {
+            if !client.has_rejoined {
                 return note.joined_step <= since.max(Step::FIRST);
             }
             // The others may have been told that this client had left, but the client itself must not be told so.
@@ -300,7 +383,7 @@ impl Room {
         });
         let shows_subject = self.shows_subject_to(&own.account);
         let notes = notes.filter(|note| shows_subject || !is_subject(&note.forms.with_jid));
-        let mut changed = self.changed_since(since);
+        let mut changed = self.changed_since(own, client, since);
         // The client's own presence is replayed even if the room does not broadcast the presence of its role.
         changed.retain(|occupant| occupant.jid != own.jid);
         changed.extend((own.presence_step > since).then_some(own));
@@ -311,25 +394,33 @@ impl Room {
             if occupant.jid == own.jid {
                 Some((occupant.presence_step, self.own_presence(session)?))
             } else {
-                Some((occupant.presence_step, occupant.shown(sees_jids)))
+                Some((occupant.step_for(own), occupant.shown(sees_jids)))
             }
         }));
         missed.sort_by_key(|(step, _)| *step);
         Some(missed)
     }
 
-    /// The shown occupants whose presence was last broadcast after step `since`.
-    fn changed_since(&self, since: Step) -> Vec<&Occupant> {
-        // If the index does not reach back that far, visit all occupants.
-        if since < self.notes.dropped_presence_step {
-            let shown = self.occupants.shown(&self.config);
-            return shown.filter(|o| o.presence_step > since).collect();
+    /// The occupants that a client knows, and whose presence was last broadcast to it after step `since`.
+    fn changed_since<'a>(
+        &'a self,
+        own: &'a Occupant,
+        client: &'a Client,
+        since: Step,
+    ) -> Vec<&'a Occupant> {
+        // If the index does not have all of these, visit the client's whole list.
+        if since < self.notes.dropped_presence_step
+            || (own.is_moderator() && since < self.notes.moderators_presence_step)
+        {
+            let known = self.known_by(own, client);
+            return known.filter(|o| o.step_for(own) > since).collect();
         }
         // An occupant can be in the index several times. Only the entry of its latest presence counts.
         let newest_first = self.notes.presences.iter().rev();
         newest_first
             .take_while(|(step, _)| *step > since)
-            .filter_map(|(step, key)| self.occupants.get(key).filter(|o| o.presence_step == *step))
+            .filter_map(|(step, key)| self.occupants.get(key).filter(|o| o.public_step == *step))
+            .filter(|occupant| occupant.known_to().has(own, client))
             .filter(|occupant| self.config.broadcast.has(occupant.role))
             .collect()
     }

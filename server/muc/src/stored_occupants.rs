@@ -4,7 +4,7 @@
 //! single server the federated users. It also has the granted roles (`granted_roles.rs`), and in a cluster the steps of the recent
 //! broadcasts (`stored_steps.rs`). The room waits for each write, which has only the rows that have changed.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +92,7 @@ impl Room {
             return Vec::new();
         }
         if !planned.is_empty() {
-            planned.extend(self.forget_old_steps().map(|step| (Topic::Dropped, step)));
+            planned.extend(self.forget_old_steps());
         }
         let mut rows = Vec::new();
         for (topic, step) in planned {
@@ -139,7 +139,12 @@ impl Task {
             return;
         }
 
-        if let Some((id, write)) = self.next_write(steps, clients.keys().copied()) {
+        // The writer whom a large room introduces to the others is sent no presence herself.
+        let frames = effects.0.iter().filter_map(Effect::frame);
+        let announced = frames.flat_map(|frame| &frame.except);
+        let announced = announced.filter(|_| clients.is_empty());
+        let sessions: BTreeSet<u64> = clients.keys().chain(announced).copied().collect();
+        if let Some((id, write)) = self.next_write(steps, sessions.into_iter()) {
             Box::pin(self.write_before_announcing(id, write)).await;
         }
         for client in clients.values() {
@@ -157,7 +162,7 @@ impl Task {
         let mut removed = room.stored_steps.take_obsolete();
         let departed = room.occupants.take_departed();
         rows.extend(sessions.filter_map(|session| StoredOccupants::client(room, session)));
-        let (id, roles) = (room.id(), room.granted());
+        let (id, roles) = (room.id(), room.take_changed_roles());
         match self.stored_list {
             StoredList::Current => {}
             StoredList::Stale => return self.whole_list(),
@@ -170,10 +175,15 @@ impl Task {
         }
         let is_stored = |jid: &&Jid| is_in_cluster || self.shared.remote_domains.has(jid);
         removed.extend(departed.iter().filter(is_stored).map(Jid::to_string));
-        if roles != self.stored_roles {
-            let before = std::mem::replace(&mut self.stored_roles, roles);
-            removed.extend(before.into_iter().map(|role| role.jid));
-            rows.extend_from_slice(&self.stored_roles);
+        if let Some(roles) = roles {
+            let before = std::mem::replace(&mut self.stored_roles, roles).into_iter();
+            let mut before = BTreeMap::from_iter(before.map(|row| (row.jid, row.role)));
+            for row in &self.stored_roles {
+                if before.remove(&row.jid).as_ref() != Some(&row.role) {
+                    rows.push(row.clone());
+                }
+            }
+            removed.extend(before.into_keys());
         }
 
         let rows = self.rows_for_crash(&rows);
@@ -245,7 +255,8 @@ impl Task {
     /// Has the list written again if the granted roles have changed without an announcement, as when they expire.
     pub(crate) fn check_stored_roles(&mut self) {
         if self.stored_list.is_current()
-            && matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles)
+            && let Some(roles) = self.room().and_then(Room::take_changed_roles)
+            && roles != self.stored_roles
         {
             self.stored_list = StoredList::Stale;
         }

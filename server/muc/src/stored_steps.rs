@@ -19,12 +19,19 @@ use crate::room::Frame;
 pub enum Topic {
     /// The presence or the departure of the occupant with this nickname.
     Nick(String),
+    /// The same, if a large room has sent it only to its moderators.
+    NickForModerators(String),
     Subject,
     /// A message from the room itself, which a client that has missed it gets as a change of the configuration.
     Settings,
     /// Not a broadcast: the steps up to this one are no longer known.
     Dropped,
+    /// The same for the broadcasts to moderators, which no other client needs.
+    DroppedForModerators,
 }
+
+/// What precedes the nickname in the key of a [`Topic::NickForModerators`].
+const FOR_MODERATORS: &str = "#moderators/";
 
 impl Topic {
     /// `None` for a broadcast that is replayed from the archive or not at all, such as a chat state.
@@ -32,6 +39,9 @@ impl Topic {
         let stanza = &frame.forms.with_jid;
         match (stanza.kind(), stanza.from().and_then(Jid::resource)) {
             _ if frame.position.is_some() => None,
+            (Kind::Presence, nick) if frame.audience.is_only_moderators() => {
+                Some(Topic::NickForModerators(nick?.to_owned()))
+            }
             (Kind::Presence, nick) => Some(Topic::Nick(nick?.to_owned())),
             _ if is_subject(stanza) => Some(Topic::Subject),
             (_, None) => Some(Topic::Settings),
@@ -43,20 +53,32 @@ impl Topic {
     fn suffix(&self) -> String {
         match self {
             Topic::Nick(nick) => format!("/{nick}"),
+            Topic::NickForModerators(nick) => format!("{FOR_MODERATORS}{nick}"),
             Topic::Subject => "#subject".to_owned(),
             Topic::Settings => "#settings".to_owned(),
             Topic::Dropped => "#dropped".to_owned(),
+            Topic::DroppedForModerators => "#dropped-moderators".to_owned(),
         }
     }
 
     fn from_suffix(suffix: &str) -> Option<Topic> {
+        if let Some(nick) = suffix.strip_prefix(FOR_MODERATORS) {
+            return Some(Topic::NickForModerators(nick.to_owned()));
+        }
         let nick = suffix.strip_prefix('/');
-        let mut others = [Topic::Subject, Topic::Settings, Topic::Dropped].into_iter();
+        let mut others = [
+            Topic::Subject,
+            Topic::Settings,
+            Topic::Dropped,
+            Topic::DroppedForModerators,
+        ]
+        .into_iter();
         nick.map(|nick| Topic::Nick(nick.to_owned()))
             .or_else(|| others.find(|topic| topic.suffix() == suffix))
     }
 
     pub fn row(&self, room: &BareJid, step: Step) -> RoomOccupant {
+        // Eider 0.6.0 would take a row with an unknown key and a nickname for a client.
         let nick = match self {
             Topic::Nick(nick) => nick.clone(),
             _ => String::new(),
@@ -77,6 +99,8 @@ fn marker_row(jid: String) -> RoomOccupant {
         presence: Bytes::new(),
         sent_up_to: Position::default(),
         knows_occupants: true,
+        arrival: 0,
+        known_below: 1,
     }
 }
 
@@ -149,7 +173,13 @@ impl StoredSteps {
 
     /// Forgets the topics up to this step.
     pub fn forget_up_to(&mut self, room: &BareJid, last: Step) {
-        let forgotten = self.steps.extract_if(.., |_, step| *step <= last);
+        self.forget_where(room, |_, step| step <= last);
+    }
+
+    pub fn forget_where(&mut self, room: &BareJid, is_old: impl Fn(&Topic, Step) -> bool) {
+        let forgotten = self
+            .steps
+            .extract_if(.., |topic, step| is_old(topic, *step));
         let keys = forgotten.map(|(topic, _)| format!("{room}{}", topic.suffix()));
         self.obsolete.extend(keys);
     }
@@ -174,6 +204,7 @@ mod tests {
             Topic::Nick("王 /#subject".into()),
             Topic::Settings,
             Topic::Subject,
+            Topic::NickForModerators("#dropped".into()),
         ];
         for (topic, step) in topics.into_iter().zip(7..) {
             steps.set(topic, Step(step));
@@ -186,7 +217,7 @@ mod tests {
             steps.in_order()
         );
 
-        steps.forget_up_to(&room(), Step(9));
+        steps.forget_up_to(&room(), Step(10));
         assert_eq!(steps.take_obsolete().len(), rows.len());
         assert!(StoredSteps::read(&room(), &steps.rows(&room())).is_empty());
     }

@@ -5,6 +5,7 @@
 
 mod around;
 mod away;
+mod crowds;
 mod events;
 mod large;
 mod mutes;
@@ -171,6 +172,11 @@ impl Bench {
                     self.room.record_broadcast(&frame);
                     for (to, stanza) in self.room.audience(&frame) {
                         tell(to.handle.full.as_str(), stanza.clone(), false);
+                    }
+                }
+                Effect::Withhold(withheld) => {
+                    for to in &withheld.clients {
+                        tell(to.full.as_str(), withheld.message.clone(), false);
                     }
                 }
                 Effect::Commit {

@@ -136,6 +136,7 @@ impl Task {
                     room.stored_steps.forget_up_to(&self.jid, known);
                     // Without seats, all inactive clients continue from no step, and would be removed for the sake of one.
                     room.stored_steps.forget(&Topic::Dropped);
+                    room.stored_steps.forget(&Topic::DroppedForModerators);
                 }
                 Some(StoredOccupants::of(&room, room.live_position()))
             }
@@ -208,5 +209,7 @@ fn client_row(occupant: &Occupant, client: &Client, now: ReadPosition) -> RoomOc
         // remote session was lost.
         knows_occupants: client.delivery_state == DeliveryState::Live
             && client.handle.mailbox.lost_since().is_none(),
+        arrival: client.arrival,
+        known_below: occupant.known_below,
     }
 }

@@ -25,6 +25,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::bookmarks::{self, Bookmark, List};
 use eider_xmpp::payload::pubsub::Request as PubsubRequest;
 use parking_lot::Mutex;
+pub use read_positions::read_position_request;
 use stores::{LEGACY_ITEM, Legacy, Stores};
 use tokio::sync::OwnedMutexGuard;
 

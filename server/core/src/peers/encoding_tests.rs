@@ -560,6 +560,8 @@ fn refusals(lines: &mut Lines) {
     lines.acked(messages::ForgetRefusals { account });
     let account = bare("a@h");
     lines.add(messages::SourcePasswordChanged { account, at: 1 }, [Ok(())]);
+    let (client, room, id) = (bare("a@h").to_jid(), bare("r@m"), "1".into());
+    lines.add(messages::MarkRead { client, room, id }, [true]);
 }
 
 /// Printable ASCII as it is, and every other byte as `\xNN`.

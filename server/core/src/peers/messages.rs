@@ -467,6 +467,10 @@ protocol::messages! {
 
     /// An account's source shows a new password, set at this time in Unix microseconds. It needs `FeatureLevel::V0_7`.
     86 => SourcePasswordChanged { account: BareJid, at: i64 } -> Json<Result<(), payload::ChangeError>>;
+
+    /// A client has read a large room up to the message with this stanza-id. The reply is false if it should say so again. It
+    /// needs `FeatureLevel::V0_7`.
+    87 => MarkRead { client: Jid, room: BareJid, id: String } -> Json<bool>;
 }
 
 /// Encodes a message or a reply with postcard.

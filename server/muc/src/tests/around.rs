@@ -170,6 +170,8 @@ async fn a_client_whose_missed_messages_were_deleted_is_removed() {
             presence: Bytes::from_static(b"<presence/>"),
             sent_up_to: Position(heard),
             knows_occupants: true,
+            arrival: 0,
+            known_below: 1,
         });
         clients.push(client);
     }
@@ -224,6 +226,8 @@ async fn empty_temporary_rooms_are_destroyed_after_a_crash() {
             presence: Bytes::from_static(b"<presence/>"),
             sent_up_to: Position(0),
             knows_occupants: true,
+            arrival: 0,
+            known_below: 1,
         });
         let written = storage.room_occupants_set(room, &inside).await;
         written.expect("written");

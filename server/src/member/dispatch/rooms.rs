@@ -39,6 +39,16 @@ impl Handle<Dispatcher> for messages::EntryChanged {
     }
 }
 
+/// A large room has the read marker of an account on this member.
+impl Handle<Dispatcher> for messages::MarkRead {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let rooms = home.parts.router.rooms().clone();
+        spawn_handler(receipt, async move {
+            Some(rooms.mark_read_locally(&self).await)
+        });
+    }
+}
+
 /// The session `key` of a room's subscriber (MUC/Sub) wants no more events of the room.
 impl Handle<Dispatcher> for messages::Unfollow {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {

@@ -24,12 +24,13 @@ macro_rules! write_and_delete {
         concat!(
             "WITH gone AS (DELETE FROM room_occupant WHERE ",
             $condition,
-            ") INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
+            ") INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live, arrival, known_below)
              SELECT * FROM unnest((SELECT $1::bigint[]), $2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[],
-             $7::smallint[]) u (room)
+             $7::smallint[], $8::bigint[], $9::bigint[]) u (room)
              WHERE EXISTS (SELECT FROM room WHERE id = u.room OFFSET 0)
              ON CONFLICT (room, jid) DO UPDATE SET nick = excluded.nick, role = excluded.role,
-             presence = excluded.presence, heard = excluded.heard, live = excluded.live"
+             presence = excluded.presence, heard = excluded.heard, live = excluded.live,
+             arrival = excluded.arrival, known_below = excluded.known_below"
         )
     };
 }
@@ -50,12 +51,14 @@ fn bind_rows<'a>(sql: &'static str, rows: &[(AccountId, &'a RoomOccupant)]) -> S
         .bind(presences)
         .bind(sent_up_to)
         .bind(knows_occupants)
+        .bind(Vec::from_iter(occupants().map(|new| new.arrival)))
+        .bind(Vec::from_iter(occupants().map(|new| new.known_below)))
 }
 
 /// The statement that replaces all occupants of a room.
 pub(super) fn replace(room: AccountId, occupants: &[RoomOccupant]) -> Statement<'_> {
     let rows: Vec<_> = occupants.iter().map(|new| (room, new)).collect();
-    let sql = write_and_delete!("room = $8 AND jid NOT IN (SELECT unnest((SELECT $2::text[])))");
+    let sql = write_and_delete!("room = $10 AND jid NOT IN (SELECT unnest((SELECT $2::text[])))");
     bind_rows(sql, &rows).bind(room.0)
 }
 
@@ -77,7 +80,7 @@ async fn write(connection: &mut PooledConnection, changes: &[Change]) -> Result<
     }
 
     let sql = write_and_delete!(
-        "(room, jid) IN (SELECT * FROM unnest((SELECT $8::bigint[]), $9::text[]))"
+        "(room, jid) IN (SELECT * FROM unnest((SELECT $10::bigint[]), $11::text[]))"
     );
     let statement = bind_rows(sql, &rows).bind(removed_from).bind(removed);
     connection.write(statement).await.map(drop)

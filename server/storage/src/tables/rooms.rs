@@ -68,6 +68,8 @@ pub(super) const OCCUPANT: Table = Table {
         ("presence", Bytes),
         ("heard", Integer),
         ("live", Integer),
+        ("arrival", Integer),
+        ("known_below", Integer),
     ],
 };
 

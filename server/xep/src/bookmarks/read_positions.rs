@@ -6,6 +6,7 @@ use eider_xmpp::error::StanzaError;
 use eider_xmpp::ns;
 
 use super::Bookmarks;
+use super::stores::{NODE_OPTIONS, publication};
 use crate::{Answer, Request, storage_error};
 
 /// The chat and the stanza-id, if the request publishes a read position.
@@ -17,6 +18,15 @@ fn published_position(pubsub: &Element) -> Option<(&str, &str)> {
     }
     let displayed = item.child("displayed", ns::DISPLAYED)?;
     item.attr("id").zip(stanza_id(displayed))
+}
+
+/// The request with which a client publishes that it has read a room up to the message with this stanza-id.
+pub fn read_position_request(room: &str, id: &str) -> Element {
+    let stanza_id = Element::new("stanza-id", ns::STANZA_ID)
+        .with_attr("by", room)
+        .with_attr("id", id);
+    let displayed = Element::new("displayed", ns::DISPLAYED).with_child(stanza_id);
+    publication(ns::DISPLAYED, room, &displayed, &NODE_OPTIONS)
 }
 
 fn stanza_id(displayed: &Element) -> Option<&str> {

@@ -236,17 +236,7 @@ pub(super) async fn publish(
     payload: &Element,
     options: &[(&'static str, &str)],
 ) -> Result<(), StanzaError> {
-    let form = |form_type: &'static str| {
-        let mut form = Form::typed(FormKind::Submit, form_type);
-        for (var, value) in options {
-            form = form.with(Field::new(*var, FieldKind::TextSingle).value(*value));
-        }
-        form.to_element()
-    };
-    let item = item_element(id).with_child(payload.clone());
-    let required =
-        Element::new("publish-options", ns::PUBSUB).with_child(form(ns::PUBSUB_PUBLISH_OPTIONS));
-    let publish = pubsub(verb("publish", node).with_child(item)).with_child(required);
+    let publish = publication(node, id, payload, options);
     match pep.publish(account, &publish).await {
         // The node exists with other options (XEP-0060 §7.1.5).
         Err(error) if error.condition == StanzaCondition::Conflict => {}
@@ -254,10 +244,31 @@ pub(super) async fn publish(
     }
     let configure = Element::new("configure", ns::PUBSUB_OWNER)
         .with_attr("node", node)
-        .with_child(form(ns::PUBSUB_NODE_CONFIG));
+        .with_child(options_form(ns::PUBSUB_NODE_CONFIG, options));
     let configure = Element::new("pubsub", ns::PUBSUB_OWNER).with_child(configure);
     pep.publish(account, &configure).await?;
     pep.publish(account, &publish).await
+}
+
+/// The request that publishes an item, provided that its node has these options.
+pub(super) fn publication(
+    node: &str,
+    id: &str,
+    payload: &Element,
+    options: &[(&'static str, &str)],
+) -> Element {
+    let item = item_element(id).with_child(payload.clone());
+    let required = options_form(ns::PUBSUB_PUBLISH_OPTIONS, options);
+    let required = Element::new("publish-options", ns::PUBSUB).with_child(required);
+    pubsub(verb("publish", node).with_child(item)).with_child(required)
+}
+
+fn options_form(form_type: &'static str, options: &[(&'static str, &str)]) -> Element {
+    let mut form = Form::typed(FormKind::Submit, form_type);
+    for (var, value) in options {
+        form = form.with(Field::new(*var, FieldKind::TextSingle).value(*value));
+    }
+    form.to_element()
 }
 
 fn pubsub(verb: Element) -> Element {

@@ -175,6 +175,8 @@ fn occupant(jid: &str) -> RoomOccupant {
         presence: Bytes::from_static(b"<presence/>"),
         sent_up_to: Position(7),
         knows_occupants: true,
+        arrival: 5,
+        known_below: i64::MAX,
     }
 }
 
