@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eider_base::errors::{separated, storage_error, unconfirmed};
 use eider_base::slots::Slot;
 use eider_config::ConfigWatch;
-use eider_core::account::cache::AccountCache;
+use eider_core::account::cache::{AccountCache, MaybeAccount};
 use eider_core::destination::Destination;
 use eider_core::messages::cross_member::sender_copy;
 use eider_core::messages::delivery::LocalDelivery;
@@ -48,7 +48,8 @@ impl Post {
     /// If the message is refused or cannot be confirmed.
     pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
         // If this server has just taken over from a failed cluster member, that member may already have sent the message.
-        self.send_again(stanza, to, self.peers.inherited()).await
+        self.send_again(stanza, to, self.peers.inherited(), None)
+            .await
     }
 
     /// Sends a message that the server writes in an account's name. That account keeps no copy, so any member can do this.
@@ -56,12 +57,12 @@ impl Post {
     /// # Errors
     /// As for [`Post::send`].
     pub async fn send_notice(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
-        self.send_sides(stanza, to, self.peers.inherited(), Sides::Recipient)
+        self.send_sides(stanza, to, self.peers.inherited(), Sides::Recipient, None)
             .await
     }
 
     /// Like [`Post::send`]. If `repeated` is set, a failed cluster member may have sent the same message since that time, so it
-    /// is checked for being a duplicate.
+    /// is checked for being a duplicate. `uncached` is the recipient, if the caller has read it with many others.
     ///
     /// # Errors
     /// If the message is refused or cannot be confirmed.
@@ -70,8 +71,10 @@ impl Post {
         stanza: &Stanza,
         to: &Jid,
         repeated: Option<Timestamp>,
+        uncached: Option<&MaybeAccount>,
     ) -> Result<(), StanzaError> {
-        self.send_sides(stanza, to, repeated, Sides::Both).await
+        self.send_sides(stanza, to, repeated, Sides::Both, uncached)
+            .await
     }
 
     async fn send_sides(
@@ -80,6 +83,7 @@ impl Post {
         to: &Jid,
         repeated: Option<Timestamp>,
         sides: Sides,
+        uncached: Option<&MaybeAccount>,
     ) -> Result<(), StanzaError> {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let config = self.config.borrow().clone();
@@ -95,7 +99,7 @@ impl Post {
             _ => self.enter(to, destination),
         };
         let refusal = match local {
-            Ok(_slot_guard) => match self.staged(stanza, to, sides).await? {
+            Ok(_slot_guard) => match self.staged_with(stanza, to, sides, uncached).await? {
                 Next::Deliver(message) => {
                     // Nothing was stored, so there are no archive positions.
                     self.delivery.deliver(&message, &[]);
@@ -158,6 +162,16 @@ impl Post {
         to: &Jid,
         sides: Sides,
     ) -> Result<Next, StanzaError> {
+        self.staged_with(stanza, to, sides, None).await
+    }
+
+    async fn staged_with(
+        &self,
+        stanza: &Stanza,
+        to: &Jid,
+        sides: Sides,
+        uncached: Option<&MaybeAccount>,
+    ) -> Result<Next, StanzaError> {
         let from = stanza.from().ok_or_else(not_stored)?;
         if self.cache.barriers.separates(from, to) {
             return Ok(Next::End(error_reply(stanza, &separated())));
@@ -166,6 +180,17 @@ impl Post {
             let config = self.config.borrow().clone();
             let destination = Destination::of(&config, to);
             let next = (self.pipeline).message(&config, from, to, destination, stanza, sides);
+            // A cached account is preferred, because it is kept up to date.
+            let next = match (next, uncached) {
+                (Next::Load(_), Some(recipient)) => (self.pipeline).message_to_uncached(
+                    &config,
+                    from,
+                    to,
+                    recipient.clone(),
+                    stanza,
+                ),
+                (next, _) => next,
+            };
             let read = match next {
                 Next::Load(accounts) => self.load(&accounts).await,
                 // The size of the account's offline backlog.

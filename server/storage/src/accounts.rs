@@ -1,10 +1,12 @@
 //! Accounts and their SCRAM keys (RFC 5802, RFC 7677), last activity (XEP-0012).
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, ArchivePreferences, BlockList, Cause,
-    Error, HookEvent, MissingKeyCount, StatusUpdate, Timestamp, Watermark,
+    DebtTotals, Error, HookEvent, MissingKeyCount, StatusUpdate, Timestamp, Watermark,
 };
 
 /// The text of [`Error::Full`] if a host has its maximum number of accounts.
@@ -116,13 +118,14 @@ pub trait Accounts: Sync {
         &self,
         host: &str,
         localparts: &[String],
-    ) -> Result<Vec<Option<LoginRecord>>, Error> {
-        let mut found = Vec::new();
-        for localpart in localparts {
-            found.push(self.account_login(host, localpart).await?);
-        }
-        Ok(found)
-    }
+    ) -> Result<Vec<Option<LoginRecord>>, Error>;
+
+    /// Totals that are at least as high as these accounts' delivery debts, read together. An account with
+    /// [`DEBT_SCAN_ROWS_MAX`](crate::DEBT_SCAN_ROWS_MAX) rows or more after its watermark is left out.
+    async fn account_debt_bounds(
+        &self,
+        owners: &[AccountId],
+    ) -> Result<HashMap<AccountId, DebtTotals>, Error>;
 
     /// Like `account_login`, but finds the account by its id.
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error>;

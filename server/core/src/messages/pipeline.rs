@@ -124,9 +124,39 @@ impl Pipeline {
             sides,
             is_to_room: matches!(destination, Destination::Component(Component::Rooms, _)),
         };
+        self.decide(&outgoing, destination, recipient, stanza)
+    }
 
+    /// Like [`Pipeline::message`], from a service to a local account that was read without the cache.
+    pub fn message_to_uncached(
+        &self,
+        config: &Config,
+        from: &Jid,
+        to: &Jid,
+        recipient: MaybeAccount,
+        stanza: &Stanza,
+    ) -> Next {
+        let outgoing = Outgoing {
+            config,
+            from,
+            to,
+            sender: None,
+            sides: Sides::Both,
+            is_to_room: false,
+        };
+        self.decide(&outgoing, Destination::of(config, to), recipient, stanza)
+    }
+
+    fn decide(
+        &self,
+        outgoing: &Outgoing<'_>,
+        destination: Destination<'_>,
+        recipient: MaybeAccount,
+        stanza: &Stanza,
+    ) -> Next {
+        let (from, to, sides) = (outgoing.from, outgoing.to, outgoing.sides);
         let stanza = match self
-            .check_sender(&outgoing, stanza)
+            .check_sender(outgoing, stanza)
             .and_then(|()| outgoing.apply_sender_rules(stanza))
         {
             Ok(stanza) => stanza,
@@ -138,19 +168,19 @@ impl Pipeline {
             }
         };
         if let Destination::Component(Component::Rooms, host) = destination {
-            return self.to_room(host, &outgoing, stanza);
+            return self.to_room(host, outgoing, stanza);
         }
 
         // A message can carry its own delivery rules (AMP, XEP-0079), for example "drop me instead of storing me offline". They
         // depend on the decision below and can replace it, so keep copies of the values that it consumes.
         let amp_input = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
         let mut next = match destination.host() {
-            _ if sides == Sides::Sender => self.to_other_member(&outgoing, stanza),
-            Some(host) => self.incoming(host, &outgoing, recipient, stanza),
-            None => self.to_remote_domain(&outgoing, stanza),
+            _ if sides == Sides::Sender => self.to_other_member(outgoing, stanza),
+            Some(host) => self.incoming(host, outgoing, recipient, stanza),
+            None => self.to_remote_domain(outgoing, stanza),
         };
         if let Some((stanza, recipient)) = amp_input {
-            next = self.apply_rules(&outgoing, recipient.as_deref(), &stanza, next);
+            next = self.apply_rules(outgoing, recipient.as_deref(), &stanza, next);
         }
 
         // The events for hooks are attached to the message, so that they are stored in the same commit.

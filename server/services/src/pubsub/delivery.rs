@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 
 use eider_base::slots::Slot;
+use eider_core::account::cache::UncachedAccounts;
 use eider_core::account::reach::PrivacyList;
 use eider_core::peers::{Answer, handled, messages};
 use eider_core::sessions::federation::Outbound;
@@ -117,16 +118,36 @@ impl<'a> Batch<'a> {
         if self.is_transient {
             self.deliver_without_io(&mut indices);
         }
+        // A copy that may be a duplicate takes another path, which reads its recipient itself.
+        let uncached = if self.is_transient || repeated.is_some() {
+            UncachedAccounts::new()
+        } else {
+            self.read_recipients(&indices).await
+        };
+
         let refused = Mutex::new(Vec::new());
-        let failed = &refused;
+        let (failed, uncached) = (&refused, &uncached);
         stream::iter(indices)
             .for_each_concurrent(CONCURRENT_COPIES, |index| async move {
-                if !self.deliver_one(&self.to[index], repeated).await {
+                if !self.deliver_one(&self.to[index], repeated, uncached).await {
                     failed.lock().push(index);
                 }
             })
             .await;
         refused.into_inner()
+    }
+
+    /// Reads the addressees that are accounts of this member together. After an error, each copy reads its own.
+    async fn read_recipients(&self, indices: &[usize]) -> UncachedAccounts {
+        let (cache, peers) = (&self.shared.cache, &self.shared.sessions.peers);
+        let config = self.shared.config.borrow().clone();
+        let is_here = |to: &&Jid| {
+            !to.is_domain() && config.host(to.domain()).is_some() && peers.remote_slot(to).is_none()
+        };
+        let addresses = indices.iter().map(|index| &self.to[*index].jid);
+        let accounts = Vec::from_iter(addresses.filter(is_here).map(Jid::bare));
+        let read = Box::pin(cache.read_recipients(accounts));
+        read.await.unwrap_or_default()
     }
 
     /// The fast path: delivers the transient copies that need no I/O, and removes them from the list. These are nearly all
@@ -165,11 +186,18 @@ impl<'a> Batch<'a> {
     }
 
     /// The general path: delivers one copy of any kind. Returns false if it must be retried later.
-    async fn deliver_one(&self, addressee: &Addressee, repeated: Option<Timestamp>) -> bool {
+    async fn deliver_one(
+        &self,
+        addressee: &Addressee,
+        repeated: Option<Timestamp>,
+        uncached: &UncachedAccounts,
+    ) -> bool {
         let (shared, to, copy) = (self.shared, &addressee.jid, self.copy(addressee));
         if !self.is_transient && !self.is_for_ban_list(to) {
             let addressed = copy.rewrite().to(to.clone()).build();
-            let refused = shared.post.send_again(&addressed, to, repeated).await.err();
+            let recipient = uncached.get(to.bare_str());
+            let sent = shared.post.send_again(&addressed, to, repeated, recipient);
+            let refused = sent.await.err();
             if let Some(error) = &refused {
                 tracing::debug!(%to, condition = ?error.condition, "a notice was not taken");
             }

@@ -17,7 +17,7 @@ use sqlx::postgres::PgRow;
 
 use super::archive_databases::erasure::record_removal;
 use super::pool::{PooledConnection, Statement};
-use super::{Postgres, flag, get, hooks, ids, scalar};
+use super::{Postgres, archive_query, flag, get, hooks, ids, scalar};
 use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
@@ -25,7 +25,7 @@ use crate::codec::{
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
-    Cause, Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord,
+    Cause, Credentials, DebtTotals, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord,
     MissingKeyCount, MissingKeys, PosRange, StatusUpdate, Timestamp,
 };
 
@@ -188,6 +188,13 @@ impl Accounts for Postgres {
             .iter()
             .map(|name| found.get(name).cloned())
             .collect())
+    }
+
+    async fn account_debt_bounds(
+        &self,
+        owners: &[AccountId],
+    ) -> Result<HashMap<AccountId, DebtTotals>, Error> {
+        archive_query::debt_bounds(&mut self.login.acquire().await?, owners).await
     }
 
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error> {

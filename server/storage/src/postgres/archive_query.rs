@@ -11,6 +11,8 @@
 //! Time increases with the position, so a time range can be converted to position bounds. The exception is a recorded *backward
 //! step* of the clock, in which times repeat. `ClockSteps::around` widens a time to the two ends of such a step.
 
+use std::collections::HashMap;
+
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
 
@@ -453,6 +455,48 @@ pub(super) async fn debts(
     Ok(page)
 }
 
+/// Adds up the debts after each owner's stored watermark, including those that a newer row or a range marks as acknowledged.
+/// `archive_scan` would cost more for each owner than all the rest, so the query itself selects the months to read.
+pub(super) async fn debt_bounds(
+    pooled: &mut PooledConnection,
+    owners: &[AccountId],
+) -> Result<HashMap<AccountId, DebtTotals>, Error> {
+    let sql = format!(
+        "SELECT o.owner, t.* FROM unnest((SELECT $1::bigint[])) u (owner),
+         LATERAL (SELECT owner, acked_up_to FROM archive_owner WHERE owner = u.owner OFFSET 0) o,
+         LATERAL (SELECT count(*) FILTER (WHERE kind = 3), coalesce(sum(size) FILTER (WHERE kind = 3), 0)::bigint,
+             count(*) FILTER (WHERE kind = 2), coalesce(sum(size) FILTER (WHERE kind = 2), 0)::bigint
+             FROM (SELECT a.* FROM (SELECT (SELECT closed_below FROM archive_months) AS first, 2147483647 AS last UNION ALL
+                 SELECT month, month FROM archive_span WHERE owner = o.owner AND peer = '' AND last_pos > o.acked_up_to
+                 AND month < (SELECT closed_below FROM archive_months)) m,
+                 LATERAL (SELECT flags & 3 AS kind,
+                 CASE WHEN flags & 2 = 2 THEN coalesce(unpacked_size, octet_length({STANZA})) END AS size FROM archive
+                 WHERE owner = o.owner AND month BETWEEN m.first AND m.last AND pos > o.acked_up_to OFFSET 0) a
+                 LIMIT {DEBT_SCAN_ROWS_MAX}) s
+             HAVING count(*) < {DEBT_SCAN_ROWS_MAX}) t"
+    );
+    let ids = Vec::from_iter(owners.iter().map(|owner| owner.0));
+    let rows = pooled
+        .all(sqlx::query(AssertSqlSafe(sql)).bind(ids))
+        .await?;
+    let bound = |row: &PgRow| Ok((AccountId(get(row, 0)?), debt_totals(row, 1)?));
+    rows.iter().map(bound).collect()
+}
+
+/// Reads the number and the size of archived debts and then of the others, from the column `first` on.
+fn debt_totals(row: &PgRow, first: usize) -> Result<DebtTotals, Error> {
+    let total_at = |index| {
+        Ok::<_, Error>(DebtTotal {
+            rows: get::<i64>(row, index)? as u64,
+            bytes: get::<i64>(row, index + 1)? as u64,
+        })
+    };
+    Ok(DebtTotals {
+        archived: total_at(first)?,
+        unarchived: total_at(first + 2)?,
+    })
+}
+
 /// The number and size of the owner's first `rows_max` debts, separately for archived rows and the others.
 pub(super) async fn debt_total(
     pooled: &mut PooledConnection,
@@ -474,14 +518,5 @@ pub(super) async fn debt_total(
     let row = rows
         .first()
         .ok_or_else(|| Error::Other("a count query returned no row".into()))?;
-    let total_at = |rows, bytes| {
-        Ok::<_, Error>(DebtTotal {
-            rows: get::<i64>(row, rows)? as u64,
-            bytes: get::<i64>(row, bytes)? as u64,
-        })
-    };
-    Ok(DebtTotals {
-        archived: total_at(0, 1)?,
-        unarchived: total_at(2, 3)?,
-    })
+    debt_totals(row, 0)
 }

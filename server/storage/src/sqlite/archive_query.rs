@@ -3,6 +3,8 @@
 //! Pages contain only rows with `flags & 1`; the others exist only for delivery. Rows that are not compact refer to a shared
 //! message, whose words are in `message_text`, and in the full-text index `message_words` up to the id in `words_head`.
 
+use std::collections::HashMap;
+
 use rusqlite::types::Value;
 use rusqlite::{Connection, Row, params, params_from_iter};
 
@@ -423,6 +425,40 @@ pub(super) fn debts(
         page.rows.push(row);
     }
     Ok(page)
+}
+
+/// Adds up the debts after each owner's stored watermark, including those that a newer row or a range marks as acknowledged.
+pub(super) fn debt_bounds(
+    connection: &Connection,
+    owners: &[AccountId],
+) -> Result<HashMap<AccountId, DebtTotals>, Error> {
+    let sql = "SELECT coalesce(a.unpacked_size, length(coalesce(a.own_bytes, m.bytes))), a.flags
+               FROM archive a LEFT JOIN message m ON m.id = a.message
+               WHERE a.owner = ?1 AND a.pos > (SELECT acked_up_to FROM archive_owner WHERE owner = ?1) LIMIT ?2";
+    let mut bounds = HashMap::new();
+    for owner in owners {
+        let rows = all(
+            connection,
+            sql,
+            params![owner.0, DEBT_SCAN_ROWS_MAX],
+            |row| {
+                Ok((
+                    row.get::<_, Option<i64>>(0)?,
+                    RowFlags::from_bits(row.get(1)?),
+                ))
+            },
+        )?;
+        if rows.len() == DEBT_SCAN_ROWS_MAX as usize {
+            continue;
+        }
+        let bound: &mut DebtTotals = bounds.entry(*owner).or_default();
+        for (size, flags) in rows.into_iter().filter(|(_, flags)| flags.debt) {
+            let kind = bound.of_mut(flags.archived);
+            kind.rows += 1;
+            kind.bytes += size.unwrap_or(0) as u64;
+        }
+    }
+    Ok(bounds)
 }
 
 /// The number and size of the owner's first `rows_max` debts, separately for archived rows and the others.

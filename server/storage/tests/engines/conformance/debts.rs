@@ -346,6 +346,8 @@ pub async fn limits(bench: &mut Bench) {
     let total = s.archive_debt_total(bob, 100).await.unwrap();
     let sizes = [total.archived, total.unarchived].map(|kind| (kind.rows, kind.bytes));
     assert_eq!(sizes, [(1, size), (2, size * 2)]);
+    let bounds = s.account_debt_bounds(&[alice, bob]).await.unwrap();
+    assert_eq!((bounds[&alice].archived.rows, bounds[&bob]), (10, total));
     assert_eq!(
         s.archive_debt_total(alice, 4).await.unwrap().archived.rows,
         4

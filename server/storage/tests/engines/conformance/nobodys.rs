@@ -28,6 +28,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("revocation_deletion", "internal"),
     ("revocation_of_jwts", "internal"),
     ("revocation_times", "internal"),
+    ("revocation_times_are", "internal"),
     ("revocations_forget", "internal"),
     ("revocations_settle", "internal"),
     ("upload_forget_withdrawn", "internal"),
