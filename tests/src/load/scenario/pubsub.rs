@@ -1,6 +1,7 @@
 //! A publish-subscribe service (XEP-0060): the cost of a notification per subscriber, and the time and memory needed to notify
 //! ten times as many.
 
+mod million;
 mod nodes;
 
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
 use crate::load::scanner::contains;
-use crate::load::server::{Archive, Engine, HOST, Kind, PUBSUB, Plan, Server};
+use crate::load::server::{Archive, HOST, Kind, PUBSUB, Plan, Server};
 use crate::load::stats::per_op_us;
 
 /// The number of subscribers for all servers. Rivals take too long to subscribe more.
@@ -47,6 +48,7 @@ fn memory_row_name(subscribers: u32) -> String {
 const BROADCAST: Broadcast = Broadcast {
     stanza_for: |round| publication(NODE, round),
     is_delivery: is_notification,
+    window: 1,
 };
 
 /// The request that publishes the item of a round.
@@ -78,7 +80,9 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let many = run.options.subscribers;
     if many > CONNECTED_MAX {
         for engine in run.options.engine.clone() {
-            growth(run, engine, many).await?;
+            for row in million::measure(run, engine, many).await? {
+                run.report.add(row);
+            }
         }
         return Ok(());
     }
@@ -100,7 +104,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
         }
     }
     if run.options.kinds().contains(&Kind::Eider) {
-        if let Err(error) = growth(run, Engine::Sqlite, many * SCALE).await {
+        if let Err(error) = growth(run, many * SCALE).await {
             failed("pubsub", "eider", &error);
         }
         let throughput = match require_root("control groups") {
@@ -115,17 +119,13 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 }
 
 /// Adds the rows of a node with a tenth of these subscribers and with all of them, and their ratio.
-async fn growth(run: &mut Run<'_>, engine: Engine, subscribers: u32) -> Result<()> {
-    let tenth = memory(run, engine, subscribers / SCALE).await?;
-    let all = memory(run, engine, subscribers).await?;
+async fn growth(run: &mut Run<'_>, subscribers: u32) -> Result<()> {
+    let tenth = memory(run, subscribers / SCALE).await?;
+    let all = memory(run, subscribers).await?;
     let ratio = |of: fn(&Row) -> Option<f64>| of(&all).zip(of(&tenth)).map(|(a, b)| a / b);
     let cpu = ratio(Row::cpu_us).context("no CPU time")?;
     let resident = ratio(|row| row.value).context("no memory")?;
-    let name = format!(
-        "{subscribers} subscribers, {}: {}",
-        engine.name(),
-        sizes::RATIO
-    );
+    let name = format!("{subscribers} subscribers, sqlite: {}", sizes::RATIO);
     let compared = Row::new(name, "eider").value(cpu, "times");
     let compared = compared.note(format!("{resident:.2}x the memory"));
     for row in [tenth, all, compared] {
@@ -191,11 +191,8 @@ async fn subscribe(connections: Vec<Connection>, clients: &Clients) -> Result<Ve
 }
 
 /// All subscribers are offline, except the one that is notified last.
-async fn memory(run: &Run<'_>, engine: Engine, subscribers: u32) -> Result<Row> {
-    let plan = Plan {
-        engine,
-        ..Plan::accounts(2)
-    };
+async fn memory(run: &Run<'_>, subscribers: u32) -> Result<Row> {
+    let plan = Plan::accounts(2);
     let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
     let clients = server.clients();
     let mut owner = clients.login(0, Features::ALL).await?;
@@ -221,34 +218,17 @@ async fn memory(run: &Run<'_>, engine: Engine, subscribers: u32) -> Result<Row> 
     let seconds = begun.elapsed().as_secs_f64() / PUBLICATIONS as f64;
     let mib = server.resident_kib() as f64 / 1024.0;
     let count = PUBLICATIONS * u64::from(subscribers);
-    let is_postgres = engine == Engine::Postgres;
-    let name = memory_row_name(subscribers) + if is_postgres { ", postgres" } else { "" };
+    let name = memory_row_name(subscribers);
     let note =
         format!("{seconds:.2} s until the last has an item; all others are away; CPU for each");
     Ok(Row {
         server_us: Some(per_op_us(after.server.saturating_sub(before.server), count)),
-        database_us: is_postgres
-            .then(|| per_op_us(after.database.saturating_sub(before.database), count)),
         ..Row::new(name, "eider").value(mib, "MiB").note(note)
     })
 }
 
 /// Subscribes many offline JIDs, and one that sorts after them and is therefore notified last.
 async fn fill(run: &Run<'_>, server: &Server, plan: &Plan, count: u32, last: &str) -> Result<()> {
-    if plan.engine == Engine::Postgres {
-        // One statement: single subscriptions would wait for each other at the node's lock.
-        let sql = format!(
-            "WITH made AS (INSERT INTO pubsub_subscription (node, jid, subid, state, options)
-                 SELECT n.id, CASE i WHEN 1 THEN '{last}' ELSE 'away' || i || '@{HOST}' END, '1', 'subscribed', ''::bytea
-                 FROM pubsub_node n, generate_series(1, {count}) i WHERE n.node = '{NODE}' RETURNING 1)
-             SELECT count(*) FROM made"
-        );
-        let postgres = run.site.postgres()?;
-        return postgres
-            .query_number_in(Kind::Eider.name(), &sql)
-            .await
-            .map(drop);
-    }
     let storage = server.storage(run.site, plan).await?;
     let node = storage.pubsub_node(PUBSUB, NODE).await?;
     let node = node.context("no pubsub node")?.id;

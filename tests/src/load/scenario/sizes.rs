@@ -211,7 +211,10 @@ fn add_accounts(members: &Members, count: u32) -> Result<()> {
 /// Clients for direct TLS at one of the running members, as a load balancer would choose it for this account.
 fn clients_of(members: &Members, account: u32) -> Clients {
     let running = members.cluster.running();
-    let member = running[account as usize % running.len()];
+    clients_at(members, running[account as usize % running.len()])
+}
+
+fn clients_at(members: &Members, member: usize) -> Clients {
     let mut clients = members.clients_at(member);
     let port = members.cluster.members[member].direct_port;
     clients.endpoint.transport_kind = TransportKind::DirectTls;

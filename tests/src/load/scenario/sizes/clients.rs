@@ -12,7 +12,7 @@ use crate::load::connection::{Connection, Management};
 use crate::load::scanner::{attribute, contains, text_after};
 
 /// Clients that are busy at once.
-const AT_ONCE: usize = 256;
+pub const AT_ONCE: usize = 256;
 /// How long one client may take for its part of a phase.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(300);
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(2);
@@ -55,7 +55,7 @@ pub fn message(to: &str, kind: &str, number: u32) -> String {
 }
 
 /// Whether a stanza is an error, or says that this client has been removed from a room (status 333).
-fn is_failure(stanza: &[u8]) -> bool {
+pub fn is_failure(stanza: &[u8]) -> bool {
     attribute(stanza, "type") == Some("error") || contains(stanza, "code='333'")
 }
 
