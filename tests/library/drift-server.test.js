@@ -129,4 +129,12 @@ test(`seed ${SEED}`, async (t) => {
       }
     }, 3000);
   }
+
+  // A reconnection also corrects the times and the order, which simultaneous messages can leave different.
+  for (const { proxy } of devices) proxy.cut();
+  const fresh = await deviceOf(t, writer);
+  await eventually(() => {
+    for (const { chat } of devices)
+      assert.deepEqual(chat.conversations.get(), fresh.chat.conversations.get());
+  });
 });

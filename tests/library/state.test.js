@@ -384,3 +384,27 @@ test("a stored entry that the device has computed is read again at the next star
   await restart();
   assert.deepEqual([row(BERT), row(SUBSCRIBED).latest], [undefined, undefined]);
 });
+
+test("the newest message is listed first, although the device's clock is a little slow", async (t) => {
+  const { clock, server, chat } = await start(t);
+  server.write(SUBSCRIBED, "bert", body("First"));
+  await clock.pass(5000);
+  clock.skewMs = -900;
+  server.write(BERT, "bert", body("Read from the server"));
+  await clock.pass(500);
+  server.write(SUBSCRIBED, "bert", body("Computed"));
+  await clock.pass(1000);
+  assert.equal(chat.conversations.get()[0].address, SUBSCRIBED);
+});
+
+test("the newest message is listed first, although an earlier one has arrived late", async (t) => {
+  const { clock, server, chat } = await start(t);
+  server.write(SUBSCRIBED, "bert", body("First"));
+  await clock.pass(5000);
+  server.latency = () => 3000;
+  server.write(SUBSCRIBED, "bert", body("Computed"));
+  await clock.pass(1000);
+  server.write(BERT, "bert", body("Read from the server"));
+  await clock.pass(30_000);
+  assert.equal(chat.conversations.get()[0].address, BERT);
+});

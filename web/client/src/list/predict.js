@@ -11,7 +11,7 @@ import * as ns from '../protocol/ns.js';
 
 export const UNREAD_MAX = 100;
 /** Messages of both sides of a chat can arrive in another order than the archive has, if they are this close. */
-const CROSSING_MS = 2000;
+export const CROSSING_MS = 2000;
 /** Not zero, which adds nothing to a bucket's sum, and so would hide that the server no longer has the entry. */
 const PREDICTED_HASH = '000000000001';
 
@@ -54,6 +54,9 @@ function predict(entry, changes) {
     // It is then the same as one from the store.
     return JSON.parse(JSON.stringify({ ...entry, ...changes, version }));
 }
+
+/** @param {Entry} entry */
+export const isPredicted = ({ version }) => version?.slice(2) === PREDICTED_HASH;
 
 /** The entry after an ordinary message, if that is certain. @param {Entry} entry @param {MessageRecord} record */
 export function withMessage(entry, record) {
