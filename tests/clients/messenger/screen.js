@@ -183,15 +183,11 @@ export async function useManualScreen({ page, app, api, directory, until }) {
     await page.waitForSelector(".chat-failure", { hidden: true });
   });
 
-  await step("the backend's price and picture, and an offer's price, are shown", async () => {
+  await step("the backend's price and an offer's price are shown", async () => {
     await call("room-set", { room: "company@conference.localhost", data: { price: 120 } });
     await shows(page, ".chat-list b", "€120");
-    await call("profile-set", { account: chat.address, picture_url: photoUrl });
     await write("My offer", { data: { price: 90 } });
     await shows(page, ".chat-message b", "€90");
-    await page.waitForFunction(
-      () => document.querySelector(".chat-avatar img")?.naturalWidth === 300,
-    );
     await screenshot(page, "messenger-data");
   });
 
@@ -207,10 +203,14 @@ export async function useManualScreen({ page, app, api, directory, until }) {
   await step(
     "the manual's order has its picture and price, and its senders' pictures",
     async () => {
-      // The library keeps a person's picture for five minutes, and the colleague's is new.
+      await call("profile-set", { account: chat.address, picture_url: photoUrl });
+      // Nothing announces a new picture, so the library would need some minutes to find it.
       await page.reload();
       await open(page, "Colleague 1");
       await lists(page, "Colleague 1||Photo");
+      await page.waitForFunction(
+        () => document.querySelector(".chat-avatar img")?.naturalWidth === 300,
+      );
       await call("user-add", { account: order.owner });
       await call("room-create", order);
       await call("message-send", {
