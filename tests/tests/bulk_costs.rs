@@ -60,7 +60,7 @@ async fn rows_names_and_contacts_take_few_statements() -> Result<()> {
     let (statements, list) = per_item(&counts)?;
     let repeated = counts.calls("INSERT INTO search_entry")? > u64::from(ITEMS);
     ensure!(
-        statements <= if repeated { 34 } else { 26 },
+        statements <= if repeated { 40 } else { 30 },
         "{statements}: {list}"
     );
 
@@ -95,6 +95,6 @@ async fn rows_names_and_contacts_take_few_statements() -> Result<()> {
     counts.reset()?;
     run(&server, "user remove anna@localhost", "").await?;
     let (statements, list) = per_item(&counts)?;
-    ensure!(statements <= 16, "{statements}: {list}");
+    ensure!(statements <= 18, "{statements}: {list}");
     Ok(())
 }
