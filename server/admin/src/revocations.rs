@@ -318,6 +318,11 @@ async fn copy(
     age: Duration,
     copied: &mut HashSet<(String, Timestamp)>,
 ) -> Result<usize, Error> {
+    let known = Vec::from_iter(copied.iter().map(|(_, at)| *at));
+    if !known.is_empty() && storage.revocation_times_are(age, &known).await? {
+        return Ok(0);
+    }
+
     let times = storage.revocation_times(Some(age)).await?;
     let new = Vec::from_iter(times.iter().filter(|one| !copied.contains(*one)).cloned());
     let count = new.len();
