@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { text as readText } from "node:stream/consumers";
 import { describe, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { backendOf } from "./support/backend.js";
 import { deviceOf, equals, people } from "./support/devices.js";
 import { Eider, eventually } from "./support/servers.js";
@@ -308,10 +309,14 @@ test("ordinary messages and their marks cause no request for an entry", async (t
   await equals(() => anna.chat.unread.get(), 5);
   for (const peer of [group, bert]) anna.with(peer).markRead(anna.summary(peer).latest);
   await equals(() => anna.stored.get(`${anna.address}/marks`)?.length ?? 0, 0);
+  // A stale entry would be requested within this time. Computed ones are only added to the request for another.
+  await setTimeout(500);
   await settle(true);
   assert.equal(anna.chat.unread.get(), 1);
-  const selected = anna.sent.filter((frame) => frame.includes("<inbox")).join();
-  assert.deepEqual([...new Set(selected.match(/(?<=jid=")[^"]+/g))], [shop]);
+  assert.deepEqual(
+    anna.sent.filter((frame) => frame.includes("<inbox") && !frame.includes(`jid="${shop}"`)),
+    [],
+  );
 });
 
 for (const subscribe of [true, undefined]) {
