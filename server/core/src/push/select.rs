@@ -253,7 +253,8 @@ fn select(
     for device in devices.all.iter().filter(|device| is_recipient(device)) {
         // Mutes do not stop a retraction. A call ignores the mute of its conversation, but does not ring on the calling device.
         let is_excluded = if clears {
-            !device.accepts_retractions()
+            // Even a device that is never told of the retraction may have the text in a waiting notification.
+            !device.accepts_retractions() && !device.names_chat()
         } else {
             (kind != Visible::Call && states.is_muted(chat, at))
                 || (is_own && sender.resource() == Some(device.resource.as_str()))
@@ -343,6 +344,7 @@ fn summarise(
         message: MessageDetails {
             attachment,
             is_edit: is_quiet_edit(stanza),
+            is_retraction: is_retraction(stanza),
             ..message.unwrap_or_default()
         },
         proposal: (kind == Visible::Call)
