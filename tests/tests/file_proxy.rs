@@ -219,6 +219,19 @@ async fn limits_timeouts_and_filters_refuse_transfers() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_transfer_ends_when_its_account_is_disabled() -> Result<()> {
+    let (server, _hook, mut anna) = start("").await?;
+    // The account is checked whenever a reservation is used up, and the first one has 16 MiB.
+    let file = vec![1; (16 << 20) + 1];
+    ensure!(send(&mut anna.open("before").await?, &file).await?.len() == file.len());
+
+    let mut sockets = anna.open("during").await?;
+    run(&server, "user disable anna@localhost", "").await?;
+    ensure!(send(&mut sockets, &file).await?.len() < file.len());
+    Ok(())
+}
+
+#[tokio::test]
 async fn quotas_and_records_survive_a_shutdown_and_a_crash() -> Result<()> {
     let options = "monthly_bytes_per_account = 1000\n[shutdown]\ngrace_seconds = 2";
     let (server, _hook, mut anna) = start(options).await?;

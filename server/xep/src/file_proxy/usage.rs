@@ -45,7 +45,7 @@ pub(super) enum Outcome {
     Idle,
     /// A quota is used up.
     Quota,
-    /// The server stopped or crashed, its database failed, or the host no longer has the proxy.
+    /// The server stopped or crashed, its database failed, the host no longer has the proxy, or the account is disabled or gone.
     Interrupted,
 }
 
@@ -164,15 +164,20 @@ impl Meter {
     }
 
     /// Stores the record, and reserves `bytes` beyond those already relayed. With 0, the reservation stays as it is. `Ended`
-    /// means that the host no longer has the proxy, or that the record was ended or deleted meanwhile.
+    /// means that the host no longer has the proxy, that the account is disabled or gone, or that the record was ended or deleted
+    /// meanwhile.
     async fn reserve(&mut self, bytes: u64) -> Result<Allowance, Error> {
         let config = self.proxy.config.borrow().clone();
         let host = config.host(&self.record.host);
         if host.is_none_or(|host| config.file_proxy_domain(host).is_none()) {
             return Ok(Allowance::Ended);
         }
+        let is_first = self.reserved == 0;
+        if !is_first && !self.is_account_enabled().await? {
+            return Ok(Allowance::Ended);
+        }
         let reservation = Reservation {
-            is_first: self.reserved == 0,
+            is_first,
             bytes,
             spares_credit: self.is_by_peer,
             quotas: quotas(&config, &self.record.host),
@@ -186,6 +191,12 @@ impl Meter {
             Err(error) => tracing::debug!("cannot store the record of a transfer: {error}"),
         }
         allowance
+    }
+
+    async fn is_account_enabled(&self) -> Result<bool, Error> {
+        let (localpart, host) = self.record.account.split_once('@').unwrap_or_default();
+        let login = self.proxy.storage.account_login(host, localpart).await?;
+        Ok(login.is_some_and(|login| !login.disabled))
     }
 
     /// Stores the final record. If that fails, [`maintain`] completes the last one that was stored.
