@@ -12,6 +12,12 @@ use crate::waiting::until;
 /// More than one page of 1,000.
 const SUBSCRIBERS: u64 = 1_100;
 
+/// Counts how often the lookups for many owners read a whole partition, once the planner knows that the archive is tiny.
+const WHOLE_SCANS: &str = "ANALYZE archive;
+    SELECT count(*) FROM archive_newest_of(ARRAY(SELECT id FROM account));
+    SELECT count(*) FROM archive_debt_bounds(ARRAY(SELECT id FROM account), 100);
+    SELECT sum(seq_scan) FROM pg_stat_xact_user_tables JOIN pg_partition_tree('archive') USING (relid)";
+
 async fn log_in(server: &Server) -> Result<Client> {
     let mut owner = Client::connect(server, "owner", true).await?;
     owner.open().await?;
@@ -59,6 +65,7 @@ async fn stored_notifications_read_their_subscribers_in_pages() -> Result<()> {
     owner.barrier().await?;
     // A restart empties the cache.
     server.terminate()?;
+    assert_eq!(sql(WHOLE_SCANS)?.trim().lines().last(), Some("0"));
     server.run()?;
     let mut owner = log_in(&server).await?;
 
@@ -78,7 +85,7 @@ async fn stored_notifications_read_their_subscribers_in_pages() -> Result<()> {
         let stored: u64 = sql("SELECT count(*) FROM archive")?.trim().parse()?;
         assert_eq!(stored, 2 + item * (SUBSCRIBERS - 2));
         assert_eq!(counts.calls("a.localpart = ANY")?, 2);
-        assert_eq!(counts.calls("FILTER (WHERE kind =")?, 2);
+        assert_eq!(counts.calls("FROM archive_debt_bounds(")?, 2);
         // Only a full backlog is read exactly.
         ensure!(counts.calls("FILTER (WHERE s.archived)")? <= 1);
         ensure!(counts.calls("a.localpart = $")? <= 1);

@@ -102,3 +102,44 @@ BEGIN
     END IF;
     RETURN NEXT;
 END $$;
+
+-- The next two functions read a few rows for each of many owners, because `archive_scan` would cost more for each owner than all
+-- the rest. Their settings make them walk an index: a plan made while a partition was small would scan it for every owner.
+--
+-- The same as `archive_newest` for each owner. It calls that only if a closed month has a newer row than the open ones.
+CREATE OR REPLACE FUNCTION archive_newest_of(owners bigint[]) RETURNS TABLE (owner bigint, pos bigint, at bigint, flags smallint)
+LANGUAGE plpgsql STABLE ROWS 100
+SET plan_cache_mode = force_generic_plan SET enable_sort = off SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+AS $$
+DECLARE
+    closed integer := (SELECT closed_below FROM archive_months);
+BEGIN
+    RETURN QUERY SELECT u.owner, coalesce(c.pos, n.pos), coalesce(c.at, n.at), coalesce(c.flags, n.flags)
+    FROM unnest(owners) u (owner)
+    LEFT JOIN LATERAL (SELECT a.pos, a.at, a.flags FROM archive a
+        WHERE a.owner = u.owner AND a.month >= closed ORDER BY a.pos DESC LIMIT 1) n ON true
+    LEFT JOIN LATERAL (SELECT * FROM archive_newest(u.owner) WHERE EXISTS (SELECT FROM archive_span s
+        WHERE s.owner = u.owner AND s.peer = '' AND s.last_pos > coalesce(n.pos, 0)) OFFSET 0) c ON true;
+END $$;
+
+-- The number and size of the debts after each owner's stored watermark. An owner with `scan_max` rows or more there is left out.
+CREATE OR REPLACE FUNCTION archive_debt_bounds(owners bigint[], scan_max bigint)
+RETURNS TABLE (owner bigint, archived_rows bigint, archived_bytes bigint, other_rows bigint, other_bytes bigint)
+LANGUAGE plpgsql STABLE
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+AS $$
+DECLARE
+    closed integer := (SELECT closed_below FROM archive_months);
+BEGIN
+    RETURN QUERY SELECT o.owner, t.* FROM unnest(owners) u (owner),
+    LATERAL (SELECT w.owner, w.acked_up_to FROM archive_owner w WHERE w.owner = u.owner OFFSET 0) o,
+    LATERAL (SELECT count(*) FILTER (WHERE kind = 3), coalesce(sum(size) FILTER (WHERE kind = 3), 0)::bigint,
+        count(*) FILTER (WHERE kind = 2), coalesce(sum(size) FILTER (WHERE kind = 2), 0)::bigint
+        FROM (SELECT r.* FROM (SELECT closed AS first, 2147483647 AS last UNION ALL SELECT month, month FROM archive_span s
+            WHERE s.owner = o.owner AND peer = '' AND last_pos > o.acked_up_to AND month < closed) m,
+            LATERAL (SELECT flags & 3 AS kind, CASE WHEN flags & 2 = 2
+                THEN coalesce(unpacked_size, octet_length(coalesce(own_bytes, message_bytes(message, month), ''))) END AS size
+                FROM archive a WHERE a.owner = o.owner AND month BETWEEN m.first AND m.last AND pos > o.acked_up_to OFFSET 0) r
+            LIMIT scan_max) scanned
+        HAVING count(*) < scan_max) t;
+END $$;

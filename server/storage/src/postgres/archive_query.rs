@@ -456,29 +456,15 @@ pub(super) async fn debts(
 }
 
 /// Adds up the debts after each owner's stored watermark, including those that a newer row or a range marks as acknowledged.
-/// `archive_scan` would cost more for each owner than all the rest, so the query itself selects the months to read.
 pub(super) async fn debt_bounds(
     pooled: &mut PooledConnection,
     owners: &[AccountId],
 ) -> Result<HashMap<AccountId, DebtTotals>, Error> {
-    let sql = format!(
-        "SELECT o.owner, t.* FROM unnest((SELECT $1::bigint[])) u (owner),
-         LATERAL (SELECT owner, acked_up_to FROM archive_owner WHERE owner = u.owner OFFSET 0) o,
-         LATERAL (SELECT count(*) FILTER (WHERE kind = 3), coalesce(sum(size) FILTER (WHERE kind = 3), 0)::bigint,
-             count(*) FILTER (WHERE kind = 2), coalesce(sum(size) FILTER (WHERE kind = 2), 0)::bigint
-             FROM (SELECT a.* FROM (SELECT (SELECT closed_below FROM archive_months) AS first, 2147483647 AS last UNION ALL
-                 SELECT month, month FROM archive_span WHERE owner = o.owner AND peer = '' AND last_pos > o.acked_up_to
-                 AND month < (SELECT closed_below FROM archive_months)) m,
-                 LATERAL (SELECT flags & 3 AS kind,
-                 CASE WHEN flags & 2 = 2 THEN coalesce(unpacked_size, octet_length({STANZA})) END AS size FROM archive
-                 WHERE owner = o.owner AND month BETWEEN m.first AND m.last AND pos > o.acked_up_to OFFSET 0) a
-                 LIMIT {DEBT_SCAN_ROWS_MAX}) s
-             HAVING count(*) < {DEBT_SCAN_ROWS_MAX}) t"
-    );
     let ids = Vec::from_iter(owners.iter().map(|owner| owner.0));
-    let rows = pooled
-        .all(sqlx::query(AssertSqlSafe(sql)).bind(ids))
-        .await?;
+    let query = sqlx::query("SELECT * FROM archive_debt_bounds($1, $2)")
+        .bind(ids)
+        .bind(i64::from(DEBT_SCAN_ROWS_MAX));
+    let rows = pooled.all(query).await?;
     let bound = |row: &PgRow| Ok((AccountId(get(row, 0)?), debt_totals(row, 1)?));
     rows.iter().map(bound).collect()
 }

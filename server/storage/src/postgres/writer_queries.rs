@@ -43,16 +43,8 @@ pub(super) async fn record_clock_step(
     Ok(())
 }
 
-/// From this many owners on, their newest rows are found with [`NEWEST_OF_MANY`].
+/// From this many owners on, `archive_newest_of` finds their newest rows. It is faster for each owner, but slower to start.
 const MANY_OWNERS: usize = 32;
-
-/// The same as `archive_newest(o.owner)`, which it calls only if a closed month has a newer row than the open ones. It takes a
-/// quarter of the time for each owner, but its statement opens every partition.
-const NEWEST_OF_MANY: &str = "(SELECT x.* FROM (SELECT) one LEFT JOIN LATERAL (SELECT pos, at, flags FROM archive
-    WHERE owner = o.owner AND month >= (SELECT closed_below FROM archive_months) ORDER BY pos DESC LIMIT 1) n ON true,
-    LATERAL (SELECT n.pos, n.at, n.flags UNION ALL SELECT * FROM archive_newest(o.owner)
-    WHERE EXISTS (SELECT FROM archive_span WHERE owner = o.owner AND peer = '' AND last_pos > coalesce(n.pos, 0))) x
-    ORDER BY x.pos DESC NULLS LAST LIMIT 1)";
 
 /// Loads the head of each owner into `heads`. If this server has `claimed` the database (it is serving), positions advance at
 /// least to the current time in microseconds: a restore or a failover may have lost rows, whose positions must not be reused.
@@ -78,16 +70,16 @@ pub(super) async fn load_heads(
     //
     // The subquery around an array hides its length from the planner, which would otherwise plan each call again.
     let last_imported = Position::LAST_IMPORTED.0;
-    let newest = if owners.len() < MANY_OWNERS {
-        "archive_newest(o.owner)"
+    let owners_and_newest = if owners.len() < MANY_OWNERS {
+        "unnest((SELECT $1::bigint[])) u (owner), LATERAL (SELECT * FROM archive_owner WHERE owner = u.owner OFFSET 0) o
+         LEFT JOIN LATERAL archive_newest(o.owner) a ON true"
     } else {
-        NEWEST_OF_MANY
+        "archive_newest_of($1::bigint[]) a, LATERAL (SELECT * FROM archive_owner WHERE owner = a.owner OFFSET 0) o"
     };
     let sql = format!(
         "WITH h AS (SELECT o.owner, greatest(o.pos_floor, o.acked_up_to, a.pos) AS pos, coalesce(a.at, 0) AS at,
          nullif(greatest(o.acked_up_to, a.pos - nullif(a.flags >> 3, 0)), o.acked_up_to) AS told
-         FROM unnest((SELECT $1::bigint[])) u (owner), LATERAL (SELECT * FROM archive_owner WHERE owner = u.owner OFFSET 0) o
-         LEFT JOIN LATERAL {newest} a ON true),
+         FROM {owners_and_newest}),
          w AS (INSERT INTO archive_words (owner, after_pos, last_pos, hashes)
          SELECT owner, -1, greatest(pos, CASE WHEN $2 THEN {last_imported} END), '' FROM h
          WHERE (SELECT max(after_pos) FROM archive_words w WHERE w.owner = h.owner) IS NULL
