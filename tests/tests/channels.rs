@@ -166,6 +166,7 @@ async fn a_company_informs_its_present_and_future_staff() -> Result<()> {
         "whois=anyone",
         "hidehistory=0",
         "onlyadminswrite=0",
+        "allowinvites=1",
         "roomsecret=word",
     ] {
         refused(

@@ -16,7 +16,7 @@ use crate::change::Update;
 use crate::config::{HIDE_HISTORY, RoomConfig, Submitted};
 use crate::granted_roles::GrantedRoles;
 use crate::operator_commands::short_name;
-use crate::room::{Effects, Room};
+use crate::room::{Effects, Incoming, Room};
 use crate::service::Shared;
 use crate::{mutes, refuse, role};
 
@@ -25,10 +25,11 @@ pub(crate) const ADMINS_WRITE: &str = "x-muc#roomconfig_onlyadminswrite";
 pub(crate) const EVERYBODY: &str = "x-muc#roomconfig_everybody";
 
 /// The settings of a channel for everybody. Nicknames are mostly user names, so presence would give the addresses away.
-const IMPLIED: [(&str, &str); 7] = [
+const IMPLIED: [(&str, &str); 8] = [
     (ADMINS_WRITE, "1"),
     (HIDE_HISTORY, "1"),
     ("muc#roomconfig_membersonly", "1"),
+    ("muc#roomconfig_allowinvites", "0"),
     ("muc#roomconfig_persistentroom", "1"),
     ("muc#roomconfig_passwordprotectedroom", "0"),
     ("muc#roomconfig_whois", "moderators"),
@@ -167,6 +168,13 @@ impl Room {
             return None;
         }
         Role::from_name(stored)
+    }
+
+    /// Whether a stanza is from an ordinary member of a channel for everybody. Those must not learn each other's nicknames.
+    pub(crate) fn is_from_hidden_member(&self, input: &Incoming) -> bool {
+        self.config.includes_everybody
+            && !self.is_from_moderator(input)
+            && !self.is_from_admin(input)
     }
 
     /// Whether an affiliation is that of everybody on the host, whose beginning is not announced.

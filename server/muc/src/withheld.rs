@@ -1,5 +1,6 @@
 //! The read markers, receipts and chat states of a large room's ordinary occupants. Passing them on would cost the square of the
-//! room's size, and in the archive they would bury the messages. They go only to their sender's own clients.
+//! room's size, and in the archive they would bury the messages. They go only to their sender's own clients. The same holds in
+//! a channel for everybody, where they would name each reader.
 //!
 //! The conversation list normally finds a read marker in the room's archive. Here the sender's home publishes it as her read
 //! position (XEP-0490) instead, and the marker is reflected once that is stored.
@@ -42,7 +43,8 @@ impl Room {
     /// What to do with a message if the room withholds it.
     pub(crate) fn withheld(&self, input: &Incoming, message: &Stanza) -> Option<Withheld> {
         let sent = &input.stanza;
-        if !self.is_from_crowd(input) || !(is_only_marker(sent) || is_only_chat_state(sent)) {
+        let is_private = self.is_from_crowd(input) || self.is_from_hidden_member(input);
+        if !is_private || !(is_only_marker(sent) || is_only_chat_state(sent)) {
             return None;
         }
 

@@ -108,7 +108,8 @@ impl Room {
         let knows_password =
             by_admin || !is_new || self.config.password.as_deref() == query.attr("password");
         self.access().enter(account, knows_password)?;
-        if is_new && self.affiliations.subscribers.len() >= self.limits.occupants as usize {
+        let is_full = self.affiliations.subscribers.len() >= self.limits.occupants as usize;
+        if is_new && is_full && !self.config.includes_everybody {
             let full = refuse(StanzaCondition::ServiceUnavailable).kind(ErrorType::Wait);
             return Err(full.limit("room_occupants").text("the room is full"));
         }
@@ -134,10 +135,12 @@ impl Room {
     /// The list of subscribers. It has their JIDs only if the requester may see the real senders of all messages.
     fn subscribers(&self, input: &Incoming) -> Element {
         let shows_jids = self.visible_senders(input) == Senders::All;
+        let shows_others = !self.is_from_hidden_member(input);
         let mut rows: Vec<_> = self
             .affiliations
             .subscribers
             .iter()
+            .filter(|jid| shows_others || jid.as_str() == input.from.bare.as_str())
             .filter_map(|jid| self.affiliations.row(jid))
             .collect();
         // The order of JIDs would hint at who is behind a nickname.
