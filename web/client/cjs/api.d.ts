@@ -560,8 +560,14 @@ export interface MemberRights {
 /** What the user may do in a group. */
 export interface GroupRights {
     role: Role;
+    /** Whether only admins and owners write. The others can react. */
+    isChannel?: boolean;
+    /** Whether an administrator has made all accounts of the host members. `members` leaves out those who are absent. */
+    isForEverybody?: boolean;
+    /** False for a muted user, and for the readers of a channel. */
+    mayWrite?: boolean;
     mayInvite: boolean;
-    /** For `setProfile`, `setPublic` and `setHistoryHidden`. */
+    /** For `setProfile`, `setPublic`, `setChannel` and `setHistoryHidden`. */
     mayEdit: boolean;
     mayModerate: boolean;
     mayDelete: boolean;
@@ -588,6 +594,8 @@ export interface Groups {
     setProfile(group: string, changes: Profile): Promise<void>;
     /** Decides, as an owner, whether people can join without an invitation. They read only what is written from then on. */
     setPublic(group: string, isPublic: boolean): Promise<void>;
+    /** Decides, as an owner of a group on Eider, whether only admins and owners write. */
+    setChannel(group: string, isChannel: boolean): Promise<void>;
     /** Whether members read only the messages since they were added. It is true for a new group. */
     isHistoryHidden(group: string): Promise<boolean>;
     /** Changes that, as an owner of a group on Eider. With `false`, all members can read the whole history. */
@@ -595,6 +603,13 @@ export interface Groups {
     /** One entry for each person. */
     members(group: string): Promise<(Member & MemberRights)[]>;
     rights(group: string): Promise<GroupRights>;
+    /**
+     * Both, for a screen that calls this again after each `onMembers`. It reads the list once, and then applies the changes that
+     * the group announces.
+     */
+    membersAndRights(
+        group: string,
+    ): Promise<{ members: (Member & MemberRights)[]; rights: GroupRights }>;
     /** Reports that `members` or `rights` has changed for a joined or subscribed group, at most once a second. */
     onMembers(listener: (group: string) => void): () => void;
     /** `none` removes a person from a private group. */

@@ -19,30 +19,30 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_2VTDUUMR.ChatError,
-  createChat: () => import_chunk_3ECAEWRM.createChat,
+  createChat: () => import_chunk_VKRKEAAU.createChat,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_3ECAEWRM.memoryStore,
+  memoryStore: () => import_chunk_VKRKEAAU.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_3ECAEWRM = require("./chunk-3ECAEWRM.js");
-var import_chunk_KOKP23JM = require("./chunk-KOKP23JM.js");
-var import_chunk_PC22J2H4 = require("./chunk-PC22J2H4.js");
-var import_chunk_XNDPLOEN = require("./chunk-XNDPLOEN.js");
+var import_chunk_VKRKEAAU = require("./chunk-VKRKEAAU.js");
+var import_chunk_562XQPE5 = require("./chunk-562XQPE5.js");
+var import_chunk_MFPDDIWB = require("./chunk-MFPDDIWB.js");
+var import_chunk_SLRVXSK6 = require("./chunk-SLRVXSK6.js");
 var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_3ECAEWRM.Connection((0, import_chunk_3ECAEWRM.checkOptions)(options));
-  const host = (0, import_chunk_XNDPLOEN.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.REGISTER }, content), host);
+  const connection = new import_chunk_VKRKEAAU.Connection((0, import_chunk_VKRKEAAU.checkOptions)(options));
+  const host = (0, import_chunk_SLRVXSK6.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_XNDPLOEN.form)({
+      (0, import_chunk_SLRVXSK6.form)({
         FORM_TYPE: import_chunk_2VTDUUMR.REGISTER,
-        username: (0, import_chunk_XNDPLOEN.userOf)(connection.account),
+        username: (0, import_chunk_SLRVXSK6.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -52,7 +52,7 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_XNDPLOEN.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_SLRVXSK6.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
     throw new import_chunk_2VTDUUMR.ChatError(
@@ -60,11 +60,11 @@ async function answerCaptcha(connection, offer, solve) {
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_XNDPLOEN.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), (0, import_chunk_XNDPLOEN.domainOf)(connection.account)).catch(import_chunk_2VTDUUMR.logUnexpected);
+    connection.request("get", (0, import_chunk_SLRVXSK6.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), (0, import_chunk_SLRVXSK6.domainOf)(connection.account)).catch(import_chunk_2VTDUUMR.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_XNDPLOEN.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_SLRVXSK6.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };

@@ -21,13 +21,13 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_KOKP23JM = require("./chunk-KOKP23JM.js");
-var import_chunk_XNDPLOEN = require("./chunk-XNDPLOEN.js");
+var import_chunk_562XQPE5 = require("./chunk-562XQPE5.js");
+var import_chunk_SLRVXSK6 = require("./chunk-SLRVXSK6.js");
 var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
-var toBase64 = (bytes) => btoa((0, import_chunk_XNDPLOEN.binary)(bytes));
+var toBase64 = (bytes) => btoa((0, import_chunk_SLRVXSK6.binary)(bytes));
 function fromBase64(text) {
   try {
-    return (0, import_chunk_XNDPLOEN.fromBinary)(atob(text ?? ""));
+    return (0, import_chunk_SLRVXSK6.fromBinary)(atob(text ?? ""));
   } catch {
     return new Uint8Array();
   }
@@ -61,27 +61,27 @@ function readEnvelope(element, recipient) {
     payload: payload && fromBase64(payload.text()),
     keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
       device: Number(recipient),
-      isExchange: (0, import_chunk_XNDPLOEN.isTrue)(key.attrs.prekey),
+      isExchange: (0, import_chunk_SLRVXSK6.isTrue)(key.attrs.prekey),
       bytes: fromBase64(key.text())
     }))
   };
 }
 function writeEnvelope({ device, iv, payload, keys }) {
   const written = keys.map(
-    (key) => (0, import_chunk_XNDPLOEN.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
+    (key) => (0, import_chunk_SLRVXSK6.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
   );
-  const header = (0, import_chunk_XNDPLOEN.export_xml)("header", { sid: device }, written, (0, import_chunk_XNDPLOEN.export_xml)("iv", {}, toBase64(iv)));
-  return (0, import_chunk_XNDPLOEN.export_xml)(
+  const header = (0, import_chunk_SLRVXSK6.export_xml)("header", { sid: device }, written, (0, import_chunk_SLRVXSK6.export_xml)("iv", {}, toBase64(iv)));
+  return (0, import_chunk_SLRVXSK6.export_xml)(
     "encrypted",
     { xmlns: OMEMO },
     header,
-    payload && (0, import_chunk_XNDPLOEN.export_xml)("payload", {}, toBase64(payload))
+    payload && (0, import_chunk_SLRVXSK6.export_xml)("payload", {}, toBase64(payload))
   );
 }
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
-  const context = (0, import_chunk_XNDPLOEN.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
+  const context = (0, import_chunk_SLRVXSK6.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_KOKP23JM.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_562XQPE5.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
@@ -95,7 +95,7 @@ var emptyContent = () => ({ key: randomBytes(KEY_BYTES), iv: randomBytes(IV_BYTE
 async function encryptText(text) {
   const key = randomBytes(KEY_BYTES);
   const iv = randomBytes(IV_BYTES);
-  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_XNDPLOEN.utf8)(text));
+  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_SLRVXSK6.utf8)(text));
   return {
     key: concat(key, encrypted.subarray(-TAG_BYTES)),
     iv,
@@ -108,7 +108,7 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     key.slice(0, KEY_BYTES),
     iv,
     concat(payload, key.subarray(KEY_BYTES))
-  ).then(import_chunk_XNDPLOEN.fromUtf8, () => void 0);
+  ).then(import_chunk_SLRVXSK6.fromUtf8, () => void 0);
 }
 var CONVERSATIONS_MAX = 5e3;
 var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
@@ -146,7 +146,7 @@ var Conversations = class {
       return this.isEncrypted(address);
     const group = groups.find(address);
     await group?.ready(connection);
-    if ((0, import_chunk_XNDPLOEN.resourceOf)(address) || group && !canEncrypt(group)) return false;
+    if ((0, import_chunk_SLRVXSK6.resourceOf)(address) || group && !canEncrypt(group)) return false;
     const page = await new tools.Archive(connection, groups, address).rawPage({ before: "" }).catch(tools.ignoreRefusal);
     const includesOwn = !this.get(address);
     for (const { record, stanza } of page?.rows ?? []) {
@@ -160,7 +160,7 @@ var Conversations = class {
     const { groups, vault, isOff } = this.#base;
     const encrypted = stanza.getChild("encrypted", OMEMO);
     const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
-    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_XNDPLOEN.resourceOf)(conversation))
+    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_SLRVXSK6.resourceOf)(conversation))
       return;
     const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
     if (!isNews(this.get(conversation))) return;
@@ -273,15 +273,15 @@ function readBundle(element) {
 }
 function writeBundle({ identity, signature, signedPreKey, preKeys }) {
   const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_XNDPLOEN.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+    ({ id, key }) => (0, import_chunk_SLRVXSK6.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
   );
-  return (0, import_chunk_XNDPLOEN.export_xml)(
+  return (0, import_chunk_SLRVXSK6.export_xml)(
     "bundle",
     { xmlns: OMEMO },
-    (0, import_chunk_XNDPLOEN.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_XNDPLOEN.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_XNDPLOEN.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_XNDPLOEN.export_xml)("prekeys", {}, listed)
+    (0, import_chunk_SLRVXSK6.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_SLRVXSK6.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_SLRVXSK6.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_SLRVXSK6.export_xml)("prekeys", {}, listed)
   );
 }
 var Directory = class {
@@ -303,8 +303,8 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number[]} ids */
   setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_XNDPLOEN.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_XNDPLOEN.export_xml)("list", { xmlns: OMEMO }, devices));
+    const devices = ids.map((id) => (0, import_chunk_SLRVXSK6.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_SLRVXSK6.export_xml)("list", { xmlns: OMEMO }, devices));
   }
   /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
   setBundle(connection, id, bundle) {
@@ -323,12 +323,12 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number} id */
   async deleteBundle(connection, id) {
-    await connection.request("set", asOwner((0, import_chunk_XNDPLOEN.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+    await connection.request("set", asOwner((0, import_chunk_SLRVXSK6.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
   }
   /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
   async #read(connection, address, node, name) {
     const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("items", { node, max_items: 1 }));
+    const request = (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("items", { node, max_items: 1 }));
     const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
     return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
   }
@@ -339,52 +339,58 @@ var Directory = class {
    * @param {Element} payload
    */
   async #publish(connection, node, payload) {
-    const open = (type) => (0, import_chunk_XNDPLOEN.form)({ FORM_TYPE: `${import_chunk_2VTDUUMR.PUBSUB}#${type}`, "pubsub#access_model": "open" });
-    const publication = (0, import_chunk_XNDPLOEN.export_xml)("publish", { node }, (0, import_chunk_XNDPLOEN.export_xml)("item", { id: "current" }, payload));
-    const request = (0, import_chunk_KOKP23JM.pubsub)(publication, (0, import_chunk_XNDPLOEN.export_xml)("publish-options", {}, open("publish-options")));
+    const open = (type) => (0, import_chunk_SLRVXSK6.form)({ FORM_TYPE: `${import_chunk_2VTDUUMR.PUBSUB}#${type}`, "pubsub#access_model": "open" });
+    const publication = (0, import_chunk_SLRVXSK6.export_xml)("publish", { node }, (0, import_chunk_SLRVXSK6.export_xml)("item", { id: "current" }, payload));
+    const request = (0, import_chunk_562XQPE5.pubsub)(publication, (0, import_chunk_SLRVXSK6.export_xml)("publish-options", {}, open("publish-options")));
     await connection.request("set", request).catch(async (error) => {
       if (error.code !== "conflict") throw error;
       await connection.request(
         "set",
-        asOwner((0, import_chunk_XNDPLOEN.export_xml)("configure", { node }, open("node_config")))
+        asOwner((0, import_chunk_SLRVXSK6.export_xml)("configure", { node }, open("node_config")))
       );
       await connection.request("set", request);
     });
   }
 };
-var asOwner = (action) => (0, import_chunk_XNDPLOEN.export_xml)("pubsub", { xmlns: `${import_chunk_2VTDUUMR.PUBSUB}#owner` }, action);
+var asOwner = (action) => (0, import_chunk_SLRVXSK6.export_xml)("pubsub", { xmlns: `${import_chunk_2VTDUUMR.PUBSUB}#owner` }, action);
 var AFFILIATIONS = ["owner", "admin", "member"];
 async function audienceOf({ groups, tools }, connection, address) {
   const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
-  if ((0, import_chunk_XNDPLOEN.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
+  if ((0, import_chunk_SLRVXSK6.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
   const group = groups.find(address);
   if (!group) return [.../* @__PURE__ */ new Set([connection.account, address])];
   await group.ready(connection);
   if (!canEncrypt(group))
     throw refusal("Only a private group that shows its members' addresses can be encrypted.");
   const lists = AFFILIATIONS.map(
-    (affiliation) => connection.request("get", (0, import_chunk_XNDPLOEN.adminQuery)({ affiliation }), address)
+    (affiliation) => connection.request("get", (0, import_chunk_SLRVXSK6.adminQuery)({ affiliation }), address)
   );
   const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
   if (!results) throw refusal("The group does not show its members to this user.");
-  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_XNDPLOEN.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
+  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_SLRVXSK6.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
   return [.../* @__PURE__ */ new Set([connection.account, ...members])];
 }
 var PAGE_ROWS = 250;
 var OVERLAP_MS = 6e4;
+var LIST_WAIT_MS = 3e4;
 var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
+var byName = (positions) => new Map(positions.map((position) => [position[0], position]));
 var CatchUp = class {
   /** No archive has a message left. @type {Signal<void>} */
-  completed = new import_chunk_XNDPLOEN.Signal();
+  completed = new import_chunk_SLRVXSK6.Signal();
   #base;
   #handle;
+  /** Whether this connection has compared the list, and read what differs. */
+  #isListRead = new import_chunk_SLRVXSK6.Value(false);
   /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
   #run;
   /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
   constructor(base, handle) {
-    const { session, tools, vault } = base;
+    const { session, entries, tools, vault } = base;
     this.#base = base;
     this.#handle = handle;
+    session.loaders.push(async () => this.#isListRead.set(false));
+    entries.settled.on(() => this.#isListRead.set(entries.isCurrent));
     const job = new tools.Job(session, async (connection) => {
       const error = await this.attempted(connection);
       if (!error) return;
@@ -413,15 +419,22 @@ var CatchUp = class {
   }
   /** @param {Connection} connection @param {string[]} addresses */
   async #readAll(connection, addresses) {
-    const { vault, groups, tools, session, picomemo } = this.#base;
+    const { vault, groups, entries, tools, session, picomemo } = this.#base;
+    if (addresses.length > 0) {
+      const isOver = () => this.#isListRead.get() || !session.connection;
+      await (0, import_chunk_SLRVXSK6.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
+    }
     const keys = await vault.keys.load().catch(() => null);
     if (!keys || !picomemo.isLoaded) return void 0;
-    const positions = new Map(await vault.positions.load().catch(() => []));
-    const cursors = [void 0, ...addresses].map((address) => {
+    const positions = byName(await vault.positions.load().catch(() => []));
+    const cursors = [void 0, ...addresses].flatMap((address) => {
       const name = address ?? session.account;
-      const time = positions.get(name) ?? keys.createdAt;
+      const [, time = keys.createdAt, readVersion] = positions.get(name) ?? [];
+      const version = address && entries.archiveVersion(address);
+      if (version && version === readVersion) return [];
       const archive = new tools.Archive(connection, groups, address);
-      return { name, archive, time, since: time - OVERLAP_MS, rows: [], isComplete: false };
+      const since = time - OVERLAP_MS;
+      return { name, archive, time, since, version, rows: [], isComplete: false };
     });
     for (; ; ) {
       await Promise.all(cursors.map((cursor2) => this.#fill(connection, cursor2)));
@@ -441,9 +454,16 @@ var CatchUp = class {
         cursor.hasFault = true;
       });
       cursor.time = Math.max(cursor.time, time);
-      const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name);
+      const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name)?.[1];
       if (cursor.rows.length === 0 && hasMoved)
-        await this.#save(cursor).catch(tools.skipFailure(connection));
+        await this.#save([[cursor.name, cursor.time]]).catch(tools.skipFailure(connection));
+    }
+    const read = cursors.filter(
+      ({ version, error: error2, hasFault }) => version && !error2 && !hasFault
+    );
+    if (read.length > 0) {
+      const saved = this.#save(read.map(({ name, time, version }) => [name, time, version]));
+      await saved.catch(tools.skipFailure(connection));
     }
     const error = cursors.find((cursor) => cursor.error)?.error;
     if (!error && !cursors.some(({ hasFault }) => hasFault)) this.completed.emit();
@@ -453,7 +473,7 @@ var CatchUp = class {
   async #assertReachable(connection, address) {
     const { groups, remoteServers, tools } = this.#base;
     if (groups.find(address)?.isLocal !== false) return;
-    const ping = connection.request("get", (0, import_chunk_XNDPLOEN.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), address).catch(tools.ignoreRefusal);
+    const ping = connection.request("get", (0, import_chunk_SLRVXSK6.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), address).catch(tools.ignoreRefusal);
     if (!await remoteServers.ask(connection, address, ping, { isRefresh: false }))
       throw new tools.ChatError(
         "remote-server-timeout",
@@ -468,6 +488,7 @@ var CatchUp = class {
     try {
       if (!after) await this.#assertReachable(connection, cursor.name);
       const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
+      if (!page) cursor.version = void 0;
       cursor.after = page?.rows.at(-1)?.id;
       cursor.rows = page?.rows ?? [];
       cursor.isComplete = !page || page.isComplete || cursor.after === after;
@@ -475,11 +496,11 @@ var CatchUp = class {
       Object.assign(cursor, { error, isComplete: true });
     }
   }
-  /** @param {Cursor} cursor */
-  #save({ name, time }) {
+  /** @param {Position[]} changed */
+  #save(changed) {
     const { vault } = this.#base;
     return vault.locked(
-      () => vault.positions.update((all) => [...new Map(all).set(name, time)])
+      () => vault.positions.update((all) => [...byName([...all, ...changed]).values()])
     );
   }
 };
@@ -497,7 +518,7 @@ var KEY_BYTES2 = 32;
 var DETAILS_BYTES = 256;
 var DETAILS = (
   /** @type {const} */
-  ["name", ...import_chunk_XNDPLOEN.NUMBERS]
+  ["name", ...import_chunk_SLRVXSK6.NUMBERS]
 );
 var BYTES_MAX = 2e8;
 var LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
@@ -524,7 +545,7 @@ var TYPES = new Map([
 ]);
 var extensionOf = (name) => /\.([a-z\d]{1,8})$/i.exec(name)?.[1].toLowerCase();
 function describe(link) {
-  const file = (0, import_chunk_XNDPLOEN.fileOf)(void 0, link);
+  const file = (0, import_chunk_SLRVXSK6.fileOf)(void 0, link);
   const type = TYPES.get(extensionOf(file.name) ?? "");
   return { ...file, ...type && { type } };
 }
@@ -537,11 +558,11 @@ function splitLink(body) {
 async function writeDetails(link, file) {
   const key = LINK.exec(link)?.[2];
   if (!key) return void 0;
-  const json = (0, import_chunk_XNDPLOEN.utf8)(JSON.stringify(file, [...DETAILS]));
-  const padded = concat(json, (0, import_chunk_XNDPLOEN.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
+  const json = (0, import_chunk_SLRVXSK6.utf8)(JSON.stringify(file, [...DETAILS]));
+  const padded = concat(json, (0, import_chunk_SLRVXSK6.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
   const iv = randomBytes(IV_BYTES);
   const encrypted = await gcm("encrypt", fromHex(key), iv, padded);
-  return (0, import_chunk_XNDPLOEN.export_xml)("file-details", { xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
+  return (0, import_chunk_SLRVXSK6.export_xml)("file-details", { xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
 }
 async function withDetails(file, stanza) {
   const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_2VTDUUMR.EIDER_CLIENT));
@@ -549,9 +570,9 @@ async function withDetails(file, stanza) {
   try {
     const key = fromHex(LINK.exec(file.url ?? "")?.[2] ?? "");
     const json = await gcm("decrypt", key, bytes.slice(0, IV_BYTES), bytes.slice(IV_BYTES));
-    const details = JSON.parse((0, import_chunk_XNDPLOEN.fromUtf8)(json));
-    const fields = DETAILS.map((name) => (0, import_chunk_XNDPLOEN.export_xml)(name, {}, `${details[name] ?? ""}`));
-    return { ...file, ...(0, import_chunk_XNDPLOEN.fileOf)((0, import_chunk_XNDPLOEN.export_xml)("file", {}, fields), file.url) };
+    const details = JSON.parse((0, import_chunk_SLRVXSK6.fromUtf8)(json));
+    const fields = DETAILS.map((name) => (0, import_chunk_SLRVXSK6.export_xml)(name, {}, `${details[name] ?? ""}`));
+    return { ...file, ...(0, import_chunk_SLRVXSK6.fileOf)((0, import_chunk_SLRVXSK6.export_xml)("file", {}, fields), file.url) };
   } catch {
     return file;
   }
@@ -571,7 +592,7 @@ function decryptFile(link, encrypted) {
 }
 async function download(link, { rewrite, signal, onProgress }) {
   if (!LINK.test(link)) throw new Error("It is not the link of an encrypted file.");
-  const url = (0, import_chunk_XNDPLOEN.webUrlOf)(link);
+  const url = (0, import_chunk_SLRVXSK6.webUrlOf)(link);
   const response = await fetch(rewrite?.(url) ?? url, {
     credentials: "omit",
     referrerPolicy: "no-referrer",
@@ -798,9 +819,9 @@ function describesText(element) {
 }
 var Receiver = class {
   /** @type {Signal<import('./empty-messages.js').Request>} */
-  needsEmptyMessage = new import_chunk_XNDPLOEN.Signal();
+  needsEmptyMessage = new import_chunk_SLRVXSK6.Signal();
   /** The address of a conversation with a message that has no key for this device. @type {Signal<string>} */
-  leftOut = new import_chunk_XNDPLOEN.Signal();
+  leftOut = new import_chunk_SLRVXSK6.Signal();
   catchUp;
   #history;
   #connectedAt = 0;
@@ -935,7 +956,7 @@ var Receiver = class {
       keys?.id
     );
     const time = Math.min(stated, session.clock.now());
-    const resource = sender === session.account && !isGroup && (0, import_chunk_XNDPLOEN.resourceOf)(stanza.attrs.from ?? "");
+    const resource = sender === session.account && !isGroup && (0, import_chunk_SLRVXSK6.resourceOf)(stanza.attrs.from ?? "");
     return {
       name: nameOf(conversation, sender, envelope),
       conversation,
@@ -1059,10 +1080,10 @@ var Receiver = class {
 };
 var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
 async function withText(record, stanza, body, encryption) {
-  const { text } = (0, import_chunk_XNDPLOEN.splitReply)(stanza, body);
+  const { text } = (0, import_chunk_SLRVXSK6.splitReply)(stanza, body);
   const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
   const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
-  const payload = (0, import_chunk_XNDPLOEN.readPayload)((0, import_chunk_XNDPLOEN.export_xml)("message", {}, (0, import_chunk_XNDPLOEN.export_xml)("body", {}, body), elements));
+  const payload = (0, import_chunk_SLRVXSK6.readPayload)((0, import_chunk_SLRVXSK6.export_xml)("message", {}, (0, import_chunk_SLRVXSK6.export_xml)("body", {}, body), elements));
   if (payload.kind !== "message") return record;
   const split = splitLink(payload.content.text);
   const file = split.file && await withDetails(split.file, stanza);
@@ -1166,9 +1187,9 @@ var EmptyMessages = class {
     const children = [
       writeEnvelope(envelope),
       content.element,
-      (0, import_chunk_XNDPLOEN.export_xml)("store", { xmlns: import_chunk_2VTDUUMR.HINTS })
+      (0, import_chunk_SLRVXSK6.export_xml)("store", { xmlns: import_chunk_2VTDUUMR.HINTS })
     ];
-    connection.send((0, import_chunk_XNDPLOEN.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_XNDPLOEN.randomId)() }, children));
+    connection.send((0, import_chunk_SLRVXSK6.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_SLRVXSK6.randomId)() }, children));
     return true;
   }
   /** @param {Connection} connection */
@@ -1187,7 +1208,7 @@ var EmptyMessages = class {
       const isRested = clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS[reason];
       return time >= (current?.time ?? 0) && isRested;
     };
-    if ((0, import_chunk_XNDPLOEN.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
+    if ((0, import_chunk_SLRVXSK6.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
     if (reason === "left-out" && !await this.#isAccepted(connection, conversation)) return;
     await this.send(connection, person, {
       isDue: (device) => device.id === id && isDue(device),
@@ -1227,8 +1248,8 @@ var EmptyMessages = class {
     const { contacts, groups, session } = this.#base;
     if (person === session.account) return false;
     const group = groups.find(conversation);
-    const isLocal = group?.isLocal && (0, import_chunk_XNDPLOEN.domainOf)(person) === (0, import_chunk_XNDPLOEN.domainOf)(session.account);
-    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_XNDPLOEN.isTrue)(group.bookmark?.attrs.autojoin));
+    const isLocal = group?.isLocal && (0, import_chunk_SLRVXSK6.domainOf)(person) === (0, import_chunk_SLRVXSK6.domainOf)(session.account);
+    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_SLRVXSK6.isTrue)(group.bookmark?.attrs.autojoin));
   }
   /**
    * An empty message shows that the user is online, which neither a stranger nor a stranger's group may learn.
@@ -1268,7 +1289,7 @@ function readKeys(text, account) {
   }
 }
 var History = class {
-  incoming = new import_chunk_XNDPLOEN.Value(
+  incoming = new import_chunk_SLRVXSK6.Value(
     /** @type {HistoryTransfer | undefined} */
     void 0
   );
@@ -1298,12 +1319,12 @@ var History = class {
       account: session.account,
       keys: Object.fromEntries(entries)
     };
-    return new Blob([(0, import_chunk_XNDPLOEN.utf8)(JSON.stringify(file))], { type: "application/json" });
+    return new Blob([(0, import_chunk_SLRVXSK6.utf8)(JSON.stringify(file))], { type: "application/json" });
   }
   /** Returns the number of keys that were new. @param {Blob} file */
   async import(file) {
     const { vault, session, tools } = this.#base;
-    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_XNDPLOEN.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
+    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_SLRVXSK6.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
     const entries = readKeys(text, session.account);
     if (!entries)
       throw new tools.ChatError(
@@ -1332,7 +1353,7 @@ var History = class {
     const file = await encryptFile(await this.export());
     const link = file.link(await tools.putFile(session, connection, file));
     const { key, iv, payload } = await encryptText(link);
-    const element = (0, import_chunk_XNDPLOEN.export_xml)("history", { xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT }, toBase64(payload));
+    const element = (0, import_chunk_SLRVXSK6.export_xml)("history", { xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT }, toBase64(payload));
     if (await emptyMessages.send(connection, session.account, {
       isDue,
       content: { key, iv, element }
@@ -1414,7 +1435,7 @@ var People = class {
     this.#base = base;
     session.online.on(() => this.#lists.clear());
     session.stanzas.on((stanza) => {
-      if ((0, import_chunk_KOKP23JM.eventOf)(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
+      if ((0, import_chunk_562XQPE5.eventOf)(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
     });
   }
   /** The next look-up reads the list again. @param {string} address */
@@ -2368,12 +2389,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_KOKP23JM.hmac)(import_chunk_KOKP23JM.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_562XQPE5.hmac)(import_chunk_562XQPE5.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_KOKP23JM.hkdf)(
-          import_chunk_KOKP23JM.sha256,
+        (0, import_chunk_562XQPE5.hkdf)(
+          import_chunk_562XQPE5.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -2402,7 +2423,7 @@ var PROBE_AFTER_MS = 30 * DAY_MS;
 var ABANDONED_MS = 90 * DAY_MS;
 var NAME_CHARACTERS = 100;
 async function readUsage(connection) {
-  const items = await (0, import_chunk_KOKP23JM.itemsOf)(connection.request("get", (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("items", { node: NODE }))));
+  const items = await (0, import_chunk_562XQPE5.itemsOf)(connection.request("get", (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("items", { node: NODE }))));
   return new Map(
     items.map((item) => {
       const { name, bundle, ...times } = item.getChild("device", NODE)?.attrs ?? {};
@@ -2416,12 +2437,12 @@ async function readUsage(connection) {
     })
   );
 }
-var writeUsage = (connection, id, record) => (0, import_chunk_KOKP23JM.publishPrivate)(
+var writeUsage = (connection, id, record) => (0, import_chunk_562XQPE5.publishPrivate)(
   connection,
   NODE,
-  (0, import_chunk_XNDPLOEN.export_xml)("item", { id }, (0, import_chunk_XNDPLOEN.export_xml)("device", { xmlns: NODE, ...record }))
+  (0, import_chunk_SLRVXSK6.export_xml)("item", { id }, (0, import_chunk_SLRVXSK6.export_xml)("device", { xmlns: NODE, ...record }))
 );
-var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("retract", { node: NODE }, (0, import_chunk_XNDPLOEN.export_xml)("item", { id }))));
+var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("retract", { node: NODE }, (0, import_chunk_SLRVXSK6.export_xml)("item", { id }))));
 var Usage = class {
   #base;
   #people;
@@ -2490,7 +2511,7 @@ var Usage = class {
     const { directory, session } = this.#base;
     const now = session.clock.now();
     const published = await directory.bundle(connection, session.account, id);
-    const bundle = published ? toBase64((0, import_chunk_KOKP23JM.sha256)((0, import_chunk_XNDPLOEN.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
+    const bundle = published ? toBase64((0, import_chunk_562XQPE5.sha256)((0, import_chunk_SLRVXSK6.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
     const { found = now, used = 0, probed } = record;
     const usedNow = Math.max(
       used,
@@ -2528,7 +2549,7 @@ function idsOf({ fullAddress }) {
   );
 }
 var OwnDevice = class {
-  published = new import_chunk_XNDPLOEN.Value(
+  published = new import_chunk_SLRVXSK6.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
@@ -2556,7 +2577,7 @@ var OwnDevice = class {
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_KOKP23JM.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_562XQPE5.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -2587,7 +2608,7 @@ var OwnDevice = class {
     const usedPreKeys = [...keys.usedPreKeys, ...added].map(
       (used) => used.id === id ? { ...used, claims: withClaim(used.claims, claim) } : used
     ).slice(-USED_PRE_KEYS_MAX);
-    if ((0, import_chunk_XNDPLOEN.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
+    if ((0, import_chunk_SLRVXSK6.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
     await vault.keys.update(() => ({
       ...keys,
       store: replaced?.store ?? keys.store,
@@ -2716,8 +2737,8 @@ var RemoteServers = class {
    * @returns {Promise<{value: T} | undefined>}
    */
   ask(connection, address, request, { isRefresh }) {
-    const domain = (0, import_chunk_XNDPLOEN.domainOf)(address);
-    if (domain === (0, import_chunk_XNDPLOEN.domainOf)(connection.account)) return request.then((value) => ({ value }));
+    const domain = (0, import_chunk_SLRVXSK6.domainOf)(address);
+    if (domain === (0, import_chunk_SLRVXSK6.domainOf)(connection.account)) return request.then((value) => ({ value }));
     const state = this.#states.get(domain);
     const startedAt = performance.now();
     return new Promise((resolve, reject) => {
@@ -2772,13 +2793,13 @@ var Sender = class {
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
     if (!await this.mustEncrypt(connection, entry)) {
-      if ((0, import_chunk_XNDPLOEN.isEncryptedUrl)(entry.url))
+      if ((0, import_chunk_SLRVXSK6.isEncryptedUrl)(entry.url))
         throw this.#refusal("The file's link has its key, so it must be encrypted.");
       return void 0;
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_XNDPLOEN.compose)(entry, isGroup);
+    const plain = (0, import_chunk_SLRVXSK6.compose)(entry, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
     const envelope = await vault.locked(async (own) => {
@@ -2809,13 +2830,13 @@ var Sender = class {
       ]);
       return sealed;
     });
-    return (0, import_chunk_XNDPLOEN.export_xml)(
+    return (0, import_chunk_SLRVXSK6.export_xml)(
       "message",
       { ...plain.attrs },
       writeEnvelope(envelope),
       entry.url && entry.file && await writeDetails(entry.url, entry.file),
-      (0, import_chunk_XNDPLOEN.export_xml)("encryption", { xmlns: import_chunk_2VTDUUMR.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
-      (0, import_chunk_XNDPLOEN.export_xml)("body", {}, FALLBACK2),
+      (0, import_chunk_SLRVXSK6.export_xml)("encryption", { xmlns: import_chunk_2VTDUUMR.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
+      (0, import_chunk_SLRVXSK6.export_xml)("body", {}, FALLBACK2),
       plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? ""))
     );
   }
@@ -2910,7 +2931,7 @@ var Table = class {
   }
   /** @param {string} key */
   #numberOf(key) {
-    return (0, import_chunk_KOKP23JM.sha256)((0, import_chunk_XNDPLOEN.utf8)(key))[0] % this.#parts;
+    return (0, import_chunk_562XQPE5.sha256)((0, import_chunk_SLRVXSK6.utf8)(key))[0] % this.#parts;
   }
   /** @param {string} key */
   #partOf(key) {
@@ -2969,7 +2990,7 @@ async function openVault(session, { ChatError }, onFailure) {
   );
   const positions = storage.value(
     "omemo/positions",
-    /** @type {[string, number][]} */
+    /** @type {import('./catch-up.js').Position[]} */
     []
   );
   const people = new Table(storage, "omemo/people", 64);
@@ -3035,7 +3056,7 @@ async function features(own) {
   const names = [...own, `${DEVICE_LIST}+notify`].sort();
   const hash = await crypto.subtle.digest(
     "SHA-1",
-    (0, import_chunk_XNDPLOEN.utf8)(["client/web//", ...names, ""].join("<"))
+    (0, import_chunk_SLRVXSK6.utf8)(["client/web//", ...names, ""].join("<"))
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
@@ -3052,7 +3073,7 @@ async function openBase({ session, groups, entries, contacts }, tools, isOff) {
       "invalid",
       "With encryption, a store that has `share` needs `lock`."
     );
-  const problem = new import_chunk_XNDPLOEN.Value(
+  const problem = new import_chunk_SLRVXSK6.Value(
     /** @type {Reason | undefined} */
     void 0
   );
@@ -3132,23 +3153,23 @@ function omemo({ isOff = false } = {}) {
 }
 var Omemo = class {
   protocol = OMEMO;
-  device = new import_chunk_XNDPLOEN.Value(
+  device = new import_chunk_SLRVXSK6.Value(
     /** @type {ReturnType<api.Omemo['device']['get']>} */
     void 0
   );
-  conversations = new import_chunk_XNDPLOEN.Value(
+  conversations = new import_chunk_SLRVXSK6.Value(
     /** @type {api.EncryptedConversation[]} */
     []
   );
-  notices = new import_chunk_XNDPLOEN.Value(
+  notices = new import_chunk_SLRVXSK6.Value(
     /** @type {api.DeviceNotice[]} */
     []
   );
-  problem = new import_chunk_XNDPLOEN.Value(
+  problem = new import_chunk_SLRVXSK6.Value(
     /** @type {ReturnType<api.Omemo['problem']['get']>} */
     void 0
   );
-  incomingHistory = new import_chunk_XNDPLOEN.Value(
+  incomingHistory = new import_chunk_SLRVXSK6.Value(
     /** @type {api.HistoryTransfer | undefined} */
     void 0
   );
@@ -3201,7 +3222,7 @@ var Omemo = class {
       throw new tools.ChatError("invalid", "isEncrypted must be true or false.");
     if (isEncrypted2 && this.#isOff)
       throw new tools.ChatError("cannot-encrypt", "Encryption is turned off.");
-    await conversations.change((0, import_chunk_XNDPLOEN.normalise)(conversation), () => ({
+    await conversations.change((0, import_chunk_SLRVXSK6.normalise)(conversation), () => ({
       isEncrypted: isEncrypted2,
       offAt: session.clock.now()
     }));
@@ -3213,18 +3234,18 @@ var Omemo = class {
   /** @param {string} conversation */
   async missingKeys(conversation) {
     const { sender, session } = await this.#parts;
-    return sender.withoutKeys(await session.connected(), (0, import_chunk_XNDPLOEN.normalise)(conversation));
+    return sender.withoutKeys(await session.connected(), (0, import_chunk_SLRVXSK6.normalise)(conversation));
   }
   /** @param {string} group @param {readonly string[]} people */
   async leaveOut(group, people) {
     const { conversations } = await this.#parts;
-    const leftOut = people.map(import_chunk_XNDPLOEN.normalise);
-    await conversations.change((0, import_chunk_XNDPLOEN.normalise)(group), () => ({ leftOut }));
+    const leftOut = people.map(import_chunk_SLRVXSK6.normalise);
+    await conversations.change((0, import_chunk_SLRVXSK6.normalise)(group), () => ({ leftOut }));
   }
   /** @param {string} given */
   async devices(given) {
     const { own, people, session, vault } = await this.#parts;
-    const address = (0, import_chunk_XNDPLOEN.bare)((0, import_chunk_XNDPLOEN.normalise)(given));
+    const address = (0, import_chunk_SLRVXSK6.bare)((0, import_chunk_SLRVXSK6.normalise)(given));
     const connection = await session.connected();
     const published = await people.lookUp(connection, await own.ready(connection), address, {
       readsAll: true
@@ -3278,7 +3299,7 @@ var Omemo = class {
   /** @type {api.Omemo['setTrust']} */
   async setTrust(given, { id, fingerprint }, trust) {
     const { people, tools, vault } = await this.#parts;
-    const address = (0, import_chunk_XNDPLOEN.bare)((0, import_chunk_XNDPLOEN.normalise)(given));
+    const address = (0, import_chunk_SLRVXSK6.bare)((0, import_chunk_SLRVXSK6.normalise)(given));
     if (!CHOICES.includes(trust))
       throw new tools.ChatError("invalid", `The trust must be one of ${CHOICES.join(", ")}.`);
     await vault.locked(async () => {
@@ -3296,7 +3317,7 @@ var Omemo = class {
   /** @param {string} given */
   async dismiss(given) {
     const { session, vault } = await this.#parts;
-    const address = (0, import_chunk_XNDPLOEN.bare)((0, import_chunk_XNDPLOEN.normalise)(given));
+    const address = (0, import_chunk_SLRVXSK6.bare)((0, import_chunk_SLRVXSK6.normalise)(given));
     session.assertRunning();
     await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
   }

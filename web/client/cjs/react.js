@@ -25,10 +25,10 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_3ECAEWRM = require("./chunk-3ECAEWRM.js");
-var import_chunk_KOKP23JM = require("./chunk-KOKP23JM.js");
-var import_chunk_PC22J2H4 = require("./chunk-PC22J2H4.js");
-var import_chunk_XNDPLOEN = require("./chunk-XNDPLOEN.js");
+var import_chunk_VKRKEAAU = require("./chunk-VKRKEAAU.js");
+var import_chunk_562XQPE5 = require("./chunk-562XQPE5.js");
+var import_chunk_MFPDDIWB = require("./chunk-MFPDDIWB.js");
+var import_chunk_SLRVXSK6 = require("./chunk-SLRVXSK6.js");
 var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
 var import_react = require("react");
 var NO_VALUE = { get: () => void 0, subscribe: () => () => {
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_3ECAEWRM.createChat)(
+      chat = (0, import_chunk_VKRKEAAU.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

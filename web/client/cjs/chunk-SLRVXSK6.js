@@ -16,8 +16,9 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_XNDPLOEN_exports = {};
-__export(chunk_XNDPLOEN_exports, {
+var chunk_SLRVXSK6_exports = {};
+__export(chunk_SLRVXSK6_exports, {
+  MemberCache: () => MemberCache,
   NUMBERS: () => NUMBERS,
   OWN: () => OWN,
   ROOM: () => ROOM,
@@ -70,7 +71,7 @@ __export(chunk_XNDPLOEN_exports, {
   withOutcome: () => withOutcome,
   withSources: () => withSources
 });
-module.exports = __toCommonJS(chunk_XNDPLOEN_exports);
+module.exports = __toCommonJS(chunk_SLRVXSK6_exports);
 var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
 var __create = Object.create;
 var __defProp2 = Object.defineProperty;
@@ -1000,12 +1001,21 @@ var ROLES = (
   /** @type {const} */
   ["owner", "admin", "member"]
 );
+var COPY_MS = 6e5;
 var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_2VTDUUMR.MUC_ADMIN }, export_xml("item", item));
-async function readMembers(connection, group) {
+async function readAffiliated(connection, group, max) {
   const lists = await Promise.all(
-    ROLES.map(
-      (affiliation) => connection.request("get", adminQuery({ affiliation }), group.address).catch(import_chunk_2VTDUUMR.ignoreRefusal)
-    )
+    ROLES.map((affiliation) => {
+      if (affiliation === "member" && group.info?.isForEverybody) return void 0;
+      const paging = max && group.isLocal ? export_xml("set", { xmlns: import_chunk_2VTDUUMR.RSM }, export_xml("max", {}, `${max}`)) : void 0;
+      const query = export_xml(
+        "query",
+        { xmlns: import_chunk_2VTDUUMR.MUC_ADMIN },
+        export_xml("item", { affiliation }),
+        paging
+      );
+      return connection.request("get", query, group.address).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+    })
   );
   const members = /* @__PURE__ */ new Map();
   for (const [index, role] of ROLES.entries()) {
@@ -1020,13 +1030,85 @@ async function readMembers(connection, group) {
       });
     }
   }
+  if (group.isLocal && lists[2] && !lists[0] && !members.has(connection.account)) {
+    const address = connection.account;
+    members.set(address, { address, role: "admin", isMuted: false, isPresent: false });
+  }
+  return members;
+}
+async function readMembers(connection, group, max) {
+  return withOccupants(await readAffiliated(connection, group, max), group);
+}
+function byRoleAndAddress([address, { role }], [otherAddress, other]) {
+  const roles = ROLES;
+  return roles.indexOf(role) - roles.indexOf(other.role) || (address < otherAddress ? -1 : 1);
+}
+var MemberCache = class {
+  #group;
+  /** @type {{connection: Connection, time: number, read: Promise<Map<string, Member>>} | undefined} */
+  #copy;
+  /** @param {Group} group */
+  constructor(group) {
+    this.#group = group;
+  }
+  /** @param {Connection} connection */
+  async get(connection) {
+    const group = this.#group;
+    const time = performance.now();
+    const isFollowed = group.isLocal && group.takesPart;
+    if (!isFollowed || this.#copy?.connection !== connection || time - this.#copy.time > COPY_MS)
+      this.#copy = { connection, time, read: readAffiliated(connection, group) };
+    const copy = this.#copy;
+    const members = await copy.read.catch((error) => {
+      if (this.#copy === copy) this.forget();
+      throw error;
+    });
+    return withOccupants(new Map([...members].sort(byRoleAndAddress)), group);
+  }
+  forget() {
+    this.#copy = void 0;
+  }
+  /**
+   * Applies an `<item/>` of a presence or a notice.
+   * @param {{jid?: string, affiliation?: string, isMuted?: boolean}} item
+   * @param {string} account
+   * @param {boolean} [isNotice] A notice about an unchanged affiliation stands for a mute, which it does not show.
+   */
+  apply({ jid, affiliation, isMuted }, account, isNotice) {
+    const copy = this.#copy;
+    if (!copy || !jid || !affiliation) return;
+    if (this.#group.info?.isChannel) isMuted = void 0;
+    const address = bare(jid);
+    const newRole = ROLES.find((one) => one === affiliation);
+    const change = (members) => {
+      const known = members.get(address);
+      const isSame = known?.role === newRole;
+      const isUnclear = isSame ? isNotice && known : address === account;
+      if (isUnclear && this.#copy === copy) this.forget();
+      if (!newRole) return void members.delete(address);
+      if (!known && !isNotice && members.has(domainOf(address))) return;
+      members.set(address, {
+        address,
+        nickname: known?.nickname,
+        role: newRole,
+        isMuted: isMuted ?? Boolean(isSame && known?.isMuted),
+        isPresent: false
+      });
+    };
+    copy.read.then(change, () => {
+    });
+  }
+};
+function withOccupants(affiliated, group) {
+  const members = new Map(affiliated);
   for (const [nickname, { address, affiliation, isMuted }] of group.occupants) {
     const role = ROLES.find((one) => one === affiliation) ?? "none";
     members.set(address ?? `/${nickname}`, {
       address,
       nickname,
       role,
-      isMuted,
+      // The readers of a channel have no voice either.
+      isMuted: group.info?.isChannel ? Boolean(address && affiliated.get(address)?.isMuted) : isMuted,
       isPresent: true
     });
   }
@@ -1298,9 +1380,8 @@ function keepMentions({ text, mentions }, edited) {
     return { ...mention, start, end };
   });
 }
-function mentionsUser({ isOwn, text, mentions, replyTo }, account, group) {
+function mentionsUser({ isOwn, text, mentions, replyTo }, account, group, nickname = group?.nickname ?? group?.bookmark?.getChildText("nick")) {
   if (isOwn || !group) return false;
-  const nickname = group.nickname ?? group.bookmark?.getChildText("nick");
   if (replyTo?.author === account || mentions.some(({ address }) => address === account))
     return true;
   if (!nickname) return false;

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_KOKP23JM_exports = {};
-__export(chunk_KOKP23JM_exports, {
+var chunk_562XQPE5_exports = {};
+__export(chunk_562XQPE5_exports, {
   eventOf: () => eventOf,
   hkdf: () => hkdf,
   hmac: () => hmac,
@@ -27,10 +27,10 @@ __export(chunk_KOKP23JM_exports, {
   readPrivate: () => readPrivate,
   sha256: () => sha256
 });
-module.exports = __toCommonJS(chunk_KOKP23JM_exports);
-var import_chunk_XNDPLOEN = require("./chunk-XNDPLOEN.js");
+module.exports = __toCommonJS(chunk_562XQPE5_exports);
+var import_chunk_SLRVXSK6 = require("./chunk-SLRVXSK6.js");
 var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
-var pubsub = (...children) => (0, import_chunk_XNDPLOEN.export_xml)("pubsub", { xmlns: import_chunk_2VTDUUMR.PUBSUB }, children);
+var pubsub = (...children) => (0, import_chunk_SLRVXSK6.export_xml)("pubsub", { xmlns: import_chunk_2VTDUUMR.PUBSUB }, children);
 function eventOf(stanza, node) {
   const items = stanza.getChild("event", import_chunk_2VTDUUMR.EVENT)?.getChild("items");
   return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
@@ -40,12 +40,12 @@ async function itemsOf(request) {
 }
 async function readPrivate(connection, node, id) {
   const items = await itemsOf(
-    connection.request("get", pubsub((0, import_chunk_XNDPLOEN.export_xml)("items", { node }, (0, import_chunk_XNDPLOEN.export_xml)("item", { id }))))
+    connection.request("get", pubsub((0, import_chunk_SLRVXSK6.export_xml)("items", { node }, (0, import_chunk_SLRVXSK6.export_xml)("item", { id }))))
   );
   return items.find(({ attrs }) => attrs.id === id);
 }
 async function publishPrivate(connection, node, item) {
-  const options = (0, import_chunk_XNDPLOEN.form)({
+  const options = (0, import_chunk_SLRVXSK6.form)({
     FORM_TYPE: `${import_chunk_2VTDUUMR.PUBSUB}#publish-options`,
     "pubsub#persist_items": "true",
     "pubsub#max_items": "max",
@@ -54,7 +54,7 @@ async function publishPrivate(connection, node, item) {
   });
   await connection.request(
     "set",
-    pubsub((0, import_chunk_XNDPLOEN.export_xml)("publish", { node }, item), (0, import_chunk_XNDPLOEN.export_xml)("publish-options", {}, options))
+    pubsub((0, import_chunk_SLRVXSK6.export_xml)("publish", { node }, item), (0, import_chunk_SLRVXSK6.export_xml)("publish-options", {}, options))
   );
 }
 function isBytes(a) {

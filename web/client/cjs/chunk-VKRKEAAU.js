@@ -16,17 +16,17 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_3ECAEWRM_exports = {};
-__export(chunk_3ECAEWRM_exports, {
+var chunk_VKRKEAAU_exports = {};
+__export(chunk_VKRKEAAU_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_3ECAEWRM_exports);
-var import_chunk_KOKP23JM = require("./chunk-KOKP23JM.js");
-var import_chunk_PC22J2H4 = require("./chunk-PC22J2H4.js");
-var import_chunk_XNDPLOEN = require("./chunk-XNDPLOEN.js");
+module.exports = __toCommonJS(chunk_VKRKEAAU_exports);
+var import_chunk_562XQPE5 = require("./chunk-562XQPE5.js");
+var import_chunk_MFPDDIWB = require("./chunk-MFPDDIWB.js");
+var import_chunk_SLRVXSK6 = require("./chunk-SLRVXSK6.js");
 var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
 function memoryStore() {
   const values = /* @__PURE__ */ new Map();
@@ -49,11 +49,11 @@ var Draft = class {
   constructor(session, address) {
     this.#session = session;
     this.#address = address;
-    const stored = (0, import_chunk_XNDPLOEN.derive)(
+    const stored = (0, import_chunk_SLRVXSK6.derive)(
       session.storage.drafts,
       (all) => all.find((draft) => draft.conversation === address)?.text ?? ""
     );
-    this.text = new import_chunk_XNDPLOEN.Value(stored.get());
+    this.text = new import_chunk_SLRVXSK6.Value(stored.get());
     stored.subscribe((text) => this.#writes > 0 || this.text.set(text));
   }
   /** @param {string} text */
@@ -82,7 +82,7 @@ var Draft = class {
 function readReaction(entry, isGroup) {
   const reaction = entry?.getChild("reaction", import_chunk_2VTDUUMR.CONVERSATIONS);
   const { id = "", from = "", jid } = reaction?.attrs ?? {};
-  const author = isGroup ? { nickname: (0, import_chunk_XNDPLOEN.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_XNDPLOEN.bare)(from) };
+  const author = isGroup ? { nickname: (0, import_chunk_SLRVXSK6.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_SLRVXSK6.bare)(from) };
   return reaction && {
     id,
     ...author,
@@ -93,7 +93,7 @@ function findReaction(records, messages) {
   const replaced = /* @__PURE__ */ new Set();
   for (const record of [...records].reverse()) {
     if (record.kind === "message" && !record.target) return void 0;
-    if (record.kind !== "reactions" || record.author === import_chunk_XNDPLOEN.OWN) continue;
+    if (record.kind !== "reactions" || record.author === import_chunk_SLRVXSK6.OWN) continue;
     const { author, target, emojis, ids, isGroup, nickname, sender } = record;
     const message = messages.find((one) => Object.values(one.ids).includes(target));
     const isCurrent = emojis.length > 0 && !replaced.has(`${author} ${target}`);
@@ -115,17 +115,17 @@ function readFlags(state) {
     /** @type {const} */
     ["pinned", "muted", "archived"]
   ) {
-    if (attrs[name]) flags[name] = (0, import_chunk_XNDPLOEN.isTrue)(attrs[name]);
+    if (attrs[name]) flags[name] = (0, import_chunk_SLRVXSK6.isTrue)(attrs[name]);
   }
   if (attrs.muted) flags.mutedUntil = Date.parse(attrs["muted-until"] ?? "") || void 0;
-  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_XNDPLOEN.isTrue)(attrs["mentions-only"]);
-  if (attrs.read) flags.markedUnread = !(0, import_chunk_XNDPLOEN.isTrue)(attrs.read);
+  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_SLRVXSK6.isTrue)(attrs["mentions-only"]);
+  if (attrs.read) flags.markedUnread = !(0, import_chunk_SLRVXSK6.isTrue)(attrs.read);
   return flags;
 }
 function changeRequest(jid, flags) {
   const { pinned, muted, mutedUntil, mentionsOnly, archived, markedUnread, deleted } = flags;
   const read = markedUnread === void 0 ? void 0 : !markedUnread;
-  return (0, import_chunk_XNDPLOEN.export_xml)("conversation", {
+  return (0, import_chunk_SLRVXSK6.export_xml)("conversation", {
     xmlns: import_chunk_2VTDUUMR.CONVERSATIONS,
     groups: "all",
     jid,
@@ -139,7 +139,7 @@ function changeRequest(jid, flags) {
   });
 }
 async function readMuted(session, connection) {
-  const list = await session.cache.get(connection, (0, import_chunk_XNDPLOEN.export_xml)("mute", { xmlns: import_chunk_2VTDUUMR.EIDER_PUSH })).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+  const list = await session.cache.get(connection, (0, import_chunk_SLRVXSK6.export_xml)("mute", { xmlns: import_chunk_2VTDUUMR.EIDER_PUSH })).catch(import_chunk_2VTDUUMR.ignoreRefusal);
   return new Map(
     list?.getChildren("chat").map(({ attrs: { jid = "", until: until2 = "" } }) => [
       jid,
@@ -148,33 +148,33 @@ async function readMuted(session, connection) {
   );
 }
 async function inboxPage(connection, { after, addresses = [] } = {}) {
-  const paging = (0, import_chunk_XNDPLOEN.export_xml)(
+  const paging = (0, import_chunk_SLRVXSK6.export_xml)(
     "set",
     { xmlns: import_chunk_2VTDUUMR.RSM },
-    (0, import_chunk_XNDPLOEN.export_xml)("max", {}, `${PAGE_ENTRIES}`),
-    after && (0, import_chunk_XNDPLOEN.export_xml)("after", {}, after)
+    (0, import_chunk_SLRVXSK6.export_xml)("max", {}, `${PAGE_ENTRIES}`),
+    after && (0, import_chunk_SLRVXSK6.export_xml)("after", {}, after)
   );
-  const items = addresses.map((jid) => (0, import_chunk_XNDPLOEN.export_xml)("item", { jid }));
-  const request = (0, import_chunk_XNDPLOEN.export_xml)(
+  const items = addresses.map((jid) => (0, import_chunk_SLRVXSK6.export_xml)("item", { jid }));
+  const totals = items.length > 0 ? "false" : void 0;
+  const request = (0, import_chunk_SLRVXSK6.export_xml)(
     "inbox",
     { xmlns: import_chunk_2VTDUUMR.INBOX },
-    (0, import_chunk_XNDPLOEN.export_xml)("select", { xmlns: import_chunk_2VTDUUMR.CONVERSATIONS, groups: "all" }, items),
+    (0, import_chunk_SLRVXSK6.export_xml)("select", { xmlns: import_chunk_2VTDUUMR.CONVERSATIONS, groups: "all", totals }, items),
     paging
   );
-  const { results, fin } = await (0, import_chunk_PC22J2H4.collect)(connection, "get", connection.account, () => request);
+  const { results, fin } = await (0, import_chunk_MFPDDIWB.collect)(connection, "get", connection.account, () => request);
   return {
     results,
     isComplete: fin?.attrs.complete !== "false",
     /** The number of selected conversations on all pages. */
     count: Number(fin?.getChild("set")?.getChildText("count") ?? Infinity),
-    total: Number(fin?.attrs.total),
-    unread: Number(fin?.attrs["all-unread"])
+    total: Number(fin?.attrs.total)
   };
 }
 async function readLatest(result, groups) {
-  const row = (0, import_chunk_PC22J2H4.readRow)(result, groups);
+  const row = (0, import_chunk_MFPDDIWB.readRow)(result, groups);
   try {
-    const [{ record }] = await (0, import_chunk_PC22J2H4.decryptRows)(groups.cipher, [row], "list");
+    const [{ record }] = await (0, import_chunk_MFPDDIWB.decryptRows)(groups.cipher, [row], "list");
     return record;
   } catch (error) {
     if (error instanceof import_chunk_2VTDUUMR.ChatError) throw error;
@@ -187,11 +187,11 @@ function readGroup(group, state) {
   return {
     subscribedAs: nick,
     isAddedByOperator: group.attrs["added-by"] === "operator",
-    isPublic: (0, import_chunk_XNDPLOEN.isTrue)(open),
-    showsAddresses: !(0, import_chunk_XNDPLOEN.isTrue)(anonymous),
-    hasArchive: !(0, import_chunk_XNDPLOEN.isTrue)(unarchived),
-    isDeleted: (0, import_chunk_XNDPLOEN.isTrue)(state?.attrs.deleted),
-    data: (0, import_chunk_XNDPLOEN.readData)(group)
+    isPublic: (0, import_chunk_SLRVXSK6.isTrue)(open),
+    showsAddresses: !(0, import_chunk_SLRVXSK6.isTrue)(anonymous),
+    hasArchive: !(0, import_chunk_SLRVXSK6.isTrue)(unarchived),
+    isDeleted: (0, import_chunk_SLRVXSK6.isTrue)(state?.attrs.deleted),
+    data: (0, import_chunk_SLRVXSK6.readData)(group)
   };
 }
 async function readEntries(connection, { results }, groups) {
@@ -203,20 +203,22 @@ async function readEntries(connection, { results }, groups) {
     const state = entry?.getChild("conversation", import_chunk_2VTDUUMR.CONVERSATIONS);
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
     const group = entry?.getChild("group", import_chunk_2VTDUUMR.CONVERSATIONS);
+    const version = entry?.getChild("version", import_chunk_2VTDUUMR.CONVERSATIONS);
     const isGroup = Boolean(group) || message?.attrs.type === "groupchat";
     if (isGroup) groups.get(address);
     const latest = await readLatest(result, groups);
     const fields = {
       ...readFlags(state),
-      version: entry?.getChild("version", import_chunk_2VTDUUMR.CONVERSATIONS)?.text(),
+      version: version?.text(),
+      archiveVersion: version?.attrs.archive,
       name: state?.attrs.name,
       pictureUrl: state?.attrs.picture,
       isGroup,
       group: group && readGroup(group, state),
       isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_2VTDUUMR.MUC_USER)?.getChild("invite")),
-      left: (0, import_chunk_XNDPLOEN.isTrue)(state?.attrs.left),
+      left: (0, import_chunk_SLRVXSK6.isTrue)(state?.attrs.left),
       isAddedByUser: state?.attrs["added-by"] === "user" || void 0,
-      mentioned: (0, import_chunk_XNDPLOEN.isTrue)(state?.attrs.mentioned) || void 0,
+      mentioned: (0, import_chunk_SLRVXSK6.isTrue)(state?.attrs.mentioned) || void 0,
       reaction: readReaction(entry, isGroup),
       unread: Number(entry?.attrs.unread) || 0,
       latest
@@ -263,7 +265,7 @@ async function changeFlags(parts, address, change) {
 async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted }) {
   const last = unlisted.lastId(group.address);
   if (deleted) {
-    const page = await new import_chunk_PC22J2H4.Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+    const page = await new import_chunk_MFPDDIWB.Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_2VTDUUMR.ignoreRefusal);
     const row = page?.rows[0];
     const unarchived = group.hasArchive ? {} : { deleted: last };
     const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
@@ -275,23 +277,23 @@ async function marksFor({ groups, unlisted }, connection, group, { archived, mar
   };
 }
 async function storeMarks({ groups }, connection, { address }, changed) {
-  const stored = (await (0, import_chunk_KOKP23JM.readPrivate)(connection, import_chunk_2VTDUUMR.BOOKMARKS, address))?.getChild(
+  const stored = (await (0, import_chunk_562XQPE5.readPrivate)(connection, import_chunk_2VTDUUMR.BOOKMARKS, address))?.getChild(
     "conference",
     import_chunk_2VTDUUMR.BOOKMARKS
   );
   if (!stored) return;
   const extensions = stored.getChild("extensions");
   const old = extensions?.getChild("marks", import_chunk_2VTDUUMR.EIDER_CLIENT);
-  const marks = (0, import_chunk_XNDPLOEN.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT });
+  const marks = (0, import_chunk_SLRVXSK6.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_2VTDUUMR.EIDER_CLIENT });
   const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
   const settings = stored.getChildElements().filter((child) => child !== extensions);
-  const bookmark = (0, import_chunk_XNDPLOEN.export_xml)(
+  const bookmark = (0, import_chunk_SLRVXSK6.export_xml)(
     "conference",
     stored.attrs,
     settings,
-    (0, import_chunk_XNDPLOEN.export_xml)("extensions", {}, otherExtensions, marks)
+    (0, import_chunk_SLRVXSK6.export_xml)("extensions", {}, otherExtensions, marks)
   );
-  await (0, import_chunk_KOKP23JM.publishPrivate)(connection, import_chunk_2VTDUUMR.BOOKMARKS, (0, import_chunk_XNDPLOEN.export_xml)("item", { id: address }, bookmark));
+  await (0, import_chunk_562XQPE5.publishPrivate)(connection, import_chunk_2VTDUUMR.BOOKMARKS, (0, import_chunk_SLRVXSK6.export_xml)("item", { id: address }, bookmark));
   groups.setBookmark(address, bookmark);
 }
 var READERS_MAX = 32;
@@ -323,8 +325,8 @@ function withReaders(all) {
     const { message, author } = folded;
     const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => one === author ? [] : reader);
     lists.set(author, readBy);
-    if (readBy.length === 0 || (0, import_chunk_XNDPLOEN.isEvent)(message)) return message;
-    if (!folded.asRead || !(0, import_chunk_XNDPLOEN.isEqual)(folded.asRead.readBy, readBy))
+    if (readBy.length === 0 || (0, import_chunk_SLRVXSK6.isEvent)(message)) return message;
+    if (!folded.asRead || !(0, import_chunk_SLRVXSK6.isEqual)(folded.asRead.readBy, readBy))
       folded.asRead = { ...message, readBy };
     return folded.asRead;
   });
@@ -345,8 +347,8 @@ function foldEach(records, hasOlder) {
     if (record.kind === "retraction") retract(index, record);
     if (record.kind === "reactions") react(index, record);
     if (record.kind === "read" && record.isGroup) addReader(index, record);
-    if (record.isGroup || record.author === import_chunk_XNDPLOEN.OWN || !("target" in record)) continue;
-    const own = index.sentBy(import_chunk_XNDPLOEN.OWN, record.target);
+    if (record.isGroup || record.author === import_chunk_SLRVXSK6.OWN || !("target" in record)) continue;
+    const own = index.sentBy(import_chunk_SLRVXSK6.OWN, record.target);
     if (!own || own.record.unsent) continue;
     if (record.kind === "read") own.hasReadMarker = true;
     if (record.kind === "delivered") own.state = "delivered";
@@ -376,7 +378,7 @@ function withCallOutcomes(items, records) {
     const { content, record } = item;
     if (!content?.call) return true;
     const { id } = content.call;
-    const call = (0, import_chunk_XNDPLOEN.withOutcome)(
+    const call = (0, import_chunk_SLRVXSK6.withOutcome)(
       content.call,
       record,
       steps.filter(({ target }) => target === id)
@@ -467,7 +469,7 @@ var Index = class {
   referredToBy(record, id) {
     const earlier = this.#earlierTargets.get(record);
     if (earlier) return earlier;
-    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_XNDPLOEN.OWN, id) ?? this.sentBy("peer", id);
+    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_SLRVXSK6.OWN, id) ?? this.sentBy("peer", id);
   }
 };
 function noteFailure(item, change) {
@@ -496,7 +498,7 @@ function addMessage(index, record, hasOlder) {
 function addSources(index, item, record) {
   const { sources } = record.content;
   if (item.content && sources)
-    item.content = { ...item.content, ...(0, import_chunk_XNDPLOEN.withSources)(item.content, sources) };
+    item.content = { ...item.content, ...(0, import_chunk_SLRVXSK6.withSources)(item.content, sources) };
   item.sourceId ??= record.ids.stanza;
   index.addVersion(item, record);
 }
@@ -511,7 +513,7 @@ function retract(index, record) {
   if (!item && !record.isUnverified && !record.unsent?.error)
     index.retractedElsewhere.add(record.target);
   if (!item || record.isUnverified || noteFailure(item, record)) return;
-  if (record.author === import_chunk_XNDPLOEN.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
+  if (record.author === import_chunk_SLRVXSK6.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
   else if (record.author === item.record.author) item.retracted ??= { by: "sender" };
 }
 function react(index, record) {
@@ -526,7 +528,7 @@ function react(index, record) {
 function addReader(index, record) {
   const { author, sender, nickname } = record;
   const item = index.referredToBy(record, record.target);
-  if (!item || author === import_chunk_XNDPLOEN.OWN || author === import_chunk_XNDPLOEN.ROOM) return;
+  if (!item || author === import_chunk_SLRVXSK6.OWN || author === import_chunk_SLRVXSK6.ROOM) return;
   item.readers ??= /* @__PURE__ */ new Map();
   item.readers.set(author, { address: sender, nickname });
 }
@@ -543,7 +545,7 @@ function summariseReactions({ reactions }) {
       };
       summary.senders.push(person.nickname ?? person.address ?? "");
       summary.people.push(person);
-      summary.isOwn ||= author === import_chunk_XNDPLOEN.OWN;
+      summary.isOwn ||= author === import_chunk_SLRVXSK6.OWN;
       summaries.set(emoji, summary);
     }
   }
@@ -584,7 +586,7 @@ function toMessage(item, index) {
   } = content ?? {};
   const moreFiles = content?.moreFiles?.filter(({ url }) => url);
   const captioned = index.sentBy(record.author, content?.captionOf);
-  const isOwn = record.author === import_chunk_XNDPLOEN.OWN;
+  const isOwn = record.author === import_chunk_SLRVXSK6.OWN;
   return {
     key: keyOf(record),
     conversation,
@@ -627,9 +629,9 @@ function furthest(message, known2, isPosition) {
 }
 function readUpTo(message, timeline, unread) {
   if (!timeline)
-    return (0, import_chunk_XNDPLOEN.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
+    return (0, import_chunk_SLRVXSK6.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
   const end = timeline.findIndex(({ key }) => key === message.key) + 1;
-  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_XNDPLOEN.isEvent)(one));
+  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_SLRVXSK6.isEvent)(one));
   const start = messages.map((one) => !one.isOwn && isReadable(one)).lastIndexOf(true);
   const skipped = messages.slice(start + 1).filter(({ isOwn }) => !isOwn).length;
   if (skipped === 0) return start < 0 ? messages.slice(-1) : messages.slice(start);
@@ -650,7 +652,7 @@ async function laterChanges(archive, records, last) {
       const ids = new Set(versions.flatMap(idsOf));
       const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_2VTDUUMR.ignoreRefusal);
       if (!page) return changes;
-      const found = (0, import_chunk_PC22J2H4.recordsOf)(page.rows);
+      const found = (0, import_chunk_MFPDDIWB.recordsOf)(page.rows);
       changes.push(...found);
       if (page.isComplete) break;
       versions.push(...found.filter(isMessage));
@@ -769,7 +771,7 @@ var hasFile = (record) => record.kind === "message" && Boolean(record.content.fi
 var concernsFiles = (record) => record.kind === "retraction" || record.kind === "message" && Boolean(record.content.file || record.content.captionOf || record.target);
 var noChanges = () => ({ records: [], covered: /* @__PURE__ */ new Set() });
 var Timeline = class {
-  #state = new import_chunk_XNDPLOEN.Value(
+  #state = new import_chunk_SLRVXSK6.Value(
     /** @type {api.TimelineState} */
     {
       messages: [],
@@ -824,7 +826,7 @@ var Timeline = class {
       session,
       (connection) => this.#inTurn(() => this.#synchronise(connection))
     );
-    this.#unsent = new import_chunk_XNDPLOEN.Value(outbox.records(address));
+    this.#unsent = new import_chunk_SLRVXSK6.Value(outbox.records(address));
     this.#subscriptions = [
       onClose,
       session.online.on(() => this.#sync.schedule()),
@@ -895,7 +897,7 @@ var Timeline = class {
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
     if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_2VTDUUMR.ignoreRefusal);
-    return new import_chunk_PC22J2H4.Archive(connection, this.#parts.groups, this.#address, {
+    return new import_chunk_MFPDDIWB.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
       withReaders: true
     });
@@ -1024,14 +1026,14 @@ var Timeline = class {
     for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && messages < STEP_MESSAGES; pages++) {
       const query = isOlder ? { before: this.#rows[0]?.id ?? "" } : { after: this.#rows.at(-1)?.id };
       const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
-      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_PC22J2H4.PAGE_ROWS : import_chunk_PC22J2H4.PAGE_ROWS_MAX;
+      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_MFPDDIWB.PAGE_ROWS : import_chunk_MFPDDIWB.PAGE_ROWS_MAX;
       const { rows, readers, isComplete } = await archive.page({ ...query, max });
       this.#addReaders(readers);
       if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
       this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
       this.#window[side] = !isComplete;
       if (isComplete) return;
-      messages += (0, import_chunk_PC22J2H4.recordsOf)(rows).filter(
+      messages += (0, import_chunk_MFPDDIWB.recordsOf)(rows).filter(
         (record) => this.#onlyFiles ? hasFile(record) : record.kind === "message" && !record.target
       ).length;
     }
@@ -1039,7 +1041,7 @@ var Timeline = class {
   /** @param {Row[]} rows */
   #noteMissed(rows) {
     const live = new Set(this.#live.map((record) => record.ids.stanza));
-    this.#parts.feed.noteMissed((0, import_chunk_PC22J2H4.recordsOf)(rows.filter((row) => !live.has(row.id))));
+    this.#parts.feed.noteMissed((0, import_chunk_MFPDDIWB.recordsOf)(rows.filter((row) => !live.has(row.id))));
   }
   /** @param {Archive} archive */
   async #loadChanges(archive) {
@@ -1047,15 +1049,15 @@ var Timeline = class {
       return;
     const { records, covered } = this.#later;
     const rows = this.#rows.filter((row) => !covered.has(row));
-    records.push(...await laterChanges(archive, (0, import_chunk_PC22J2H4.recordsOf)(rows), this.#rows.at(-1)?.id));
+    records.push(...await laterChanges(archive, (0, import_chunk_MFPDDIWB.recordsOf)(rows), this.#rows.at(-1)?.id));
     records.sort((one, other) => one.time - other.time);
     for (const row of rows) covered.add(row);
   }
   #publish() {
     const { feed, outbox } = this.#parts;
-    const archived = (0, import_chunk_PC22J2H4.recordsOf)(this.#rows);
+    const archived = (0, import_chunk_MFPDDIWB.recordsOf)(this.#rows);
     const unarchived = feed.unarchived(this.#address);
-    const unsent = (0, import_chunk_XNDPLOEN.reuse)(
+    const unsent = (0, import_chunk_SLRVXSK6.reuse)(
       this.#unsent.get(),
       outbox.records(this.#address),
       (record) => record.ids.id ?? ""
@@ -1077,18 +1079,18 @@ var Timeline = class {
     if (this.#onlyFiles) messages = messages.filter(({ file, captionOf }) => file || captionOf);
     this.#state.set({
       ...this.#window,
-      messages: (0, import_chunk_XNDPLOEN.reuse)(this.get().messages, messages, (message) => message.key)
+      messages: (0, import_chunk_SLRVXSK6.reuse)(this.get().messages, messages, (message) => message.key)
     });
   }
 };
 var REPEAT_MS = 1e4;
 var EXPIRY_MS = 3e4;
 var Typing = class {
-  people = new import_chunk_XNDPLOEN.Value(
+  people = new import_chunk_SLRVXSK6.Value(
     /** @type {Person[]} */
     []
   );
-  names = (0, import_chunk_XNDPLOEN.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
+  names = (0, import_chunk_SLRVXSK6.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
   #parts;
   #address;
   /** By name. @type {Map<string, {person: Person, cancelExpiry(): void}>} */
@@ -1104,7 +1106,7 @@ var Typing = class {
     parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
       if (record.conversation !== address || isDelayed || record.kind === "error") return;
       const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_2VTDUUMR.CHAT_STATES);
-      if (record.author === import_chunk_XNDPLOEN.OWN) {
+      if (record.author === import_chunk_SLRVXSK6.OWN) {
         if (record.kind === "message") this.#announcedAt = 0;
       } else if (state || record.kind === "message") {
         const { sender, nickname } = record;
@@ -1117,8 +1119,8 @@ var Typing = class {
     if (isTyping ? Date.now() - this.#announcedAt < REPEAT_MS : !this.#announcedAt) return;
     this.#announcedAt = isTyping ? Date.now() : 0;
     const type = this.#parts.groups.find(this.#address) ? "groupchat" : "chat";
-    const state = (0, import_chunk_XNDPLOEN.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_2VTDUUMR.CHAT_STATES });
-    this.#parts.session.connection?.send((0, import_chunk_XNDPLOEN.export_xml)("message", { to: this.#address, type }, state));
+    const state = (0, import_chunk_SLRVXSK6.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_2VTDUUMR.CHAT_STATES });
+    this.#parts.session.connection?.send((0, import_chunk_SLRVXSK6.export_xml)("message", { to: this.#address, type }, state));
   }
   /** @param {Person} person */
   #nameOf({ nickname }) {
@@ -1145,14 +1147,14 @@ async function firstUnread({ session, groups, markers }, address) {
     groups.find(address)?.ready(connection).catch(import_chunk_2VTDUUMR.ignoreRefusal),
     markers.loadPosition(connection, address)
   ]);
-  const archive = new import_chunk_PC22J2H4.Archive(connection, groups, address);
+  const archive = new import_chunk_MFPDDIWB.Archive(connection, groups, address);
   const marked = /* @__PURE__ */ new Set();
   let first;
   for (let pages = 0, before = ""; pages < PAGES_MAX2; pages++) {
-    const { rows, isComplete } = await archive.page({ before, max: import_chunk_PC22J2H4.PAGE_ROWS_MAX });
-    for (const record of (0, import_chunk_PC22J2H4.recordsOf)(rows).reverse()) {
+    const { rows, isComplete } = await archive.page({ before, max: import_chunk_MFPDDIWB.PAGE_ROWS_MAX });
+    for (const record of (0, import_chunk_MFPDDIWB.recordsOf)(rows).reverse()) {
       if (record.kind === "event" && record.event?.address === session.account) return first;
-      if (record.kind === "read" && record.author === import_chunk_XNDPLOEN.OWN) marked.add(record.target);
+      if (record.kind === "read" && record.author === import_chunk_SLRVXSK6.OWN) marked.add(record.target);
       if (record.kind !== "message" || record.target || record.content.sources) continue;
       const [message] = fold([record]);
       const isRead = message.isOwn ? !record.isAutomatic : markers.isAt(message) || Object.values(message.ids).some((id) => marked.has(id));
@@ -1180,14 +1182,14 @@ function checkAttachment({ file, attachment }) {
   }
   if (blob?.size === 0) throw (0, import_chunk_2VTDUUMR.invalid)("The file is empty.");
   if (uri && typeof uri !== "string") throw (0, import_chunk_2VTDUUMR.invalid)("The uri must be a string.");
-  if (url && (typeof url !== "string" || !(0, import_chunk_XNDPLOEN.isWebUrl)(url)))
+  if (url && (typeof url !== "string" || !(0, import_chunk_SLRVXSK6.isWebUrl)(url)))
     throw (0, import_chunk_2VTDUUMR.invalid)("The url must start with https:// or http://.");
-  const info = (0, import_chunk_XNDPLOEN.infoOf)({
+  const info = (0, import_chunk_SLRVXSK6.infoOf)({
     ...given,
     type: given.type || blob?.type,
     size: blob?.size ?? given.size
   });
-  for (const field of import_chunk_XNDPLOEN.NUMBERS) {
+  for (const field of import_chunk_SLRVXSK6.NUMBERS) {
     const value = info[field] ?? 0;
     if (!Number.isSafeInteger(value) || value < 0)
       throw (0, import_chunk_2VTDUUMR.invalid)(`The file's ${field} must be a whole number.`);
@@ -1215,15 +1217,15 @@ function withText(message, text) {
     text: quote(replyTo),
     isEncrypted: replyTo.isEncrypted
   };
-  const mentions = (0, import_chunk_XNDPLOEN.keepMentions)(message, text);
+  const mentions = (0, import_chunk_SLRVXSK6.keepMentions)(message, text);
   const isEncrypted2 = message.encryption && true;
   return {
     text,
-    file: file && (0, import_chunk_XNDPLOEN.infoOf)(file),
+    file: file && (0, import_chunk_SLRVXSK6.infoOf)(file),
     url: file?.url,
     reply,
     mentions,
-    elements: (0, import_chunk_XNDPLOEN.elementsOf)(message),
+    elements: (0, import_chunk_SLRVXSK6.elementsOf)(message),
     isForwarded,
     isEncrypted: isEncrypted2
   };
@@ -1266,7 +1268,7 @@ var Conversation = class {
   /** @param {api.Content} content @param {api.SendOptions} options */
   async send(content, options = {}) {
     const { text, replyTo, mentions, data } = content;
-    const elements = (0, import_chunk_XNDPLOEN.elementsOf)(content);
+    const elements = (0, import_chunk_SLRVXSK6.elementsOf)(content);
     if (text !== void 0 && typeof text !== "string")
       throw (0, import_chunk_2VTDUUMR.invalid)("The text must be a string.");
     const { blob, ...attachment } = checkAttachment(content);
@@ -1301,7 +1303,7 @@ var Conversation = class {
       );
     }
     const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({
-      file: (0, import_chunk_XNDPLOEN.infoOf)(one),
+      file: (0, import_chunk_SLRVXSK6.infoOf)(one),
       uri: one.url
     }));
     payloads.push({ ...payloads.pop(), text });
@@ -1382,7 +1384,7 @@ var Conversation = class {
       timeline,
       counted + entries.arrived(this.address).length
     );
-    if (includesUnreadable && !(0, import_chunk_XNDPLOEN.isEvent)(message) && messages.at(-1)?.key !== message.key)
+    if (includesUnreadable && !(0, import_chunk_SLRVXSK6.isEvent)(message) && messages.at(-1)?.key !== message.key)
       markers.markRead([message], { isPrivate: true });
     else if (messages.length > 0) markers.markRead(messages);
     if (this.#flags.isMarkingUnread(this.address) ?? unlisted.flags(this.address)?.markedUnread)
@@ -1394,7 +1396,7 @@ var Conversation = class {
   /** @param {api.Message} message */
   mentionsUser(message) {
     const { session, groups } = this.#parts;
-    return (0, import_chunk_XNDPLOEN.mentionsUser)(message, session.account, groups.find(this.address));
+    return (0, import_chunk_SLRVXSK6.mentionsUser)(message, session.account, groups.find(this.address));
   }
   /** @param {Partial<api.Flags>} flags */
   async setFlags(flags) {
@@ -1466,8 +1468,13 @@ function rightsIn(group, members, account) {
   const isOwner = role === "owner";
   const isMuted = members.some(({ address, isMuted: isMuted2 }) => address === account && isMuted2);
   const isOpenToInvitations = group.isPublic || Boolean(group.info?.membersMayInvite);
+  const { isChannel = false, isForEverybody = false } = group.info ?? {};
+  const hasVoice = isAdmin(role) || group.occupants.get(group.nickname ?? "")?.isMuted === false;
   return {
     role,
+    isChannel,
+    isForEverybody,
+    mayWrite: isChannel ? hasVoice : !isMuted,
     mayInvite: isAdmin(role) || isOpenToInvitations && group.takesPart && !isMuted,
     mayEdit: isOwner,
     mayModerate: isAdmin(role),
@@ -1497,17 +1504,17 @@ var PRIVATE_GROUP = {
   announcemembers: "1",
   ...HIDDEN_HISTORY
 };
-var OWN_SETTINGS = ["announcemembers", "hidehistory", "openhistory"];
+var OWN_SETTINGS = ["announcemembers", "hidehistory", "onlyadminswrite", "openhistory"];
 function configuration(settings) {
   const fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? "x-" : ""}muc#roomconfig_${name}`;
   const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
-  return (0, import_chunk_XNDPLOEN.export_xml)(
+  return (0, import_chunk_SLRVXSK6.export_xml)(
     "query",
     { xmlns: import_chunk_2VTDUUMR.MUC_OWNER },
-    (0, import_chunk_XNDPLOEN.form)({ FORM_TYPE: `${import_chunk_2VTDUUMR.MUC}#roomconfig`, ...Object.fromEntries(fields) })
+    (0, import_chunk_SLRVXSK6.form)({ FORM_TYPE: `${import_chunk_2VTDUUMR.MUC}#roomconfig`, ...Object.fromEntries(fields) })
   );
 }
-var unregister = (connection, group) => connection.request("set", (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.REGISTER }, (0, import_chunk_XNDPLOEN.export_xml)("remove")), group.address);
+var unregister = (connection, group) => connection.request("set", (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.REGISTER }, (0, import_chunk_SLRVXSK6.export_xml)("remove")), group.address);
 async function resign(connection, group) {
   try {
     await unregister(connection, group);
@@ -1535,7 +1542,7 @@ var GroupActions = class {
     this.#names = names;
     this.#markers = markers;
     this.onMembers = groups.membersChanged.on;
-    this.invitations = (0, import_chunk_XNDPLOEN.derive)(
+    this.invitations = (0, import_chunk_SLRVXSK6.derive)(
       session.storage.invitations,
       (all) => all.map(({ group, name, from, reason }) => ({ group, name, from, reason }))
     );
@@ -1550,11 +1557,11 @@ var GroupActions = class {
   }
   /** @param {{name: string, members?: readonly string[]}} options */
   async create({ name, members = [] }) {
-    const invitees = members.map(import_chunk_XNDPLOEN.normalise);
+    const invitees = members.map(import_chunk_SLRVXSK6.normalise);
     const connection = await this.#session.connected();
     const service = this.#session.services?.rooms;
     if (!service) throw new import_chunk_2VTDUUMR.ChatError("unsupported", "The server has no groups.");
-    const group = this.#groups.get(`${(0, import_chunk_XNDPLOEN.randomId)().slice(-12)}@${service}`);
+    const group = this.#groups.get(`${(0, import_chunk_SLRVXSK6.randomId)().slice(-12)}@${service}`);
     await group.join(connection);
     await connection.request(
       "set",
@@ -1571,7 +1578,7 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_PC22J2H4.describe)(connection, (0, import_chunk_XNDPLOEN.normalise)(address));
+    const info = await (0, import_chunk_MFPDDIWB.describe)(connection, (0, import_chunk_SLRVXSK6.normalise)(address));
     if (!info.features.includes(import_chunk_2VTDUUMR.MUC)) throw (0, import_chunk_2VTDUUMR.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
@@ -1585,14 +1592,14 @@ var GroupActions = class {
     const connection = await this.#session.connected();
     const invitation = this.#session.storage.invitations.get().find(({ group: group2 }) => group2 === address);
     await this.#groups.removeInvitation(address);
-    const to = (0, import_chunk_XNDPLOEN.normalise)(address);
+    const to = (0, import_chunk_SLRVXSK6.normalise)(address);
     this.#markers.markInvitationRead(to);
     if (invitation) {
       connection.send(
-        (0, import_chunk_XNDPLOEN.export_xml)(
+        (0, import_chunk_SLRVXSK6.export_xml)(
           "message",
           { to },
-          (0, import_chunk_XNDPLOEN.export_xml)("x", { xmlns: import_chunk_2VTDUUMR.MUC_USER }, (0, import_chunk_XNDPLOEN.export_xml)("decline", { to: invitation.from }))
+          (0, import_chunk_SLRVXSK6.export_xml)("x", { xmlns: import_chunk_2VTDUUMR.MUC_USER }, (0, import_chunk_SLRVXSK6.export_xml)("decline", { to: invitation.from }))
         )
       );
     }
@@ -1606,7 +1613,7 @@ var GroupActions = class {
     } else if (group.info?.features.includes(import_chunk_2VTDUUMR.MUC)) {
       unregister(connection, group).catch(import_chunk_2VTDUUMR.logUnexpected);
     }
-    const unsubscribe = (0, import_chunk_XNDPLOEN.export_xml)("unsubscribe", { xmlns: import_chunk_2VTDUUMR.MUCSUB });
+    const unsubscribe = (0, import_chunk_SLRVXSK6.export_xml)("unsubscribe", { xmlns: import_chunk_2VTDUUMR.MUCSUB });
     if (group.isSubscribed)
       await connection.request("set", unsubscribe, to).catch(import_chunk_2VTDUUMR.ignoreRefusal);
     await this.#forget(connection, group);
@@ -1614,19 +1621,19 @@ var GroupActions = class {
   /** @param {string} address @param {string} invitee */
   async invite(address, invitee) {
     const { connection, group } = await this.#enter(address);
-    const id = (0, import_chunk_XNDPLOEN.randomId)();
-    const invitation = (0, import_chunk_XNDPLOEN.export_xml)(
+    const id = (0, import_chunk_SLRVXSK6.randomId)();
+    const invitation = (0, import_chunk_SLRVXSK6.export_xml)(
       "x",
       { xmlns: import_chunk_2VTDUUMR.MUC_USER },
-      (0, import_chunk_XNDPLOEN.export_xml)("invite", { to: (0, import_chunk_XNDPLOEN.normalise)(invitee) })
+      (0, import_chunk_SLRVXSK6.export_xml)("invite", { to: (0, import_chunk_SLRVXSK6.normalise)(invitee) })
     );
     let refusal;
-    connection.send((0, import_chunk_XNDPLOEN.export_xml)("message", { to: group.address, id }, invitation));
+    connection.send((0, import_chunk_SLRVXSK6.export_xml)("message", { to: group.address, id }, invitation));
     const stop = connection.received.on((stanza) => {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
         refusal = (0, import_chunk_2VTDUUMR.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_PC22J2H4.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_MFPDDIWB.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1642,29 +1649,47 @@ var GroupActions = class {
     await this.#session.request(
       "set",
       configuration({ membersonly: isPublic ? "0" : "1" }),
-      (0, import_chunk_XNDPLOEN.normalise)(address)
+      (0, import_chunk_SLRVXSK6.normalise)(address)
     );
+  }
+  /** @param {string} address @param {boolean} isChannel */
+  async setChannel(address, isChannel) {
+    const { connection, group } = await this.#enter(address);
+    const settings = configuration({ onlyadminswrite: isChannel ? "1" : "0" });
+    await connection.request("set", settings, group.address);
+    await group.describe(connection);
+    if (group.info?.isChannel !== isChannel)
+      throw new import_chunk_2VTDUUMR.ChatError("unsupported", "The group's server has no channels.");
   }
   /** @param {string} address */
   async isHistoryHidden(address) {
     const connection = await this.#session.connected();
-    return (await (0, import_chunk_PC22J2H4.describe)(connection, (0, import_chunk_XNDPLOEN.normalise)(address))).hidesHistory;
+    return (await (0, import_chunk_MFPDDIWB.describe)(connection, (0, import_chunk_SLRVXSK6.normalise)(address))).hidesHistory;
   }
   /** @param {string} address @param {boolean} isHidden */
   async setHistoryHidden(address, isHidden) {
     await this.#session.request(
       "set",
       configuration(isHidden ? HIDDEN_HISTORY : { hidehistory: "0" }),
-      (0, import_chunk_XNDPLOEN.normalise)(address)
+      (0, import_chunk_SLRVXSK6.normalise)(address)
     );
   }
   /** @param {string} address */
   async members(address) {
     const { connection, group } = await this.#enter(address);
-    const members = await (0, import_chunk_XNDPLOEN.readMembers)(connection, group);
+    const members = await (0, import_chunk_SLRVXSK6.readMembers)(connection, group);
+    return (await this.#describeMembers(connection, group, members)).members;
+  }
+  /** @param {string} address */
+  async membersAndRights(address) {
+    const { connection, group } = await this.#enter(address);
+    return this.#describeMembers(connection, group, await group.members.get(connection));
+  }
+  /** @param {Connection} connection @param {Group} group @param {api.Member[]} members */
+  async #describeMembers(connection, group, members) {
     const rights = rightsIn(group, members, connection.account);
     if (rights.mayModerate && group.isPublic && group.isLocal) {
-      const others = await (0, import_chunk_XNDPLOEN.readMutedOthers)(connection, group);
+      const others = await (0, import_chunk_SLRVXSK6.readMutedOthers)(connection, group);
       members.push(
         ...others.filter(
           (other) => !members.some((member) => member.address === other.address)
@@ -1673,24 +1698,25 @@ var GroupActions = class {
     }
     const addresses = members.flatMap((member) => member.address ?? []);
     await this.#names.load(addresses, { withPictures: true });
-    return members.map((member) => ({
+    const described = members.map((member) => ({
       ...member,
       ...rightsOver(member, rights, connection.account),
       name: member.address && this.#names.of(member.address),
       pictureUrl: member.address && this.#names.pictureOf(member.address)
     }));
+    return { members: described, rights };
   }
   /** @param {string} address */
   async rights(address) {
     const { connection, group } = await this.#enter(address);
-    return rightsIn(group, await (0, import_chunk_XNDPLOEN.readMembers)(connection, group), connection.account);
+    return rightsIn(group, await (0, import_chunk_SLRVXSK6.readMembers)(connection, group), connection.account);
   }
   /** @param {string} address @param {string} member @param {api.Role} role */
   async setRole(address, member, role) {
     await this.#change(
       address,
-      (0, import_chunk_XNDPLOEN.adminQuery)({
-        jid: (0, import_chunk_XNDPLOEN.normalise)(member),
+      (0, import_chunk_SLRVXSK6.adminQuery)({
+        jid: (0, import_chunk_SLRVXSK6.normalise)(member),
         affiliation: role === "banned" ? "outcast" : role
       })
     );
@@ -1699,7 +1725,7 @@ var GroupActions = class {
   setVoice(address, nick, hasVoice) {
     return this.#change(
       address,
-      (0, import_chunk_XNDPLOEN.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
+      (0, import_chunk_SLRVXSK6.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
     );
   }
   /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
@@ -1707,12 +1733,14 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
     const nick = member.address ? occupant?.[0] : member.nickname;
-    const person = nick ? { nick } : { jid: (0, import_chunk_XNDPLOEN.normalise)(member.address ?? "") };
+    const isByNick = nick && !(group.info?.isChannel && member.address);
+    const person = isByNick ? { nick } : { jid: (0, import_chunk_SLRVXSK6.normalise)(member.address ?? "") };
     await connection.request(
       "set",
-      (0, import_chunk_XNDPLOEN.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
+      (0, import_chunk_SLRVXSK6.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
       group.address
     );
+    if (group.info?.isChannel) group.members.forget();
     group.noteMembers();
   }
   /** XEP-0045 §10.9 @param {string} address */
@@ -1720,7 +1748,7 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     await connection.request(
       "set",
-      (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.MUC_OWNER }, (0, import_chunk_XNDPLOEN.export_xml)("destroy")),
+      (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.MUC_OWNER }, (0, import_chunk_SLRVXSK6.export_xml)("destroy")),
       group.address
     );
     await this.#forget(connection, group);
@@ -1731,10 +1759,10 @@ var GroupActions = class {
    * @param {string} [reason]
    */
   moderate({ conversation, ids }, reason) {
-    const action = [(0, import_chunk_XNDPLOEN.export_xml)("retract", { xmlns: import_chunk_2VTDUUMR.RETRACT }), reason && (0, import_chunk_XNDPLOEN.export_xml)("reason", {}, reason)];
+    const action = [(0, import_chunk_SLRVXSK6.export_xml)("retract", { xmlns: import_chunk_2VTDUUMR.RETRACT }), reason && (0, import_chunk_SLRVXSK6.export_xml)("reason", {}, reason)];
     return this.#change(
       conversation,
-      (0, import_chunk_XNDPLOEN.export_xml)("moderate", { xmlns: import_chunk_2VTDUUMR.MODERATE, id: ids.stanza }, action)
+      (0, import_chunk_SLRVXSK6.export_xml)("moderate", { xmlns: import_chunk_2VTDUUMR.MODERATE, id: ids.stanza }, action)
     );
   }
   /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
@@ -1745,7 +1773,7 @@ var GroupActions = class {
   /** @param {string} address */
   async #enter(address) {
     const connection = await this.#session.connected();
-    const group = this.#groups.find((0, import_chunk_XNDPLOEN.normalise)(address));
+    const group = this.#groups.find((0, import_chunk_SLRVXSK6.normalise)(address));
     if (!group) throw (0, import_chunk_2VTDUUMR.invalid)(`${address} is not one of the user's groups.`);
     await group.ready(connection);
     return { connection, group };
@@ -1758,17 +1786,17 @@ var GroupActions = class {
   /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
   async #bookmark(connection, group, autojoin, password) {
     const secret = password ?? group.bookmark?.getChildText("password");
-    const bookmark = (0, import_chunk_XNDPLOEN.export_xml)(
+    const bookmark = (0, import_chunk_SLRVXSK6.export_xml)(
       "conference",
       { xmlns: import_chunk_2VTDUUMR.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-      group.nickname && (0, import_chunk_XNDPLOEN.export_xml)("nick", {}, group.nickname),
-      secret && (0, import_chunk_XNDPLOEN.export_xml)("password", {}, secret),
+      group.nickname && (0, import_chunk_SLRVXSK6.export_xml)("nick", {}, group.nickname),
+      secret && (0, import_chunk_SLRVXSK6.export_xml)("password", {}, secret),
       group.bookmark?.getChild("extensions")
     );
-    await (0, import_chunk_KOKP23JM.publishPrivate)(
+    await (0, import_chunk_562XQPE5.publishPrivate)(
       connection,
       import_chunk_2VTDUUMR.BOOKMARKS,
-      (0, import_chunk_XNDPLOEN.export_xml)("item", { id: group.address }, bookmark)
+      (0, import_chunk_SLRVXSK6.export_xml)("item", { id: group.address }, bookmark)
     );
     this.#groups.setBookmark(group.address, bookmark);
   }
@@ -1776,7 +1804,7 @@ var GroupActions = class {
 function membershipOf(facts) {
   const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
   if (isRemoved) return "removed";
-  if ((0, import_chunk_XNDPLOEN.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
+  if ((0, import_chunk_SLRVXSK6.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
   if (isSubscribed) return "subscriber";
   if (bookmark || listing === "left") return "left";
   if (listing !== "member" && !isAdded) return "none";
@@ -1795,6 +1823,7 @@ var Group = class {
   occupants = /* @__PURE__ */ new Map();
   /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
   info;
+  members = new import_chunk_SLRVXSK6.MemberCache(this);
   /** @type {Facts} */
   #facts = {};
   #session;
@@ -1851,7 +1880,7 @@ var Group = class {
     return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
   }
   get isLocal() {
-    return (0, import_chunk_XNDPLOEN.domainOf)(this.address) === this.#session.services?.rooms;
+    return (0, import_chunk_SLRVXSK6.domainOf)(this.address) === this.#session.services?.rooms;
   }
   get hasArchive() {
     return this.info?.features.includes(import_chunk_2VTDUUMR.MAM) ?? this.#facts.details?.hasArchive ?? true;
@@ -1880,6 +1909,7 @@ var Group = class {
     this.#facts = { ...this.#facts, ...changes };
     if (this.wantsJoin !== wantsJoin) this.update();
     const hasNewOrigin = this.isAddedByUser !== isAddedByUser || this.isAddedByOperator !== isAddedByOperator;
+    if (this.membership !== membership) this.members.forget();
     if (this.membership !== membership || hasNewOrigin) this.#groups.changed.emit(this.address);
     if (this.isListed && !isListed) this.#groups.listed.emit(this.address);
   }
@@ -1930,7 +1960,13 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    this.info = await (0, import_chunk_PC22J2H4.describe)(connection, this.address);
+    const before = this.info;
+    this.info = await (0, import_chunk_MFPDDIWB.describe)(connection, this.address);
+    const { isChannel, isForEverybody } = this.info;
+    if (before && (before.isChannel !== isChannel || before.isForEverybody !== isForEverybody)) {
+      this.members.forget();
+      this.noteMembers();
+    }
     this.#groups.changed.emit(this.address);
   }
   /**
@@ -1953,28 +1989,28 @@ var Group = class {
    */
   async #join(connection, { nickname, password }) {
     const chosen = nickname || this.bookmark?.getChildText("nick") || this.nickname;
-    const user = (0, import_chunk_XNDPLOEN.userOf)(connection.account);
+    const user = (0, import_chunk_SLRVXSK6.userOf)(connection.account);
     const wanted = chosen || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
     this.occupants.clear();
     for (let attempt = 1; ; attempt++) {
-      const history = this.hasArchive && (0, import_chunk_XNDPLOEN.export_xml)("history", { maxstanzas: 0 });
-      const request = (0, import_chunk_XNDPLOEN.export_xml)(
+      const history = this.hasArchive && (0, import_chunk_SLRVXSK6.export_xml)("history", { maxstanzas: 0 });
+      const request = (0, import_chunk_SLRVXSK6.export_xml)(
         "x",
         { xmlns: import_chunk_2VTDUUMR.MUC },
         history,
-        secret && (0, import_chunk_XNDPLOEN.export_xml)("password", {}, secret)
+        secret && (0, import_chunk_SLRVXSK6.export_xml)("password", {}, secret)
       );
-      const id = (0, import_chunk_XNDPLOEN.randomId)();
+      const id = (0, import_chunk_SLRVXSK6.randomId)();
       connection.send(
-        (0, import_chunk_XNDPLOEN.export_xml)(
+        (0, import_chunk_SLRVXSK6.export_xml)(
           "presence",
           { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ""}` },
           request
         )
       );
       const answer = await connection.next(
-        (stanza) => stanza.is("presence") && ((0, import_chunk_XNDPLOEN.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
+        (stanza) => stanza.is("presence") && ((0, import_chunk_SLRVXSK6.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
       );
       if (!answer.attrs.type) break;
       const error = (0, import_chunk_2VTDUUMR.errorOf)(answer.getChild("error"));
@@ -1990,15 +2026,17 @@ var Group = class {
   /** @param {Element} presence */
   receivePresence(presence) {
     const { from = "", type } = presence.attrs;
-    const nickname = (0, import_chunk_XNDPLOEN.resourceOf)(from);
+    const nickname = (0, import_chunk_SLRVXSK6.resourceOf)(from);
     if (!nickname || type && type !== "unavailable") return;
     const codes = statusCodes(presence);
     const isOwn = codes.includes(STATUS.self);
     const { jid, affiliation, role } = presence.getChild("x", import_chunk_2VTDUUMR.MUC_USER)?.getChild("item")?.attrs ?? {};
-    const address = isOwn ? this.#session.account : jid && (0, import_chunk_XNDPLOEN.bare)(jid);
+    const address = isOwn ? this.#session.account : jid && (0, import_chunk_SLRVXSK6.bare)(jid);
     const occupantId = this.#occupantId(presence);
     if (occupantId && address) this.#addresses.set(occupantId, address);
     const isMuted = role === "visitor";
+    const item = { jid: address, affiliation, isMuted: type ? void 0 : isMuted };
+    this.members.apply(item, this.#session.account);
     const known2 = this.occupants.get(nickname);
     if (type || known2?.affiliation !== affiliation || known2?.isMuted !== isMuted)
       this.noteMembers();
@@ -2019,21 +2057,21 @@ var Group = class {
   }
   /** @param {Element} stanza @param {boolean} isArchived @returns {import('../messages/record.js').Author} */
   authorOf(stanza, isArchived) {
-    const nickname = (0, import_chunk_XNDPLOEN.resourceOf)(stanza.attrs.from ?? "");
-    if (!nickname) return { author: import_chunk_XNDPLOEN.ROOM };
+    const nickname = (0, import_chunk_SLRVXSK6.resourceOf)(stanza.attrs.from ?? "");
+    if (!nickname) return { author: import_chunk_SLRVXSK6.ROOM };
     const isTrusted = isArchived || stanza.parent && this.isLocal;
     const stated = isTrusted ? stanza.getChildren("x", import_chunk_2VTDUUMR.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
     const occupantId = this.#occupantId(stanza);
     if (occupantId && stated && !this.#addresses.has(occupantId))
-      this.#addresses.set(occupantId, (0, import_chunk_XNDPLOEN.bare)(stated));
+      this.#addresses.set(occupantId, (0, import_chunk_SLRVXSK6.bare)(stated));
     const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_2VTDUUMR.DELAY);
-    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_XNDPLOEN.bare)(stated);
+    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_SLRVXSK6.bare)(stated);
     const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
     const isOwn = sender ? sender === this.#session.account : nickname === this.nickname && (this.isSubscribed || !occupantId);
     const identity = occupantId ?? sender;
     if (isOwn)
       return {
-        author: import_chunk_XNDPLOEN.OWN,
+        author: import_chunk_SLRVXSK6.OWN,
         sender: this.#session.account,
         nickname,
         isUnverified: !identity
@@ -2050,7 +2088,7 @@ var Group = class {
     const ownIds = [...this.#addresses].filter(
       ([, address]) => address === this.#session.account
     );
-    return author !== import_chunk_XNDPLOEN.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
+    return author !== import_chunk_SLRVXSK6.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
   }
   /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
   #occupantId(stanza) {
@@ -2059,12 +2097,13 @@ var Group = class {
   }
   #forgetSession() {
     this.#joined = void 0;
+    this.members.forget();
     this.occupants.clear();
   }
   #leave() {
     if (!this.#joined) return;
     this.#joined.send(
-      (0, import_chunk_XNDPLOEN.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
+      (0, import_chunk_SLRVXSK6.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
     );
     this.#forgetSession();
   }
@@ -2083,7 +2122,7 @@ var Group = class {
   /** @param {Connection} connection */
   async #stayIn(connection) {
     if (this.#joined === connection && !this.isLocal) {
-      await connection.request("get", (0, import_chunk_XNDPLOEN.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), `${this.address}/${this.nickname}`).catch((error) => {
+      await connection.request("get", (0, import_chunk_SLRVXSK6.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), `${this.address}/${this.nickname}`).catch((error) => {
         (0, import_chunk_2VTDUUMR.ignoreRefusal)(error);
         if (!["service-unavailable", "feature-not-implemented"].includes(error.code))
           this.#forgetSession();
@@ -2096,21 +2135,21 @@ var Group = class {
 var INVITATIONS_MAX = 100;
 var Groups = class {
   /** The address of a group whose description or membership has changed. @type {Signal<string>} */
-  changed = new import_chunk_XNDPLOEN.Signal();
+  changed = new import_chunk_SLRVXSK6.Signal();
   /** The address of a group for which the server's list or the right to read may have changed. @type {Signal<string>} */
-  outdated = new import_chunk_XNDPLOEN.Signal();
+  outdated = new import_chunk_SLRVXSK6.Signal();
   /** The address of a group whose messages now arrive live. @type {Signal<string>} */
-  entered = new import_chunk_XNDPLOEN.Signal();
+  entered = new import_chunk_SLRVXSK6.Signal();
   /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
-  cleared = new import_chunk_XNDPLOEN.Signal();
+  cleared = new import_chunk_SLRVXSK6.Signal();
   /** @type {Signal<string>} */
-  membersChanged = new import_chunk_XNDPLOEN.Signal();
+  membersChanged = new import_chunk_SLRVXSK6.Signal();
   /** The address of a group of which the conversation list now names the user as a member. @type {Signal<string>} */
-  listed = new import_chunk_XNDPLOEN.Signal();
+  listed = new import_chunk_SLRVXSK6.Signal();
   /** A known group to which an invitation has arrived. @type {Signal<Group>} */
-  invited = new import_chunk_XNDPLOEN.Signal();
+  invited = new import_chunk_SLRVXSK6.Signal();
   /** The address of a group whose invitation waits for `releaseInvitations`. @type {Signal<string>} */
-  held = new import_chunk_XNDPLOEN.Signal();
+  held = new import_chunk_SLRVXSK6.Signal();
   /** Whether the conversation list names the groups of this server. A host without an archive has no list. */
   areNamed = true;
   /** @type {Map<string, Group>} */
@@ -2134,7 +2173,7 @@ var Groups = class {
     session.storage.invitations.subscribe(() => this.#applyInvitations());
     session.stanzas.on((stanza) => {
       if (stanza.is("presence"))
-        this.#groups.get((0, import_chunk_XNDPLOEN.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
+        this.#groups.get((0, import_chunk_SLRVXSK6.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
       if (!stanza.is("message") || stanza.attrs.type === "error") return;
       if (session.isFromAccount(stanza)) this.#receiveBookmarks(stanza);
       else this.#receiveNotice(stanza);
@@ -2156,7 +2195,7 @@ var Groups = class {
   }
   /** The group, if the address is known to be one. @param {string} address */
   find(address) {
-    const isLocal = address === (0, import_chunk_XNDPLOEN.bare)(address) && (0, import_chunk_XNDPLOEN.domainOf)(address) === this.#session.services?.rooms;
+    const isLocal = address === (0, import_chunk_SLRVXSK6.bare)(address) && (0, import_chunk_SLRVXSK6.domainOf)(address) === this.#session.services?.rooms;
     return isLocal ? this.get(address) : this.#groups.get(address);
   }
   /** @param {Invitation} invitation */
@@ -2203,7 +2242,7 @@ var Groups = class {
   /** @param {Connection} connection */
   async #loadSubscriptions(connection) {
     const { cache, services } = this.#session;
-    const request = (0, import_chunk_XNDPLOEN.export_xml)("subscriptions", { xmlns: import_chunk_2VTDUUMR.MUCSUB });
+    const request = (0, import_chunk_SLRVXSK6.export_xml)("subscriptions", { xmlns: import_chunk_2VTDUUMR.MUCSUB });
     const result = services?.rooms ? await cache.get(connection, request, services.rooms).catch(import_chunk_2VTDUUMR.ignoreRefusal) : void 0;
     const nicknames = new Map(
       result?.getChildren("subscription").map(({ attrs }) => [this.get(attrs.jid ?? ""), attrs.nick ?? ""])
@@ -2213,8 +2252,8 @@ var Groups = class {
   }
   /** A group without a bookmark is joined only after the list has been compared. @param {Connection} connection */
   async #load(connection) {
-    const items = await (0, import_chunk_KOKP23JM.itemsOf)(
-      this.#session.cache.get(connection, (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("items", { node: import_chunk_2VTDUUMR.BOOKMARKS })))
+    const items = await (0, import_chunk_562XQPE5.itemsOf)(
+      this.#session.cache.get(connection, (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("items", { node: import_chunk_2VTDUUMR.BOOKMARKS })))
     );
     const bookmarks = new Map(
       items.map((item) => [
@@ -2238,7 +2277,7 @@ var Groups = class {
   }
   /** @param {Element} stanza */
   #receiveBookmarks(stanza) {
-    for (const change of (0, import_chunk_KOKP23JM.eventOf)(stanza, import_chunk_2VTDUUMR.BOOKMARKS)?.getChildElements() ?? []) {
+    for (const change of (0, import_chunk_562XQPE5.eventOf)(stanza, import_chunk_2VTDUUMR.BOOKMARKS)?.getChildElements() ?? []) {
       this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_2VTDUUMR.BOOKMARKS));
     }
   }
@@ -2246,10 +2285,16 @@ var Groups = class {
   #receiveNotice(stanza) {
     const group = this.find(stanza.attrs.from ?? "");
     if (!group) return;
-    const notice = (0, import_chunk_KOKP23JM.eventOf)(stanza, import_chunk_2VTDUUMR.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
-    if (notice?.getChild("members-changed", import_chunk_2VTDUUMR.EIDER_MEMBERSHIP)) return group.noteMembers();
-    if (stanza.getChild("x", import_chunk_2VTDUUMR.MUC_USER)?.getChild("item")) group.noteMembers();
-    const change = (0, import_chunk_KOKP23JM.eventOf)(stanza, import_chunk_2VTDUUMR.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
+    const notice = (0, import_chunk_562XQPE5.eventOf)(stanza, import_chunk_2VTDUUMR.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
+    const isAboutMembers = notice?.getChild("members-changed", import_chunk_2VTDUUMR.EIDER_MEMBERSHIP);
+    const source = isAboutMembers ? notice : stanza;
+    const items = source?.getChild("x", import_chunk_2VTDUUMR.MUC_USER)?.getChildren("item") ?? [];
+    for (const { jid, affiliation } of items.map(({ attrs }) => attrs))
+      group.members.apply({ jid, affiliation }, this.account, true);
+    if (isAboutMembers && items.length === 0) group.members.forget();
+    if (isAboutMembers) return group.noteMembers();
+    if (items.length > 0) group.noteMembers();
+    const change = (0, import_chunk_562XQPE5.eventOf)(stanza, import_chunk_2VTDUUMR.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
     if (change?.attrs.jid === this.account) {
       group.nickname = change.attrs.nick ?? group.nickname;
       group.learn({
@@ -2262,15 +2307,16 @@ var Groups = class {
     }
     const { connection } = this.#session;
     const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_2VTDUUMR.MUC_USER)?.getChild("status");
-    if ((isReconfigured || (0, import_chunk_KOKP23JM.eventOf)(stanza, import_chunk_2VTDUUMR.MUCSUB_CONFIG)) && connection)
-      group.describe(connection).catch(import_chunk_2VTDUUMR.logUnexpected);
+    if (!isReconfigured && !(0, import_chunk_562XQPE5.eventOf)(stanza, import_chunk_2VTDUUMR.MUCSUB_CONFIG)) return;
+    group.members.forget();
+    if (connection) group.describe(connection).catch(import_chunk_2VTDUUMR.logUnexpected);
   }
   /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */
   async #describeInvitations(connection) {
     const { storage, services } = this.#session;
     for (const { group, isMember: known2 } of storage.invitations.get()) {
-      if (known2 !== void 0 || (0, import_chunk_XNDPLOEN.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_PC22J2H4.describe)(connection, group).catch(import_chunk_2VTDUUMR.ignoreRefusal) ?? {};
+      if (known2 !== void 0 || (0, import_chunk_SLRVXSK6.domainOf)(group) !== services?.rooms) continue;
+      const { name, features = [] } = await (0, import_chunk_MFPDDIWB.describe)(connection, group).catch(import_chunk_2VTDUUMR.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -2280,7 +2326,7 @@ var Groups = class {
   }
   /** The server delivers an invitation only once, so the device stores it. @param {Element} outer */
   #receiveInvitation(outer) {
-    const stanza = (0, import_chunk_XNDPLOEN.unwrap)(outer, this.account);
+    const stanza = (0, import_chunk_SLRVXSK6.unwrap)(outer, this.account);
     const invitation = stanza && stanza.attrs.type !== "groupchat" && readInvitation(stanza);
     if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
     const { group, from, isDirect } = invitation;
@@ -2309,12 +2355,12 @@ var Groups = class {
   }
 };
 function readInvitation(stanza) {
-  const sender = (0, import_chunk_XNDPLOEN.bare)(stanza.attrs.from ?? "");
+  const sender = (0, import_chunk_SLRVXSK6.bare)(stanza.attrs.from ?? "");
   const mediated = stanza.getChild("x", import_chunk_2VTDUUMR.MUC_USER);
   const invite = mediated?.getChild("invite");
   if (invite?.attrs.from) {
     const password2 = mediated?.getChildText("password") ?? void 0;
-    const from = (0, import_chunk_XNDPLOEN.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_XNDPLOEN.bare)(invite.attrs.from);
+    const from = (0, import_chunk_SLRVXSK6.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_SLRVXSK6.bare)(invite.attrs.from);
     return {
       group: sender,
       from,
@@ -2324,7 +2370,7 @@ function readInvitation(stanza) {
   }
   const { jid, reason, password } = stanza.getChild("x", import_chunk_2VTDUUMR.DIRECT_INVITATION)?.attrs ?? {};
   if (!jid) return void 0;
-  return { group: (0, import_chunk_XNDPLOEN.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
+  return { group: (0, import_chunk_SLRVXSK6.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
 }
 var ARCHIVE_ROWS = 20;
 function followInviters({ session, groups, contacts, entries }) {
@@ -2334,7 +2380,7 @@ function followInviters({ session, groups, contacts, entries }) {
   entries.settled.on(() => {
     if (entries.isCurrent) listedAtStart ??= new Set(entries.addresses());
   });
-  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_XNDPLOEN.domainOf)(address));
+  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_SLRVXSK6.domainOf)(address));
   function isTrusted(group) {
     const invitation = invitations.get(group);
     const inviter = inviterOf(group, invitation);
@@ -2379,13 +2425,13 @@ function questionFor(group) {
   return { group: group.address, from: group.address, isDirect: true };
 }
 async function readArchivedInvitation(connection, group) {
-  const filter = (0, import_chunk_XNDPLOEN.form)({ FORM_TYPE: import_chunk_2VTDUUMR.MAM, with: group });
-  const paging = (0, import_chunk_XNDPLOEN.export_xml)("set", { xmlns: import_chunk_2VTDUUMR.RSM }, (0, import_chunk_XNDPLOEN.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_XNDPLOEN.export_xml)("before"));
-  const page = await (0, import_chunk_PC22J2H4.collect)(
+  const filter = (0, import_chunk_SLRVXSK6.form)({ FORM_TYPE: import_chunk_2VTDUUMR.MAM, with: group });
+  const paging = (0, import_chunk_SLRVXSK6.export_xml)("set", { xmlns: import_chunk_2VTDUUMR.RSM }, (0, import_chunk_SLRVXSK6.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_SLRVXSK6.export_xml)("before"));
+  const page = await (0, import_chunk_MFPDDIWB.collect)(
     connection,
     "set",
     connection.account,
-    (queryid) => (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.MAM, queryid }, filter, paging)
+    (queryid) => (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.MAM, queryid }, filter, paging)
   ).catch(import_chunk_2VTDUUMR.ignoreRefusal);
   const invitations = page?.results.flatMap((result) => {
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
@@ -2415,8 +2461,55 @@ function waitInRemoteGroups({ session, groups, entries, outbox }, hasPush) {
   for (const on of [hasPush.subscribe, groups.changed.on, entries.compared.on])
     on(() => job.schedule(SETTLE_MS));
 }
+var UNREAD_MAX = 100;
+var CROSSING_MS = 2e3;
+var PREDICTED_HASH = "000000000001";
+function isOrdinary({ session, groups, contacts, entries }, { record, stanza, isDelayed }) {
+  if (!stanza || isDelayed || record.kind !== "message") return false;
+  const { conversation, content, nickname, sender } = record;
+  const hasContent = stanza.getChildText("body") || content.encryption || content.data;
+  const isUnreadable = content.unsupported && (session.cipher || content.unsupported === "call");
+  if (!hasContent || isUnreadable || content.invitesTo) return false;
+  const group = groups.find(conversation);
+  if (!group) return stanza.attrs.type !== "headline" && !stanza.getChild("x", import_chunk_2VTDUUMR.MUC_USER);
+  if (nickname && !sender && group.showsAddresses) return false;
+  if (contacts.blocked.get().includes(`${conversation}/${nickname}`)) return false;
+  const [message] = fold([record]);
+  return ![
+    group.nickname,
+    group.bookmark?.getChildText("nick"),
+    entries.get(conversation)?.group?.subscribedAs
+  ].some((one) => message && (0, import_chunk_SLRVXSK6.mentionsUser)(message, session.account, group, one));
+}
+function predict(entry, changes) {
+  if (!entry.version || entry.left || entry.markedUnread || entry.group?.isDeleted) return;
+  const version = entry.version.slice(0, 2) + PREDICTED_HASH;
+  return JSON.parse(JSON.stringify({ ...entry, ...changes, version }));
+}
+var isPredicted = ({ version }) => version?.slice(2) === PREDICTED_HASH;
+function withMessage(entry, record) {
+  const { latest, isGroup, isInvitation } = entry;
+  const isOwn = record.author === import_chunk_SLRVXSK6.OWN;
+  const mayCross = !isGroup && latest && isOwn !== (latest.author === import_chunk_SLRVXSK6.OWN) && record.time - latest.time < CROSSING_MS;
+  if (mayCross || isInvitation || isGroup !== record.isGroup) return void 0;
+  const kept = record.isAutomatic ? entry.unread : 0;
+  const unread = isOwn ? kept : Math.min(entry.unread + 1, UNREAD_MAX);
+  return predict(entry, {
+    latest: record,
+    unread,
+    mentioned: unread > 0 ? entry.mentioned : void 0,
+    archived: void 0,
+    reaction: void 0
+  });
+}
+function withMark(entry, later) {
+  const unread = Math.min(entry.unread, later.filter(({ author }) => author !== import_chunk_SLRVXSK6.OWN).length);
+  if (unread === entry.unread && !entry.markedUnread) return entry;
+  if (unread > 0 && entry.mentioned) return void 0;
+  return predict(entry, { unread, mentioned: void 0 });
+}
 var LIST_PARTS = 16;
-var Stored = class extends import_chunk_XNDPLOEN.Value {
+var Stored = class extends import_chunk_SLRVXSK6.Value {
   #store;
   #empty;
   #inTurn = (0, import_chunk_2VTDUUMR.serial)();
@@ -2438,7 +2531,7 @@ var Stored = class extends import_chunk_XNDPLOEN.Value {
       await this.#store.update(this.key, (bytes) => {
         value = change(this.#decode(bytes));
         const json = JSON.stringify(value);
-        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_XNDPLOEN.utf8)(json);
+        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_SLRVXSK6.utf8)(json);
       });
       this.set(value);
     });
@@ -2448,7 +2541,7 @@ var Stored = class extends import_chunk_XNDPLOEN.Value {
   }
   /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
   replace(value) {
-    const bytes = value === this.#empty ? void 0 : (0, import_chunk_XNDPLOEN.utf8)(JSON.stringify(value));
+    const bytes = value === this.#empty ? void 0 : (0, import_chunk_SLRVXSK6.utf8)(JSON.stringify(value));
     return this.#inTurn(() => this.#store.update(this.key, () => bytes));
   }
   /** Like `clear`, for a value that may be damaged. */
@@ -2462,7 +2555,7 @@ var Stored = class extends import_chunk_XNDPLOEN.Value {
   }
   /** @param {Uint8Array | undefined} bytes @returns {T} */
   #decode(bytes) {
-    return bytes ? this.fromStore(JSON.parse((0, import_chunk_XNDPLOEN.fromUtf8)(bytes))) : this.#empty;
+    return bytes ? this.fromStore(JSON.parse((0, import_chunk_SLRVXSK6.fromUtf8)(bytes))) : this.#empty;
   }
 };
 var StoredOutbox = class extends Stored {
@@ -2553,8 +2646,8 @@ var AccountStorage = class {
     }
     await this.device.update(
       (device) => device ?? {
-        id: token?.device ?? (0, import_chunk_XNDPLOEN.randomId)(),
-        tag: (0, import_chunk_XNDPLOEN.randomId)().slice(0, 8),
+        id: token?.device ?? (0, import_chunk_SLRVXSK6.randomId)(),
+        tag: (0, import_chunk_SLRVXSK6.randomId)().slice(0, 8),
         tokens: token ? [token.secret] : []
       }
     );
@@ -2695,7 +2788,7 @@ async function compare(connection, known2) {
   do {
     const result = await connection.request(
       "get",
-      (0, import_chunk_XNDPLOEN.export_xml)("compare", { xmlns: import_chunk_2VTDUUMR.CONVERSATIONS, groups: "all", start }, sums)
+      (0, import_chunk_SLRVXSK6.export_xml)("compare", { xmlns: import_chunk_2VTDUUMR.CONVERSATIONS, groups: "all", start }, sums)
     );
     for (const bucket of result?.getChildren("bucket") ?? []) {
       buckets.add(bucket.attrs.id);
@@ -2716,16 +2809,20 @@ async function compare(connection, known2) {
   };
 }
 var BURST_MS = 200;
-var UNREAD_MAX = 100;
+var CHECK_MS = 3e5;
+var FOREIGN_MAX = 5e3;
+var placeOf = (records, id) => id ? records.map(({ ids }) => Object.values(ids).includes(id)).lastIndexOf(true) : -1;
 var Entries = class {
   /** It is undefined until the store or the server has supplied a list. @type {Map<string, Entry> | undefined} */
   all;
   /** The addresses of entries that were read or removed. @type {Signal<string[]>} */
-  changed = new import_chunk_XNDPLOEN.Signal();
+  changed = new import_chunk_SLRVXSK6.Signal();
+  /** The address of an entry that was changed without a request. @type {Signal<string>} */
+  predicted = new import_chunk_SLRVXSK6.Signal();
   /** A new connection has compared the copy. @type {Signal<void>} */
-  compared = new import_chunk_XNDPLOEN.Signal();
+  compared = new import_chunk_SLRVXSK6.Signal();
   /** Stale entries have been read. @type {Signal<void>} */
-  settled = new import_chunk_XNDPLOEN.Signal();
+  settled = new import_chunk_SLRVXSK6.Signal();
   saved;
   #groups;
   #job;
@@ -2736,12 +2833,20 @@ var Entries = class {
   #stale = /* @__PURE__ */ new Map();
   /** The new messages that an entry may lack. @type {Map<string, MessageRecord[]>} */
   #arrived = /* @__PURE__ */ new Map();
+  /** The newest messages of a conversation, while they are known to have no gap. @type {Map<string, MessageRecord[]>} */
+  #recent = /* @__PURE__ */ new Map();
+  /** The addresses and stanza-ids of other people's messages that have arrived live. @type {Set<string>} */
+  #foreign = /* @__PURE__ */ new Set();
+  /** The read marks that wait for their entry's request. @type {Map<string, string | undefined>} */
+  #marks = /* @__PURE__ */ new Map();
   /** The addresses whose request is on its way. @type {Set<string>} */
   #reading = /* @__PURE__ */ new Set();
   /** When the whole copy must be compared, by `performance.now()`. */
   #compareAt = 0;
-  /** The same, because the server's totals differ. That is normal while a message is on its way. */
-  #doubtAt = Infinity;
+  /** Whether a request for the whole list is on its way, whose result would replace a prediction. */
+  #isComparing = false;
+  /** It is false while an archive database is down. */
+  #isComplete = true;
   /** Requested during the login, which saves a round trip. @type {ReturnType<typeof inboxPage> | undefined} */
   #firstPage;
   /** @type {Connection | undefined} */
@@ -2755,6 +2860,8 @@ var Entries = class {
     session.loaders.push(async (connection) => {
       await restored;
       this.#compareAt = 0;
+      this.#recent.clear();
+      connection.congested.on(() => this.refreshAll(VERIFY_MS));
       this.#firstPage = this.#versions() ? void 0 : inboxPage(connection);
       this.#firstPage?.catch(import_chunk_2VTDUUMR.logUnexpected);
     });
@@ -2780,6 +2887,17 @@ var Entries = class {
   get(address) {
     return this.all?.get(address);
   }
+  /** Changes with each row of a group's archive. It is undefined if that is not certain. @param {string} address */
+  archiveVersion(address) {
+    const isCertain = this.isCurrent && this.#isComplete && !this.isStale(address);
+    return isCertain ? this.get(address)?.archiveVersion : void 0;
+  }
+  /** Whether a message is known to be somebody else's. @param {string} address @param {string} id Its stanza-id. */
+  isForeign(address, id) {
+    const latest = this.get(address)?.latest;
+    const isLatest = latest?.ids.stanza === id && latest.author !== import_chunk_SLRVXSK6.OWN;
+    return isLatest || this.#foreign.has(`${address} ${id}`);
+  }
   /** Whether nothing is known to be unread, nor to have changed. @param {string} address */
   isRead(address) {
     return Boolean(this.all) && !this.get(address)?.unread && !this.isStale(address);
@@ -2792,19 +2910,49 @@ var Entries = class {
   }
   /** @param {string} address */
   refresh(address, delayMs = BURST_MS) {
+    this.#recent.delete(address);
     this.#stale.set(address, void 0);
     this.#job.schedule(delayMs);
+    this.#planCheck();
   }
-  /** @param {MessageRecord} record A message that is not a change of another one. @param {boolean} isNewest */
+  /** For a message whose effect only the server knows. @param {MessageRecord} record @param {boolean} isNewest */
   add(record, isNewest) {
+    this.#recent.delete(record.conversation);
+    this.#request(record, isNewest);
+  }
+  /** @param {MessageRecord} record A live message for which `isOrdinary` holds. */
+  append(record) {
+    let { time } = record;
+    for (const address of this.addresses()) {
+      const other = this.#arrived.get(address)?.at(-1) ?? this.get(address)?.latest;
+      if (other && address !== record.conversation) time = Math.max(time, other.time + 1);
+    }
+    if (time - record.time > CROSSING_MS) this.add(record, true);
+    else this.#append({ ...record, time });
+  }
+  /** @param {MessageRecord} record */
+  #append(record) {
     const address = record.conversation;
-    if (isNewest)
-      this.#arrived.set(
-        address,
-        [...this.#arrived.get(address) ?? [], record].slice(-UNREAD_MAX)
-      );
-    const isRepeated = this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
-    if (!this.isOutdated(address) && !isRepeated) this.#stale.set(address, record.ids.stanza);
+    const recent = this.#recentOf(address);
+    const place = recent.findIndex(({ ids }) => ids.stanza === record.ids.stanza);
+    if (place >= 0) return void (place < recent.length - 1 && this.refresh(address));
+    if (this.#foreign.size >= FOREIGN_MAX) this.#foreign.clear();
+    if (record.author !== import_chunk_SLRVXSK6.OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
+    if (!this.isStale(address) || this.#recent.has(address))
+      this.#recent.set(address, [...recent.slice(-UNREAD_MAX), record]);
+    if (this.#reading.has(address) && !this.#stale.has(address)) this.#keepArrived(record);
+    else if (!this.#predict(address, (entry) => withMessage(entry, record)))
+      this.#request(record, true);
+  }
+  /** One of the user's devices has read up to a message. @param {string} address @param {string | undefined} id */
+  mark(address, id) {
+    if (this.#reading.has(address)) return void this.#marks.set(address, id);
+    const recent = this.#recentOf(address);
+    const place = placeOf(recent, id);
+    const later = recent.slice(place + 1);
+    if (place < 0) return this.refresh(address);
+    if (this.#predict(address, (entry) => withMark(entry, later))) return;
+    this.#stale.set(address, void 0);
     this.#job.schedule(BURST_MS);
   }
   /** For a change that can affect any entry. */
@@ -2816,6 +2964,40 @@ var Entries = class {
   annotate(address, fields) {
     const entry = this.get(address);
     if (entry) this.#set(address, { ...entry, ...fields });
+  }
+  /** @param {string} address */
+  #recentOf(address) {
+    const latest = this.get(address)?.latest;
+    return this.#recent.get(address) ?? (latest ? [latest] : []);
+  }
+  /** Returns whether it has succeeded. @param {string} address @param {(entry: Entry) => Entry | undefined} change */
+  #predict(address, change) {
+    const entry = this.get(address);
+    const isReliable = this.isCurrent && !this.#isComparing && !this.isStale(address);
+    const changed = entry && isReliable && change(entry);
+    if (!changed || changed === entry) return Boolean(changed);
+    this.#set(address, changed);
+    this.#planCheck();
+    this.predicted.emit(address);
+    return true;
+  }
+  /** Nothing announces some changes, such as expired messages, or the new name of somebody who is not a contact. */
+  #planCheck() {
+    if (this.#compareAt === Infinity) this.refreshAll(CHECK_MS * (1 + Math.random()));
+  }
+  /** @param {MessageRecord} record */
+  #keepArrived(record) {
+    const earlier = this.#arrived.get(record.conversation) ?? [];
+    this.#arrived.set(record.conversation, [...earlier, record].slice(-UNREAD_MAX));
+  }
+  /** @param {MessageRecord} record A message that is not a change of another one. @param {boolean} isNewest */
+  #request(record, isNewest) {
+    const address = record.conversation;
+    if (isNewest) this.#keepArrived(record);
+    const isRepeated = this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
+    if (!this.isOutdated(address) && !isRepeated) this.#stale.set(address, record.ids.stanza);
+    this.#job.schedule(BURST_MS);
+    this.#planCheck();
   }
   /** @param {Map<string, Entry>} entries */
   #restore(entries) {
@@ -2834,25 +3016,28 @@ var Entries = class {
   }
   /** @param {Connection} connection */
   async #update(connection) {
-    if (Math.min(this.#compareAt, this.#doubtAt) <= performance.now())
-      await this.#compare(connection);
+    if (this.#compareAt <= performance.now()) await this.#compare(connection);
     for (let count = this.#stale.size; count > 0; count -= PAGE_ENTRIES)
       await this.#readStale(connection);
-    const due = Math.min(this.#compareAt, this.#doubtAt);
-    if (due < Infinity) this.#job.schedule(Math.max(0, due - performance.now()));
+    if (this.#compareAt < Infinity)
+      this.#job.schedule(Math.max(0, this.#compareAt - performance.now()));
     if (this.#stale.size > 0) this.#job.schedule(BURST_MS);
     this.settled.emit();
   }
   /** @param {Connection} connection */
   async #compare(connection) {
     const isFirst = this.#comparedOn !== connection;
-    this.#compareAt = this.#doubtAt = Infinity;
+    this.#compareAt = Infinity;
+    this.#isComparing = this.#isComplete = true;
     try {
       const known2 = this.#versions();
       const differences = known2 && await compare(connection, known2).catch(import_chunk_2VTDUUMR.ignoreRefusal);
       if (differences) {
         await this.#groups.noteList(connection, true);
-        for (const address of differences.changed) this.#stale.set(address, void 0);
+        for (const address of differences.changed) {
+          this.#recent.delete(address);
+          this.#stale.set(address, void 0);
+        }
         this.#apply(/* @__PURE__ */ new Map(), differences.removed, differences.isComplete);
       } else {
         await this.#readAll(connection);
@@ -2860,6 +3045,8 @@ var Entries = class {
     } catch (error) {
       this.#compareAt = 0;
       throw error;
+    } finally {
+      this.#isComparing = false;
     }
     this.#comparedOn = connection;
     if (isFirst) this.compared.emit();
@@ -2867,6 +3054,7 @@ var Entries = class {
   /** @param {Connection} connection @param {ReturnType<typeof inboxPage> | undefined} firstPage */
   async #readAll(connection, firstPage = this.#firstPage) {
     this.#firstPage = void 0;
+    this.#recent.clear();
     const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_2VTDUUMR.ignoreRefusal);
     if (!list) await this.#groups.noteList(connection, false);
     const { entries = /* @__PURE__ */ new Map(), isComplete = true, pages = 1 } = list ?? {};
@@ -2883,6 +3071,10 @@ var Entries = class {
     const addresses = causes.flatMap(
       ([address, id]) => id && id === this.get(address)?.latest?.ids.stanza ? [] : address
     );
+    for (const [address, entry] of this.all ?? []) {
+      const hasRoom = addresses.length > 0 && addresses.length < PAGE_ENTRIES;
+      if (hasRoom && isPredicted(entry) && !this.#stale.has(address)) addresses.push(address);
+    }
     for (const [address] of causes) this.#stale.delete(address);
     this.#reading = new Set(addresses);
     try {
@@ -2893,14 +3085,31 @@ var Entries = class {
       throw error;
     } finally {
       this.#reading.clear();
+      for (const address of addresses) this.#resume(address);
     }
+  }
+  /** Applies what has arrived while an entry was being read. @param {string} address */
+  #resume(address) {
+    const mark = this.#marks.get(address);
+    const hasMark = this.#marks.delete(address);
+    if (!this.#stale.has(address)) {
+      const recent = this.#recent.get(address) ?? [];
+      const count = placeOf(recent, this.get(address)?.latest?.ids.stanza) + 1;
+      if (count > 0) this.#recent.set(address, recent.slice(0, count));
+      else this.#recent.delete(address);
+      const later = this.arrived(address);
+      this.#arrived.delete(address);
+      for (const record of later) this.#append(record);
+    }
+    if (hasMark) this.mark(address, mark);
   }
   /** @param {Connection} connection @param {string[]} addresses @param {Set<MessageRecord>} covered */
   async #read(connection, addresses, covered) {
     const request = inboxPage(connection, { addresses });
     const page = await request.catch(import_chunk_2VTDUUMR.ignoreRefusal);
     if (!page) {
-      await this.#readAll(connection, request);
+      this.#isComparing = true;
+      await this.#readAll(connection, request).finally(() => this.#isComparing = false);
       this.#forgetArrived(covered);
       return this.changed.emit([]);
     }
@@ -2916,7 +3125,6 @@ var Entries = class {
       )
     );
     this.#apply(entries, isCut ? [] : missing, page.isComplete);
-    if (page.isComplete) this.#checkTotals(page);
   }
   /** @param {Set<MessageRecord>} covered */
   #forgetArrived(covered) {
@@ -2925,16 +3133,6 @@ var Entries = class {
       if (rest?.length) this.#arrived.set(address, rest);
       else this.#arrived.delete(address);
     }
-  }
-  /**
-   * A full queue on the server drops carbons, and nothing announces some changes.
-   * @param {{total: number, unread: number}} totals
-   */
-  #checkTotals({ total, unread }) {
-    const entries = [...this.all?.values() ?? []];
-    const counted = entries.reduce((sum, entry) => sum + (entry.muted ? 0 : entry.unread), 0);
-    const isSame = entries.length === total && counted === unread;
-    this.#doubtAt = isSame ? Infinity : Math.min(this.#doubtAt, performance.now() + VERIFY_MS);
   }
   /**
    * @param {Map<string, Entry>} entries
@@ -2950,11 +3148,13 @@ var Entries = class {
       this.#set(address, { profileName, ...entry, ...kept });
     }
     for (const address of removed) this.#set(address, void 0);
+    this.#isComplete &&= isComplete;
     if (!isComplete) this.refreshAll(VERIFY_MS);
     this.changed.emit([...entries.keys(), ...removed]);
   }
   /** @param {string} address @param {Entry | undefined} entry */
   #set(address, entry) {
+    if (!entry) this.#recent.delete(address);
     if (entry) this.all?.set(address, entry);
     else if (!this.all?.delete(address)) return;
     this.saved.set(address, entry);
@@ -2963,9 +3163,9 @@ var Entries = class {
 var MUTE_CHECK_MS = { least: 5e3, most: 36e5 };
 function followChanges(parts) {
   const { session, feed, groups, markers, contacts, profiles, entries } = parts;
+  const isListed = (address) => entries.get(address) || entries.isStale(address) || !entries.isCurrent;
   function refreshListed(address) {
-    if (entries.get(address) || entries.isStale(address) || !entries.isCurrent)
-      entries.refresh(address);
+    if (isListed(address)) entries.refresh(address);
   }
   function tellGroup(group) {
     if (!group || entries.isOutdated(group.address)) return;
@@ -2980,7 +3180,8 @@ function followChanges(parts) {
   }
   feed.arrived.on((arrival) => receive(parts, arrival));
   feed.rewritten.on((group) => group ? entries.refresh(group) : entries.refreshAll());
-  markers.moved.on(refreshListed);
+  markers.moved.on((one) => isListed(one) && entries.mark(one, markers.positionIn(one)));
+  markers.lost.on(refreshListed);
   profiles.changed.on(refreshListed);
   contacts.blocked.subscribe(() => entries.refreshAll());
   session.stanzas.on((stanza) => {
@@ -3004,19 +3205,25 @@ function followChanges(parts) {
   entries.compared.on(() => groups.all().forEach(tellGroup));
   followMutes(parts);
 }
-function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isArchived }) {
+function receive(parts, arrival) {
+  const { groups, entries, unlisted } = parts;
+  const { record, stanza, isDelayed, isArchived } = arrival;
   if (!["message", "retraction", "reactions", "call"].includes(record.kind) || record.isStep)
     return;
-  if (record.kind === "reactions" && record.author === import_chunk_XNDPLOEN.OWN) return;
+  if (record.kind === "reactions" && record.author === import_chunk_SLRVXSK6.OWN) return;
   const address = record.conversation;
-  if (!isArchived || (0, import_chunk_XNDPLOEN.resourceOf)(address)) return unlisted.add(record);
+  if (!isArchived || (0, import_chunk_SLRVXSK6.resourceOf)(address)) return unlisted.add(record);
   const group = groups.find(address);
   if (group?.wantsJoin && !entries.get(address)?.isGroup) {
     if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
       entries.refresh(address);
     unlisted.add(record);
+  } else if (record.kind === "reactions") {
+    if (!entries.isForeign(address, record.target)) entries.refresh(address);
   } else if (record.kind !== "message" || record.target || record.content.sources) {
     entries.refresh(address);
+  } else if (isOrdinary(parts, arrival)) {
+    entries.append(record);
   } else {
     entries.add(record, !isDelayed && Boolean(stanza || !entries.get(address)?.unread));
   }
@@ -3041,11 +3248,11 @@ function followMutes({ session, entries }) {
 var RECENT_NAMES = 50;
 var NO_MESSAGES = { latest: void 0, unread: 0, mentioned: false, reaction: void 0 };
 var List = class {
-  summaries = new import_chunk_XNDPLOEN.Value(
+  summaries = new import_chunk_SLRVXSK6.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
-  isCurrent = new import_chunk_XNDPLOEN.Value(false);
+  isCurrent = new import_chunk_SLRVXSK6.Value(false);
   #parts;
   /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
   #flags = /* @__PURE__ */ new Map();
@@ -3098,7 +3305,7 @@ var List = class {
     });
     session.status.subscribe(({ state }) => state === "online" || this.isCurrent.set(false));
     groups.changed.on(() => entries.isCurrent && loading.schedule());
-    for (const { on } of [markers.moved, markers.marked, groups.changed])
+    for (const { on } of [entries.predicted, markers.moved, markers.marked, groups.changed])
       on((address) => this.#publish([address]));
     for (const on of [unlisted.changed.on, outbox.entries.subscribe])
       on(() => this.#publish([]));
@@ -3142,7 +3349,7 @@ var List = class {
   #receiveChange(change) {
     const { entries, unlisted, feed } = this.#parts;
     const { jid = "", deleted } = change.attrs;
-    if ((0, import_chunk_XNDPLOEN.isTrue)(deleted)) {
+    if ((0, import_chunk_SLRVXSK6.isTrue)(deleted)) {
       this.#flags.delete(jid);
       unlisted.forget(jid);
       feed.deleted.emit(jid);
@@ -3185,7 +3392,7 @@ var List = class {
       const summary = saved.find((one) => one.address === address) ?? (isListed ? this.#summarise(address, unsent.has(address)) : void 0);
       if (isProvisional || summary && !this.#entry(address)) this.#provisional.add(address);
       else this.#provisional.delete(address);
-      if ((0, import_chunk_XNDPLOEN.isEqual)(summary, this.#shown.get(address))) continue;
+      if ((0, import_chunk_SLRVXSK6.isEqual)(summary, this.#shown.get(address))) continue;
       isChanged = true;
       if (summary) this.#shown.set(address, summary);
       else this.#shown.delete(address);
@@ -3224,11 +3431,11 @@ var List = class {
     const isUnchanged = arrived.length === 0;
     const markedUnread = isUnchanged && markers.isMarkedUnread(address);
     let unread = entry?.markedUnread && !markedUnread ? 0 : entry?.unread ?? 0;
-    const isMention = (message) => Boolean(message && (0, import_chunk_XNDPLOEN.mentionsUser)(message, session.account, groups.find(address)));
+    const isMention = (message) => Boolean(message && (0, import_chunk_SLRVXSK6.mentionsUser)(message, session.account, groups.find(address)));
     const listed = this.#preview(entry?.latest);
     let mentioned = Boolean(entry?.mentioned || listed?.encryption && isMention(listed));
     for (const record of arrived) {
-      if (record.author !== import_chunk_XNDPLOEN.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
+      if (record.author !== import_chunk_SLRVXSK6.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
       else if (!record.isAutomatic) unread = 0;
       mentioned = unread > 0 && (mentioned || isMention(this.#preview(record)));
     }
@@ -3317,7 +3524,7 @@ var byRank = (one, other) => Number(other.pinned) - Number(one.pinned) || timeOf
 var withoutAddress = (message) => message.nickname && message.sender && !message.isOwn ? { ...message, sender: void 0 } : message;
 var CHANGES_MAX = 1e3;
 var PendingFlags = class {
-  summaries = new import_chunk_XNDPLOEN.Value(
+  summaries = new import_chunk_SLRVXSK6.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
@@ -3368,7 +3575,7 @@ var PendingFlags = class {
     if (this.#unsent.length >= CHANGES_MAX)
       throw new import_chunk_2VTDUUMR.ChatError("offline", "Too many changes wait for the server.", true);
     const latest = this.#summary(conversation)?.latest?.key;
-    const change = { id: (0, import_chunk_XNDPLOEN.randomId)(), conversation, flags, latest };
+    const change = { id: (0, import_chunk_SLRVXSK6.randomId)(), conversation, flags, latest };
     const answered = new Promise((resolve) => this.#callers.set(change, resolve));
     this.#unsent.push(change);
     this.#publish();
@@ -3438,7 +3645,7 @@ var PendingFlags = class {
       if (summary) shown.set(summary.address, apply(summary, this.#remainingFlags(change)));
     }
     const sorted = [...shown.values()].sort(byRank);
-    this.summaries.set((0, import_chunk_XNDPLOEN.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
+    this.summaries.set((0, import_chunk_SLRVXSK6.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
   }
 };
 function apply(summary, flags) {
@@ -3452,7 +3659,7 @@ function apply(summary, flags) {
 }
 var Unlisted = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_XNDPLOEN.Signal();
+  changed = new import_chunk_SLRVXSK6.Signal();
   /** The end of each conversation. @type {Map<string, {records: MessageRecord[], messages: Message[]}>} */
   #recent = /* @__PURE__ */ new Map();
   /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
@@ -3491,12 +3698,12 @@ var Unlisted = class {
       await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
       if (!group.hasArchive) return;
       const covered = new Set(this.#records(address));
-      const { rows } = await new import_chunk_PC22J2H4.Archive(connection, groups, address).page({
+      const { rows } = await new import_chunk_MFPDDIWB.Archive(connection, groups, address).page({
         before: "",
         max: UNREAD_MAX
       });
       this.#set(address, [
-        ...(0, import_chunk_PC22J2H4.recordsOf)(rows),
+        ...(0, import_chunk_MFPDDIWB.recordsOf)(rows),
         ...this.#records(address).filter((record) => !covered.has(record))
       ]);
     }).schedule();
@@ -3529,7 +3736,7 @@ var Unlisted = class {
       latest: messages.filter(isVisible).at(-1),
       unread: unread.length,
       mentioned: unread.some(
-        (one) => (0, import_chunk_XNDPLOEN.mentionsUser)(one, session.account, groups.find(address))
+        (one) => (0, import_chunk_SLRVXSK6.mentionsUser)(one, session.account, groups.find(address))
       ),
       reaction: findReaction(this.#records(address), messages)
     };
@@ -3547,10 +3754,10 @@ var Unlisted = class {
 };
 var ORIGINALS_MAX = 100;
 function announceMessages(feed) {
-  const announced = new import_chunk_XNDPLOEN.Signal();
+  const announced = new import_chunk_SLRVXSK6.Signal();
   let originals = [];
   feed.arrived.on(({ record, stanza, isDelayed }) => {
-    if (record.kind !== "message" || record.author === import_chunk_XNDPLOEN.OWN || record.isStep) return;
+    if (record.kind !== "message" || record.author === import_chunk_SLRVXSK6.OWN || record.isStep) return;
     const announce = (message) => announced.emit(isDelayed ? { ...message, isDelayed } : message);
     const { text, file, sources } = record.content;
     if (!record.target && !sources) {
@@ -3564,7 +3771,7 @@ function announceMessages(feed) {
     );
     const before = fold(versions);
     const messages = fold([...versions, record]);
-    const changed = messages.find((message, position) => !(0, import_chunk_XNDPLOEN.isEqual)(message, before[position]));
+    const changed = messages.find((message, position) => !(0, import_chunk_SLRVXSK6.isEqual)(message, before[position]));
     if (changed) announce(changed);
   });
   return announced.on;
@@ -3576,15 +3783,15 @@ var DECRYPTING_MAX = 5e3;
 var isEdit = (record) => record.kind === "message" && Boolean(record.target);
 var Feed = class {
   /** @type {Signal<Arrival & {isArchived: boolean}>} */
-  arrived = new import_chunk_XNDPLOEN.Signal();
+  arrived = new import_chunk_SLRVXSK6.Signal();
   /** The address of a conversation that the user has deleted. @type {Signal<string>} */
-  deleted = new import_chunk_XNDPLOEN.Signal();
+  deleted = new import_chunk_SLRVXSK6.Signal();
   /** Rows were deleted or replaced in the archive of this group, or else of the account. @type {Signal<string | undefined>} */
-  rewritten = new import_chunk_XNDPLOEN.Signal();
+  rewritten = new import_chunk_SLRVXSK6.Signal();
   /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
-  stepsEnded = new import_chunk_XNDPLOEN.Signal();
+  stepsEnded = new import_chunk_SLRVXSK6.Signal();
   /** Encrypted messages may now read differently. @type {Signal<void>} */
-  keysChanged = new import_chunk_XNDPLOEN.Signal();
+  keysChanged = new import_chunk_SLRVXSK6.Signal();
   /** @type {MessageRecord[]} */
   #unarchived = [];
   /** The newest step of each streamed answer that has no stored edit since. @type {MessageRecord[]} */
@@ -3607,8 +3814,8 @@ var Feed = class {
       const isNotice = outer.attrs.type === "headline" && session.isFromAccount(outer);
       if (isNotice && outer.getChild("history-changed", import_chunk_2VTDUUMR.CONVERSATIONS))
         return this.rewritten.emit(void 0);
-      const stanza = (0, import_chunk_XNDPLOEN.unwrap)(outer, session.account);
-      const record = stanza && (0, import_chunk_XNDPLOEN.readRecord)(stanza, groups);
+      const stanza = (0, import_chunk_SLRVXSK6.unwrap)(outer, session.account);
+      const record = stanza && (0, import_chunk_SLRVXSK6.readRecord)(stanza, groups);
       if (!stanza || !record) return;
       if (record.kind === "rewrite") return this.rewritten.emit(record.conversation);
       if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_2VTDUUMR.HINTS))
@@ -3652,7 +3859,7 @@ var Feed = class {
   }
   /** @param {string} address */
   isRemote(address) {
-    return (0, import_chunk_XNDPLOEN.domainOf)(address) !== (0, import_chunk_XNDPLOEN.domainOf)(this.#session.account);
+    return (0, import_chunk_SLRVXSK6.domainOf)(address) !== (0, import_chunk_SLRVXSK6.domainOf)(this.#session.account);
   }
   /** @param {string} address */
   unarchived(address) {
@@ -3720,12 +3927,14 @@ function hasSameTarget(step, { conversation, author, target }) {
   return isEdit(step) && step.conversation === conversation && step.author === author && step.target === target;
 }
 var SIZE_CACHE_MS = 6e5;
-var markerMessage = (to, marker, type = "chat") => (0, import_chunk_XNDPLOEN.export_xml)("message", { to, type, id: (0, import_chunk_XNDPLOEN.randomId)() }, marker, (0, import_chunk_XNDPLOEN.export_xml)("store", { xmlns: import_chunk_2VTDUUMR.HINTS }));
+var markerMessage = (to, marker, type = "chat") => (0, import_chunk_SLRVXSK6.export_xml)("message", { to, type, id: (0, import_chunk_SLRVXSK6.randomId)() }, marker, (0, import_chunk_SLRVXSK6.export_xml)("store", { xmlns: import_chunk_2VTDUUMR.HINTS }));
 var Markers = class {
   /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
-  moved = new import_chunk_XNDPLOEN.Signal();
+  moved = new import_chunk_SLRVXSK6.Signal();
+  /** The same, if the server has not stored that. @type {Signal<string>} */
+  lost = new import_chunk_SLRVXSK6.Signal();
   /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
-  marked = new import_chunk_XNDPLOEN.Signal();
+  marked = new import_chunk_SLRVXSK6.Signal();
   /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
   #positions = /* @__PURE__ */ new Map();
   /** By conversation, this device's last mark. @type {Map<string, Mark>} */
@@ -3757,23 +3966,29 @@ var Markers = class {
     );
     session.stanzas.on((stanza) => {
       if (session.isFromAccount(stanza))
-        this.#readPositions((0, import_chunk_KOKP23JM.eventOf)(stanza, import_chunk_2VTDUUMR.DISPLAYED)?.getChildren("item") ?? []);
+        this.#readPositions((0, import_chunk_562XQPE5.eventOf)(stanza, import_chunk_2VTDUUMR.DISPLAYED)?.getChildren("item") ?? []);
     });
-    feed.arrived.on(({ record, stanza, isCarbon }) => {
+    feed.arrived.on(({ record, stanza, isCarbon, isArchived }) => {
       const { conversation, ids } = record;
-      if (record.author === import_chunk_XNDPLOEN.OWN && record.kind === "read")
+      if (record.author === import_chunk_SLRVXSK6.OWN && record.kind === "read") {
+        if (!isArchived) this.lost.emit(conversation);
         this.#move(conversation, record.target);
+      }
       const isReadable2 = record.kind === "message" && !record.content.unsupported;
       const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_2VTDUUMR.RECEIPTS);
-      if (wantsReceipt && !isCarbon && record.author !== import_chunk_XNDPLOEN.OWN && contacts.seesPresence(conversation)) {
+      if (wantsReceipt && !isCarbon && record.author !== import_chunk_SLRVXSK6.OWN && contacts.seesPresence(conversation)) {
         session.connection?.send(
           markerMessage(
             conversation,
-            (0, import_chunk_XNDPLOEN.export_xml)("received", { xmlns: import_chunk_2VTDUUMR.RECEIPTS, id: ids.id })
+            (0, import_chunk_SLRVXSK6.export_xml)("received", { xmlns: import_chunk_2VTDUUMR.RECEIPTS, id: ids.id })
           )
         );
       }
     });
+  }
+  /** An id of the last message that was read. @param {string} address */
+  positionIn(address) {
+    return this.#positions.get(address);
   }
   /** Whether the conversation was read exactly up to this message. @param {Message} message */
   isAt({ conversation, ids, key }) {
@@ -3795,7 +4010,7 @@ var Markers = class {
    * @param {string} address
    */
   async loadPosition(connection, address) {
-    const item = await (0, import_chunk_KOKP23JM.readPrivate)(connection, import_chunk_2VTDUUMR.DISPLAYED, address);
+    const item = await (0, import_chunk_562XQPE5.readPrivate)(connection, import_chunk_2VTDUUMR.DISPLAYED, address);
     if (item) this.#readPositions([item]);
   }
   /**
@@ -3899,22 +4114,43 @@ var Markers = class {
     const isRead = entries.get(conversation) && entries.isRead(conversation);
     if (!group && id && await sendMarker(connection, conversation, id) && !announcement)
       return;
-    if (!stanza || isRead) return;
+    if (isRead) return;
+    if (!stanza) return this.lost.emit(conversation);
     if (group && id && await this.#isSmall(connection, group).catch(import_chunk_2VTDUUMR.ignoreRefusal)) {
-      const marker = (0, import_chunk_XNDPLOEN.export_xml)("displayed", { xmlns: import_chunk_2VTDUUMR.MARKERS, id: announcement ?? stanza });
-      connection.send(markerMessage(conversation, marker, "groupchat"));
+      const isStored = await this.#tellGroup(connection, group, announcement ?? stanza);
+      if (isStored && !announcement && entries.get(conversation)?.group) return;
     }
-    const position = (0, import_chunk_XNDPLOEN.export_xml)("stanza-id", {
+    const position = (0, import_chunk_SLRVXSK6.export_xml)("stanza-id", {
       xmlns: import_chunk_2VTDUUMR.STANZA_ID,
       by: group ? conversation : connection.account,
       id: stanza
     });
-    const item = (0, import_chunk_XNDPLOEN.export_xml)(
+    const item = (0, import_chunk_SLRVXSK6.export_xml)(
       "item",
       { id: conversation },
-      (0, import_chunk_XNDPLOEN.export_xml)("displayed", { xmlns: import_chunk_2VTDUUMR.DISPLAYED }, position)
+      (0, import_chunk_SLRVXSK6.export_xml)("displayed", { xmlns: import_chunk_2VTDUUMR.DISPLAYED }, position)
     );
-    await (0, import_chunk_KOKP23JM.publishPrivate)(connection, import_chunk_2VTDUUMR.DISPLAYED, item).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+    await (0, import_chunk_562XQPE5.publishPrivate)(connection, import_chunk_2VTDUUMR.DISPLAYED, item).catch((error) => {
+      (0, import_chunk_2VTDUUMR.ignoreRefusal)(error);
+      this.lost.emit(conversation);
+    });
+  }
+  /**
+   * Returns whether the marker has come back from the group's archive by the time of its acknowledgement.
+   * @param {Connection} connection
+   * @param {import('../groups/group.js').Group} group
+   * @param {string} id
+   */
+  async #tellGroup(connection, { address }, id) {
+    const marker = (0, import_chunk_SLRVXSK6.export_xml)("displayed", { xmlns: import_chunk_2VTDUUMR.MARKERS, id });
+    const message = markerMessage(address, marker, "groupchat");
+    let isStored = false;
+    const stop = this.#parts.feed.arrived.on(({ record, isArchived }) => {
+      isStored ||= isArchived && record.author === import_chunk_SLRVXSK6.OWN && record.ids.id === message.attrs.id;
+    });
+    connection.send(message);
+    await connection.acknowledged().finally(stop);
+    return isStored;
   }
   /**
    * Each reader's marker goes to all members and into the archive, so only a small private group gets them.
@@ -3927,7 +4163,7 @@ var Markers = class {
     if (group.isPublic || group.occupants.size > READERS_MAX) return false;
     const known2 = this.#sizes.get(group.address);
     if (known2 && performance.now() - known2.time < SIZE_CACHE_MS) return known2.isSmall;
-    const members = (0, import_chunk_XNDPLOEN.readMembers)(connection, group);
+    const members = (0, import_chunk_SLRVXSK6.readMembers)(connection, group, READERS_MAX + 1);
     const isSmall = await members.then(
       (all) => all.length <= READERS_MAX && all.some(({ role }) => role === "owner"),
       (error) => group.isLocal ? Promise.reject(error) : false
@@ -3951,7 +4187,7 @@ var Markers = class {
   }
 };
 async function sendMarker(connection, to, id) {
-  const marker = markerMessage(to, (0, import_chunk_XNDPLOEN.export_xml)("displayed", { xmlns: import_chunk_2VTDUUMR.MARKERS, id }));
+  const marker = markerMessage(to, (0, import_chunk_SLRVXSK6.export_xml)("displayed", { xmlns: import_chunk_2VTDUUMR.MARKERS, id }));
   let isAccepted = true;
   const stop = connection.received.on(({ attrs }) => {
     if (attrs.id === marker.attrs.id && attrs.type === "error") isAccepted = false;
@@ -3990,7 +4226,7 @@ var Search = class {
       { address: conversation },
       ...others.map(({ address }) => ({ address, mayRefuse: true }))
     ].map((archive) => ({ ...archive, before: "", rows: /* @__PURE__ */ new Map(), changes: [] }));
-    return findOnServer(this.#parts, words, archives, import_chunk_PC22J2H4.PAGE_ROWS);
+    return findOnServer(this.#parts, words, archives, import_chunk_MFPDDIWB.PAGE_ROWS);
   }
   /** @param {Connection} connection @param {string} words @param {string} address */
   async #findOnDevice(connection, words, address) {
@@ -4000,7 +4236,7 @@ var Search = class {
     if (group?.hasArchive === false)
       return { messages: matches(feed.unarchived(address), words) };
     const known2 = this.#loaded?.address === address ? this.#loaded : void 0;
-    const archive = new import_chunk_PC22J2H4.Archive(connection, groups, address);
+    const archive = new import_chunk_MFPDDIWB.Archive(connection, groups, address);
     const newest = await archive.backTo(
       ({ id }) => id === known2?.rows.at(-1)?.id,
       ON_DEVICE_ROWS
@@ -4010,18 +4246,18 @@ var Search = class {
     const rows = all.slice(-ON_DEVICE_ROWS);
     const isComplete = (continued ?? newest).isComplete && rows.length === all.length;
     this.#loaded = { address, rows, isComplete };
-    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_PC22J2H4.PAGE_ROWS);
+    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_MFPDDIWB.PAGE_ROWS);
   }
 };
 function resultsAmong(parts, words, loaded, limit) {
   const { address, rows, isComplete } = loaded;
-  const found = matches((0, import_chunk_PC22J2H4.recordsOf)(rows), words);
+  const found = matches((0, import_chunk_MFPDDIWB.recordsOf)(rows), words);
   async function loadOlder() {
-    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_PC22J2H4.PAGE_ROWS);
-    const archive = new import_chunk_PC22J2H4.Archive(await parts.session.connected(), parts.groups, address);
+    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_MFPDDIWB.PAGE_ROWS);
+    const archive = new import_chunk_MFPDDIWB.Archive(await parts.session.connected(), parts.groups, address);
     const older = await archive.backTo(() => false, ON_DEVICE_ROWS, rows[0].id);
     const extended = { address, rows: [...older.rows, ...rows], isComplete: older.isComplete };
-    return resultsAmong(parts, words, extended, found.length + import_chunk_PC22J2H4.PAGE_ROWS);
+    return resultsAmong(parts, words, extended, found.length + import_chunk_MFPDDIWB.PAGE_ROWS);
   }
   const hasOlder = found.length > limit || !isComplete;
   return { messages: found.slice(0, limit), ...hasOlder && { loadOlder } };
@@ -4043,19 +4279,19 @@ async function findOnServer(parts, words, earlier, limit) {
   const archives = await Promise.all(
     earlier.map((progress) => searchFurther(parts, connection, words, progress))
   );
-  const records = (0, import_chunk_PC22J2H4.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
+  const records = (0, import_chunk_MFPDDIWB.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
   records.sort((one, other) => one.time - other.time);
   const changes = archives.flatMap((archive) => archive.changes);
   const addresses = new Set(records.map((record) => record.conversation));
   const found = [...addresses].flatMap((address) => resultsIn(address, records, changes, words)).sort((one, other) => other.time - one.time);
   const hasOlder = found.length > limit || archives.some(({ before }) => before !== void 0);
   const messages = found.slice(0, limit);
-  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_PC22J2H4.PAGE_ROWS);
+  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_MFPDDIWB.PAGE_ROWS);
   return { messages, ...hasOlder && { loadOlder } };
 }
 async function searchFurther({ groups }, connection, words, progress) {
   const { address, mayRefuse } = progress;
-  const archive = new import_chunk_PC22J2H4.Archive(connection, groups, address);
+  const archive = new import_chunk_MFPDDIWB.Archive(connection, groups, address);
   const rows = new Map(progress.rows);
   let added = [];
   let { before } = progress;
@@ -4065,10 +4301,10 @@ async function searchFurther({ groups }, connection, words, progress) {
     before = page?.olderBefore;
     added = [...page?.rows.filter(({ id }) => !rows.has(id)) ?? [], ...added];
     for (const row of added) rows.set(row.id, row);
-    if (added.length >= import_chunk_PC22J2H4.PAGE_ROWS) break;
+    if (added.length >= import_chunk_MFPDDIWB.PAGE_ROWS) break;
   }
   const isGroup = address && groups.find(address);
-  const records = (0, import_chunk_PC22J2H4.recordsOf)(added).sort((one, other) => one.time - other.time);
+  const records = (0, import_chunk_MFPDDIWB.recordsOf)(added).sort((one, other) => one.time - other.time);
   const later = isGroup ? [] : await laterChanges(archive, records, records[0]?.ids.stanza);
   return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
@@ -4091,11 +4327,11 @@ function isOnlyQuoted(record, words) {
 }
 var LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\]|10\.0\.2\.2)(:\d+)?([/?]|$)/i;
 function checkOptions(options) {
-  (0, import_chunk_XNDPLOEN.checkPlatform)(options.WebSocket);
+  (0, import_chunk_SLRVXSK6.checkPlatform)(options.WebSocket);
   const isSecure = /^wss:\/\/[^\s/]/i.test(options.url);
   if (!isSecure && !LOOPBACK_URL.test(options.url))
     throw (0, import_chunk_2VTDUUMR.invalid)("The URL must start with wss://.");
-  const address = (0, import_chunk_XNDPLOEN.bare)((0, import_chunk_XNDPLOEN.normalise)(options.address));
+  const address = (0, import_chunk_SLRVXSK6.bare)((0, import_chunk_SLRVXSK6.normalise)(options.address));
   if (!address.includes("@")) throw (0, import_chunk_2VTDUUMR.invalid)("The address must have the form user@domain.");
   if (![void 0, "contacts", "anybody"].includes(options.autoJoin))
     throw (0, import_chunk_2VTDUUMR.invalid)('autoJoin must be "contacts" or "anybody".');
@@ -4106,7 +4342,7 @@ var END_OF_IMAGE = 217;
 var FIRST_APPLICATION = 224;
 var COLOURS = /^(JFIF|ICC_PROFILE|Adobe)/;
 var ORIENTATION = /^Exif[^]*?(?:\x01\x12\0\x03\0\0\0\x01\0|\x12\x01\x03\0\x01\0\0\0)([\x01-\x08])/;
-var exifWith = (orientation) => (0, import_chunk_XNDPLOEN.fromBinary)(
+var exifWith = (orientation) => (0, import_chunk_SLRVXSK6.fromBinary)(
   `ÿá\0"Exif\0\0MM\0*\0\0\0\b\0\0\0\0\0\0${orientation}\0\0\0\0\0\0`
 );
 function withoutRanges(bytes, ranges) {
@@ -4133,7 +4369,7 @@ function jpegWithoutMetadata(bytes) {
     const hasLength = code > 1 && code !== MARKER && (code & 248) !== 208;
     const end = hasLength ? at + 2 + bytes[at + 2] * 256 + bytes[at + 3] : at + 1;
     if (!(end <= bytes.length)) break;
-    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_XNDPLOEN.binary)(bytes.subarray(at + 4, end));
+    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_SLRVXSK6.binary)(bytes.subarray(at + 4, end));
     if (content !== false && !COLOURS.test(content)) {
       const orientation = ORIENTATION.exec(content)?.[1];
       ranges.push({
@@ -4175,7 +4411,7 @@ function blankGps(tiff) {
 }
 function withBlankLocation(original) {
   const bytes = new Uint8Array(original);
-  const text = (0, import_chunk_XNDPLOEN.binary)(bytes);
+  const text = (0, import_chunk_SLRVXSK6.binary)(bytes);
   for (const { index } of text.matchAll(TIFF)) {
     try {
       blankGps(bytes.subarray(index));
@@ -4190,7 +4426,7 @@ function pngWithoutMetadata(bytes) {
   const ranges = [];
   for (let start = 8, end; start + 12 <= bytes.length; start = end) {
     end = start + 12 + viewOf(bytes).getUint32(start);
-    if (PNG_METADATA.test((0, import_chunk_XNDPLOEN.binary)(bytes.subarray(start + 4, start + 12))))
+    if (PNG_METADATA.test((0, import_chunk_SLRVXSK6.binary)(bytes.subarray(start + 4, start + 12))))
       ranges.push({ start, end });
   }
   return withoutRanges(bytes, ranges);
@@ -4198,7 +4434,7 @@ function pngWithoutMetadata(bytes) {
 function webpWithoutMetadata(original) {
   const bytes = new Uint8Array(original);
   for (let start = 12; start + 8 < bytes.length; ) {
-    const name = (0, import_chunk_XNDPLOEN.binary)(bytes.subarray(start, start + 4));
+    const name = (0, import_chunk_SLRVXSK6.binary)(bytes.subarray(start, start + 4));
     const size = viewOf(bytes).getUint32(start + 4, true);
     if (name === "VP8X") bytes[start + 8] &= ~12;
     if (name === "EXIF" || name === "XMP ")
@@ -4208,7 +4444,7 @@ function webpWithoutMetadata(original) {
   return bytes;
 }
 function photoWithoutLocation(bytes) {
-  const header = (0, import_chunk_XNDPLOEN.binary)(bytes.subarray(0, 12));
+  const header = (0, import_chunk_SLRVXSK6.binary)(bytes.subarray(0, 12));
   if (header.startsWith("PNG")) return pngWithoutMetadata(bytes);
   if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata(bytes);
   if (header.startsWith("ÿØÿ"))
@@ -4361,9 +4597,10 @@ var HEARTBEAT_MS = 5e3;
 var DOWNLOAD_MS = 3e5;
 var DOWNLOAD_BYTES_MAX = 2e8;
 var CHUNK_BYTES = 65536;
+var failedSlots = /* @__PURE__ */ new WeakMap();
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
-  (0, import_chunk_PC22J2H4.assertCipher)(session.cipher, entry);
+  (0, import_chunk_MFPDDIWB.assertCipher)(session.cipher, entry);
   let cancelBeat = () => {
   };
   let beatAt = performance.now();
@@ -4414,12 +4651,15 @@ async function putFile(session, connection, file, { signal, onProgress } = {}) {
     throw new import_chunk_2VTDUUMR.ChatError("unsupported", "The server does not accept files.");
   const { name, body } = file;
   const type = file.type || "application/octet-stream";
-  const request = (0, import_chunk_XNDPLOEN.export_xml)("request", {
+  const request = (0, import_chunk_SLRVXSK6.export_xml)("request", {
     xmlns: import_chunk_2VTDUUMR.UPLOAD,
     filename: name,
     size: sizeOf(body),
     "content-type": type
   });
+  const failed = failedSlots.get(session) ?? /* @__PURE__ */ new Set();
+  failedSlots.set(session, failed);
+  await giveBack(session, connection, failed);
   const slot = await connection.request("get", request, session.services.uploads).catch((error) => {
     throw error.isTemporary && !connection.error ? new import_chunk_2VTDUUMR.ChatError("upload-failed", error.message, true) : error;
   });
@@ -4451,30 +4691,37 @@ async function putFile(session, connection, file, { signal, onProgress } = {}) {
   for (const unsubscribe of subscriptions) unsubscribe();
   const link = slot?.getChild("get")?.attrs.url;
   if (link && status >= 200 && status < 300) return link;
+  if (link) giveBack(session, connection, failed.add(link));
   throw connection.error ?? new import_chunk_2VTDUUMR.ChatError(
     "upload-failed",
     `The upload has failed${status ? ` with status ${status}` : ""}.`,
     true
   );
 }
+async function giveBack(session, connection, failed) {
+  for (const link of failed) {
+    if (!connection.error) await deleteFiles(session, connection, [link]);
+    if (!connection.error) failed.delete(link);
+  }
+}
 async function deleteFiles({ services }, connection, urls) {
   for (const link of services?.uploads ? urls : []) {
-    const url = (0, import_chunk_XNDPLOEN.webUrlOf)(link);
-    await connection.request("set", (0, import_chunk_XNDPLOEN.export_xml)("delete", { xmlns: import_chunk_2VTDUUMR.EIDER_UPLOAD, url }), services?.uploads).catch(import_chunk_2VTDUUMR.logUnexpected);
+    const url = (0, import_chunk_SLRVXSK6.webUrlOf)(link);
+    await connection.request("set", (0, import_chunk_SLRVXSK6.export_xml)("delete", { xmlns: import_chunk_2VTDUUMR.EIDER_UPLOAD, url }), services?.uploads).catch(import_chunk_2VTDUUMR.logUnexpected);
   }
 }
 async function copyOf(session, connection, { uri = "", isEncrypted: isEncrypted2 }) {
-  const url = (0, import_chunk_XNDPLOEN.webUrlOf)(uri);
-  const needsCopy = (0, import_chunk_XNDPLOEN.isEncryptedUrl)(uri) && !isEncrypted2;
+  const url = (0, import_chunk_SLRVXSK6.webUrlOf)(uri);
+  const needsCopy = (0, import_chunk_SLRVXSK6.isEncryptedUrl)(uri) && !isEncrypted2;
   const file = needsCopy || isOnOwnServer(session, url) ? await download(session, connection, url) : void 0;
   if (needsCopy && !file)
     throw new import_chunk_2VTDUUMR.ChatError("download-failed", "The file cannot be downloaded.");
-  return file && (0, import_chunk_XNDPLOEN.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
+  return file && (0, import_chunk_SLRVXSK6.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
 }
 function isOnOwnServer({ options, services, account }, uri) {
   const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
   const host = hostOf(uri);
-  return Boolean(host) && [(0, import_chunk_XNDPLOEN.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
+  return Boolean(host) && [(0, import_chunk_SLRVXSK6.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
 }
 async function download({ options, services }, connection, uri) {
   const controller = new AbortController();
@@ -4664,15 +4911,15 @@ var Sender = class {
     const { groups, session } = this.#parts;
     const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
     await group?.ready(connection);
-    const archive = new import_chunk_PC22J2H4.Archive(connection, groups, entry.to);
+    const archive = new import_chunk_MFPDDIWB.Archive(connection, groups, entry.to);
     if (entry.attempt && await this.#wasStored(connection, archive, entry, entry.attempt))
       return;
-    const stanza = await (0, import_chunk_PC22J2H4.stanzaFor)(session.cipher, connection, entry, Boolean(group));
+    const stanza = await (0, import_chunk_MFPDDIWB.stanzaFor)(session.cipher, connection, entry, Boolean(group));
     const first = entry.attempt ?? {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
     };
-    const attempt = { ...first, id: (0, import_chunk_XNDPLOEN.randomId)() };
+    const attempt = { ...first, id: (0, import_chunk_SLRVXSK6.randomId)() };
     if (connection.error) throw connection.error;
     const error = this.#refusalOfOriginal(entry);
     if (error)
@@ -4723,7 +4970,7 @@ var Sender = class {
     const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
     if (!isReadable2 || !isComplete || !await archive.isKept(this.#parts.contacts.has(entry.to)))
       throw unconfirmed();
-    const resend = (0, import_chunk_XNDPLOEN.export_xml)("resend", {
+    const resend = (0, import_chunk_SLRVXSK6.export_xml)("resend", {
       xmlns: import_chunk_2VTDUUMR.EIDER_RESEND,
       since: new Date(anchorTime ?? 0).toISOString()
     });
@@ -4748,7 +4995,7 @@ var Sender = class {
           seen.refusal = (0, import_chunk_2VTDUUMR.errorOf)(stanza.getChild("error"));
       }),
       this.#parts.feed.arrived.on(({ record }) => {
-        if (record.author === import_chunk_XNDPLOEN.OWN && record.ids.origin === entry.id && record.kind !== "error")
+        if (record.author === import_chunk_SLRVXSK6.OWN && record.ids.origin === entry.id && record.kind !== "error")
           seen.echo = record;
       })
     ];
@@ -4801,7 +5048,7 @@ var Sender = class {
   }
 };
 async function lookUp(archive, { id, attempt }) {
-  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_XNDPLOEN.OWN) && (record.ids.origin ?? record.ids.id) === id;
+  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_SLRVXSK6.OWN) && (record.ids.origin ?? record.ids.id) === id;
   const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_2VTDUUMR.ignoreRefusal);
   const anchorTime = result?.isFound ? result.rows[0].record?.time : void 0;
   return {
@@ -4825,7 +5072,7 @@ function nextMessage(entries) {
   return isNewFile || entries.slice(0, position).some(({ id }) => named.includes(id)) ? void 0 : next;
 }
 var nextUpload = (entries) => entries.find(uploadsAside);
-var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_XNDPLOEN.OWN, ids: { origin: id }, time });
+var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_SLRVXSK6.OWN, ids: { origin: id }, time });
 function failOrphans(all) {
   const failures = /* @__PURE__ */ new Map();
   return all.map((entry) => {
@@ -4843,7 +5090,7 @@ function entriesAt(entries, to, key) {
 }
 var Outbox = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_XNDPLOEN.Signal();
+  changed = new import_chunk_SLRVXSK6.Signal();
   /** The progress of uploads, by entry. @type {Map<string, number>} */
   uploads = /* @__PURE__ */ new Map();
   #parts;
@@ -4885,7 +5132,7 @@ var Outbox = class {
       const entry = {
         ...payload,
         ...progress,
-        id: (0, import_chunk_XNDPLOEN.randomId)(),
+        id: (0, import_chunk_SLRVXSK6.randomId)(),
         captionOf: isCaption ? added.at(-1)?.id : void 0
       };
       if (entry.reply?.isEncrypted && !isEncrypted2)
@@ -5011,17 +5258,17 @@ var Outbox = class {
     const { id, to, time, file, url } = entry;
     const group = this.#parts.groups.find(to);
     const isGroup = entry.isGroup || Boolean(group);
-    const lacksWebUrl = file && !(0, import_chunk_XNDPLOEN.isWebUrl)(url);
-    const payload = (0, import_chunk_XNDPLOEN.readPayload)(
-      (0, import_chunk_XNDPLOEN.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
+    const lacksWebUrl = file && !(0, import_chunk_SLRVXSK6.isWebUrl)(url);
+    const payload = (0, import_chunk_SLRVXSK6.readPayload)(
+      (0, import_chunk_SLRVXSK6.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
     );
     if (lacksWebUrl && payload.kind === "message") {
       const location = url ? { url } : { progress: this.uploads.get(id) ?? 0 };
-      payload.content.file = { ...(0, import_chunk_XNDPLOEN.infoOf)(payload.content.file ?? file), ...location };
+      payload.content.file = { ...(0, import_chunk_SLRVXSK6.infoOf)(payload.content.file ?? file), ...location };
     }
     if (entry.isEncrypted && payload.kind === "message") payload.content.encryption = {};
     const author = {
-      author: import_chunk_XNDPLOEN.OWN,
+      author: import_chunk_SLRVXSK6.OWN,
       sender: this.#parts.session.account,
       nickname: group?.nickname
     };
@@ -5067,7 +5314,7 @@ var Finder = class {
     const found = /* @__PURE__ */ new Map();
     for (const { address = "", name, nickname } of candidates) {
       const known2 = [names.of(address), name, nickname];
-      const searched = [...known2, (0, import_chunk_XNDPLOEN.userOf)(address)].join(" ").toLowerCase();
+      const searched = [...known2, (0, import_chunk_SLRVXSK6.userOf)(address)].join(" ").toLowerCase();
       const isPerson = address.includes("@") && address !== session.account;
       if (isPerson && words.every((word) => searched.includes(word))) {
         found.set(address, found.get(address) ?? known2.find(Boolean));
@@ -5080,17 +5327,17 @@ var Finder = class {
     const own = this.#parts.groups.all().filter((group) => group.isLocal && group.takesPart);
     const lists = own.slice(0, GROUPS_MAX).map(async (group) => {
       await group.ready(connection).catch(import_chunk_2VTDUUMR.ignoreRefusal);
-      return group.info && !group.isPublic ? (0, import_chunk_XNDPLOEN.readMembers)(connection, group) : [];
+      return group.info && !group.isPublic ? (0, import_chunk_SLRVXSK6.readMembers)(connection, group) : [];
     });
     return (await Promise.all(lists)).flat();
   }
 };
 async function searchHost(connection, words) {
-  const host = (0, import_chunk_XNDPLOEN.domainOf)(connection.account);
-  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_XNDPLOEN.export_xml)(field, {}, word)));
+  const host = (0, import_chunk_SLRVXSK6.domainOf)(connection.account);
+  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_SLRVXSK6.export_xml)(field, {}, word)));
   const results = await Promise.all(
     fields.map(
-      (field) => connection.request("set", (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.SEARCH }, field), host).catch(import_chunk_2VTDUUMR.ignoreRefusal)
+      (field) => connection.request("set", (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.SEARCH }, field), host).catch(import_chunk_2VTDUUMR.ignoreRefusal)
     )
   );
   const items = results.flatMap((result) => result?.getChildren("item") ?? []);
@@ -5105,19 +5352,19 @@ var INVITE = "urn:xmpp:invite#invite";
 var INVITE_TO_ROOM = "urn:eider:invite#room";
 var CONTACT_URI = /^xmpp:([^?]+)\?roster(?:;[^;]*)*?;preauth=([^;]+)/;
 async function mayInvite(session) {
-  const query = (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.DISCO_ITEMS, node: import_chunk_2VTDUUMR.COMMANDS });
-  const commands = await session.request("get", query, (0, import_chunk_XNDPLOEN.domainOf)(session.account)).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+  const query = (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.DISCO_ITEMS, node: import_chunk_2VTDUUMR.COMMANDS });
+  const commands = await session.request("get", query, (0, import_chunk_SLRVXSK6.domainOf)(session.account)).catch(import_chunk_2VTDUUMR.ignoreRefusal);
   return Boolean(commands?.getChildren("item").some(({ attrs }) => attrs.node === INVITE));
 }
 function command(session, { node, action = "execute", started }, answer) {
   const attributes = { xmlns: import_chunk_2VTDUUMR.COMMANDS, node, action, sessionid: started?.attrs.sessionid };
-  return session.request("set", (0, import_chunk_XNDPLOEN.export_xml)("command", attributes, answer), (0, import_chunk_XNDPLOEN.domainOf)(session.account));
+  return session.request("set", (0, import_chunk_SLRVXSK6.export_xml)("command", attributes, answer), (0, import_chunk_SLRVXSK6.domainOf)(session.account));
 }
 async function invitationLimits(session) {
   const started = await command(session, { node: INVITE_TO_ROOM });
   await command(session, { node: INVITE_TO_ROOM, action: "cancel", started });
-  const hours = Number((0, import_chunk_XNDPLOEN.fieldOf)(started, "valid-hours")) || void 0;
-  return { people: Number((0, import_chunk_XNDPLOEN.fieldOf)(started, "uses-max") ?? 1), hours };
+  const hours = Number((0, import_chunk_SLRVXSK6.fieldOf)(started, "valid-hours")) || void 0;
+  return { people: Number((0, import_chunk_SLRVXSK6.fieldOf)(started, "uses-max") ?? 1), hours };
 }
 async function invitationLink(session, { group, people = 1, hours }) {
   if (![people, hours ?? 1].every((number) => Number.isSafeInteger(number) && number > 0))
@@ -5125,13 +5372,13 @@ async function invitationLink(session, { group, people = 1, hours }) {
   const hasLimits = people > 1 || hours !== void 0;
   if (hasLimits && !group) throw (0, import_chunk_2VTDUUMR.invalid)("The options people and hours need a group.");
   const node = group ? INVITE_TO_ROOM : INVITE;
-  const room = group && (0, import_chunk_XNDPLOEN.normalise)(group);
+  const room = group && (0, import_chunk_SLRVXSK6.normalise)(group);
   let result = await command(session, { node });
   if (room) {
-    const answer = (0, import_chunk_XNDPLOEN.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
+    const answer = (0, import_chunk_SLRVXSK6.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
     result = await command(session, { node, started: result }, answer);
   }
-  const link = (0, import_chunk_XNDPLOEN.fieldOf)(result, "landing-url");
+  const link = (0, import_chunk_SLRVXSK6.fieldOf)(result, "landing-url");
   if (!link)
     throw new import_chunk_2VTDUUMR.ChatError(
       "not-allowed",
@@ -5142,7 +5389,7 @@ async function invitationLink(session, { group, people = 1, hours }) {
 function readInvitationUri(uri) {
   const [, inviter, token] = CONTACT_URI.exec(uri) ?? [];
   try {
-    if (token) return { inviter: (0, import_chunk_XNDPLOEN.normalise)(decodeURIComponent(inviter)), token };
+    if (token) return { inviter: (0, import_chunk_SLRVXSK6.normalise)(decodeURIComponent(inviter)), token };
   } catch {
   }
   throw (0, import_chunk_2VTDUUMR.invalid)("The invitation must have the form xmpp:ADDRESS?roster;preauth=TOKEN.");
@@ -5156,23 +5403,23 @@ function peopleActions(parts) {
   async function changeBlock(action, address, report) {
     await session.request(
       "set",
-      (0, import_chunk_XNDPLOEN.export_xml)(action, { xmlns: import_chunk_2VTDUUMR.BLOCKING }, (0, import_chunk_XNDPLOEN.export_xml)("item", { jid: (0, import_chunk_XNDPLOEN.normalise)(address) }, report))
+      (0, import_chunk_SLRVXSK6.export_xml)(action, { xmlns: import_chunk_2VTDUUMR.BLOCKING }, (0, import_chunk_SLRVXSK6.export_xml)("item", { jid: (0, import_chunk_SLRVXSK6.normalise)(address) }, report))
     );
   }
   return {
     contacts: contacts.list,
     requests: contacts.requests,
     blocked: contacts.blocked,
-    add: async (address, name) => add(parts, (0, import_chunk_XNDPLOEN.normalise)(address), name),
-    remove: async (address) => remove(parts, (0, import_chunk_XNDPLOEN.normalise)(address)),
+    add: async (address, name) => add(parts, (0, import_chunk_SLRVXSK6.normalise)(address), name),
+    remove: async (address) => remove(parts, (0, import_chunk_SLRVXSK6.normalise)(address)),
     block: (address) => changeBlock("block", address),
     unblock: (address) => changeBlock("unblock", address),
     report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
       const by = nickname ? conversation : session.account;
-      const evidence = ids.stanza && (0, import_chunk_XNDPLOEN.export_xml)("stanza-id", { xmlns: import_chunk_2VTDUUMR.STANZA_ID, by, id: ids.stanza });
+      const evidence = ids.stanza && (0, import_chunk_SLRVXSK6.export_xml)("stanza-id", { xmlns: import_chunk_2VTDUUMR.STANZA_ID, by, id: ids.stanza });
       const body = includesText && encryption && [text, file?.url].filter(Boolean).join("\n").slice(0, REPORTED_CHARACTERS);
-      const decrypted = body && (0, import_chunk_XNDPLOEN.export_xml)("decrypted", { xmlns: import_chunk_2VTDUUMR.EIDER_REPORT, id: ids.stanza }, body);
-      const report = (0, import_chunk_XNDPLOEN.export_xml)(
+      const decrypted = body && (0, import_chunk_SLRVXSK6.export_xml)("decrypted", { xmlns: import_chunk_2VTDUUMR.EIDER_REPORT, id: ids.stanza }, body);
+      const report = (0, import_chunk_SLRVXSK6.export_xml)(
         "report",
         { xmlns: import_chunk_2VTDUUMR.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
         evidence,
@@ -5194,7 +5441,7 @@ function peopleActions(parts) {
       return known(addresses, (address) => names.pictureOf(address));
     },
     onProfile: profiles.changed.on,
-    profile: async (address) => profiles.get((0, import_chunk_XNDPLOEN.normalise)(address)),
+    profile: async (address) => profiles.get((0, import_chunk_SLRVXSK6.normalise)(address)),
     setProfile: (changes) => profiles.change(session.account, changes),
     setPresence(presence) {
       session.show = SHOW[presence];
@@ -5205,7 +5452,7 @@ function peopleActions(parts) {
     invitationLink: (options = {}) => invitationLink(session, options),
     async acceptInvitation(uri) {
       const { inviter, token } = readInvitationUri(uri);
-      await add(parts, inviter, void 0, (0, import_chunk_XNDPLOEN.export_xml)("preauth", { xmlns: import_chunk_2VTDUUMR.PREAUTH, token }));
+      await add(parts, inviter, void 0, (0, import_chunk_SLRVXSK6.export_xml)("preauth", { xmlns: import_chunk_2VTDUUMR.PREAUTH, token }));
       return inviter;
     }
   };
@@ -5213,10 +5460,10 @@ function peopleActions(parts) {
 async function add({ session, contacts }, jid, name, preauth) {
   const connection = await session.connected();
   const old = contacts.items.get(jid);
-  const item = (0, import_chunk_XNDPLOEN.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
-  await connection.request("set", (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.ROSTER }, item));
-  connection.send((0, import_chunk_XNDPLOEN.export_xml)("presence", { to: jid, type: "subscribed" }));
-  connection.send((0, import_chunk_XNDPLOEN.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
+  const item = (0, import_chunk_SLRVXSK6.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
+  await connection.request("set", (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.ROSTER }, item));
+  connection.send((0, import_chunk_SLRVXSK6.export_xml)("presence", { to: jid, type: "subscribed" }));
+  connection.send((0, import_chunk_SLRVXSK6.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
   await connection.acknowledged();
 }
 async function remove({ session, contacts }, jid) {
@@ -5224,10 +5471,10 @@ async function remove({ session, contacts }, jid) {
   if (contacts.has(jid)) {
     await connection.request(
       "set",
-      (0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.ROSTER }, (0, import_chunk_XNDPLOEN.export_xml)("item", { jid, subscription: "remove" }))
+      (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.ROSTER }, (0, import_chunk_SLRVXSK6.export_xml)("item", { jid, subscription: "remove" }))
     );
   }
-  connection.send((0, import_chunk_XNDPLOEN.export_xml)("presence", { to: jid, type: "unsubscribed" }));
+  connection.send((0, import_chunk_SLRVXSK6.export_xml)("presence", { to: jid, type: "unsubscribed" }));
   await connection.acknowledged();
   contacts.removeRequest(jid);
 }
@@ -5237,20 +5484,20 @@ var PRESENCES = (
 );
 var addressesIn = (list) => list?.getChildren("item").flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
 var Contacts = class {
-  list = new import_chunk_XNDPLOEN.Value(
+  list = new import_chunk_SLRVXSK6.Value(
     /** @type {Contact[]} */
     []
   );
-  requests = new import_chunk_XNDPLOEN.Value(
+  requests = new import_chunk_SLRVXSK6.Value(
     /** @type {string[]} */
     []
   );
-  blocked = new import_chunk_XNDPLOEN.Value(
+  blocked = new import_chunk_SLRVXSK6.Value(
     /** @type {string[]} */
     []
   );
   /** The addresses of those whose name in the roster may have changed. @type {Signal<string[]>} */
-  renamed = new import_chunk_XNDPLOEN.Signal();
+  renamed = new import_chunk_SLRVXSK6.Signal();
   /** Roster items by address. @type {Map<string, Element>} */
   items = /* @__PURE__ */ new Map();
   /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
@@ -5260,7 +5507,7 @@ var Contacts = class {
   constructor(session) {
     session.loaders.push(async (connection) => {
       const [roster, blocked] = await Promise.all(
-        [(0, import_chunk_XNDPLOEN.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.ROSTER }), (0, import_chunk_XNDPLOEN.export_xml)("blocklist", { xmlns: import_chunk_2VTDUUMR.BLOCKING })].map(
+        [(0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.ROSTER }), (0, import_chunk_SLRVXSK6.export_xml)("blocklist", { xmlns: import_chunk_2VTDUUMR.BLOCKING })].map(
           (query) => session.cache.get(connection, query).catch(import_chunk_2VTDUUMR.ignoreRefusal)
         )
       );
@@ -5318,7 +5565,7 @@ var Contacts = class {
   /** @param {Element} stanza */
   #receivePresence(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_XNDPLOEN.bare)(from);
+    const address = (0, import_chunk_SLRVXSK6.bare)(from);
     if (type === "subscribe")
       this.requests.set([.../* @__PURE__ */ new Set([...this.requests.get(), address])]);
     if (type === "unsubscribe") this.removeRequest(address);
@@ -5348,7 +5595,7 @@ var Contacts = class {
         ...groups.length > 0 && { groups }
       };
     });
-    this.list.set((0, import_chunk_XNDPLOEN.reuse)(this.list.get(), contacts, (contact) => contact.address));
+    this.list.set((0, import_chunk_SLRVXSK6.reuse)(this.list.get(), contacts, (contact) => contact.address));
   }
 };
 var PICTURE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
@@ -5356,7 +5603,7 @@ var NAME_CHARACTERS = 255;
 var CACHE_MS = 3e5;
 var Profiles = class {
   /** An address whose profile may have changed. @type {Signal<string>} */
-  changed = new import_chunk_XNDPLOEN.Signal();
+  changed = new import_chunk_SLRVXSK6.Signal();
   #session;
   /** The hashes of pictures (XEP-0153), by address. @type {Map<string, string>} */
   #hashes = /* @__PURE__ */ new Map();
@@ -5383,12 +5630,12 @@ var Profiles = class {
   /** @param {Element} stanza */
   #receive(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_XNDPLOEN.bare)(from);
+    const address = (0, import_chunk_SLRVXSK6.bare)(from);
     const fromGroup = stanza.getChild("x", import_chunk_2VTDUUMR.MUC_USER);
     if (type === "groupchat" && from === address && fromGroup?.getChild("status"))
       this.changed.emit(address);
     const name = type === "subscribe" && nameIn(stanza);
-    if (name && (0, import_chunk_XNDPLOEN.domainOf)(address) !== (0, import_chunk_XNDPLOEN.domainOf)(this.#session.account)) {
+    if (name && (0, import_chunk_SLRVXSK6.domainOf)(address) !== (0, import_chunk_SLRVXSK6.domainOf)(this.#session.account)) {
       this.#introductions.set(address, name);
       this.changed.emit(address);
     }
@@ -5412,10 +5659,10 @@ var Profiles = class {
   }
   /** @param {string} address */
   async nickname(address) {
-    if ((0, import_chunk_XNDPLOEN.domainOf)(address) === this.#session.services?.rooms) return void 0;
+    if ((0, import_chunk_SLRVXSK6.domainOf)(address) === this.#session.services?.rooms) return void 0;
     this.#noteReading(address);
-    const items = await (0, import_chunk_KOKP23JM.itemsOf)(
-      this.#session.request("get", (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("items", { node: import_chunk_2VTDUUMR.NICKNAME })), address)
+    const items = await (0, import_chunk_562XQPE5.itemsOf)(
+      this.#session.request("get", (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("items", { node: import_chunk_2VTDUUMR.NICKNAME })), address)
     );
     return nameIn(items.at(-1)) ?? this.#introductions.get(address);
   }
@@ -5425,21 +5672,21 @@ var Profiles = class {
    * @param {Profile} changes
    */
   async change(address, { name, picture }) {
-    const changed = name === void 0 ? [] : [(0, import_chunk_XNDPLOEN.export_xml)("FN", {}, name)];
+    const changed = name === void 0 ? [] : [(0, import_chunk_SLRVXSK6.export_xml)("FN", {}, name)];
     if (picture) {
       if (!PICTURE_TYPE.test(picture.type))
         throw (0, import_chunk_2VTDUUMR.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
       const bytes = new Uint8Array(await picture.arrayBuffer());
-      const data = btoa((0, import_chunk_XNDPLOEN.binary)(photoWithoutLocation(bytes) ?? bytes));
-      const fields = [(0, import_chunk_XNDPLOEN.export_xml)("TYPE", {}, picture.type), (0, import_chunk_XNDPLOEN.export_xml)("BINVAL", {}, data)];
+      const data = btoa((0, import_chunk_SLRVXSK6.binary)(photoWithoutLocation(bytes) ?? bytes));
+      const fields = [(0, import_chunk_SLRVXSK6.export_xml)("TYPE", {}, picture.type), (0, import_chunk_SLRVXSK6.export_xml)("BINVAL", {}, data)];
       if (address === this.#session.account)
-        fields.push((0, import_chunk_XNDPLOEN.export_xml)("restricted", { xmlns: import_chunk_2VTDUUMR.EIDER_PHOTO }));
-      changed.push((0, import_chunk_XNDPLOEN.export_xml)("PHOTO", {}, ...fields));
+        fields.push((0, import_chunk_SLRVXSK6.export_xml)("restricted", { xmlns: import_chunk_2VTDUUMR.EIDER_PHOTO }));
+      changed.push((0, import_chunk_SLRVXSK6.export_xml)("PHOTO", {}, ...fields));
     }
     const kept = (await this.#card(address))?.getChildElements().filter((old) => !changed.some((field) => old.is(field.name)));
     await this.#session.request(
       "set",
-      (0, import_chunk_XNDPLOEN.export_xml)("vCard", { xmlns: import_chunk_2VTDUUMR.VCARD }, kept, changed),
+      (0, import_chunk_SLRVXSK6.export_xml)("vCard", { xmlns: import_chunk_2VTDUUMR.VCARD }, kept, changed),
       address
     );
     this.changed.emit(address);
@@ -5452,7 +5699,7 @@ var Profiles = class {
   async #card(address) {
     const connection = await this.#session.connected();
     this.#noteReading(address);
-    return connection.request("get", (0, import_chunk_XNDPLOEN.export_xml)("vCard", { xmlns: import_chunk_2VTDUUMR.VCARD }), address).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+    return connection.request("get", (0, import_chunk_SLRVXSK6.export_xml)("vCard", { xmlns: import_chunk_2VTDUUMR.VCARD }), address).catch(import_chunk_2VTDUUMR.ignoreRefusal);
   }
 };
 var nameIn = (parent) => parent?.getChildText("nick")?.trim().slice(0, NAME_CHARACTERS) || void 0;
@@ -5460,7 +5707,7 @@ function readPicture(photo) {
   const type = photo?.getChildText("TYPE") ?? "";
   if (!PICTURE_TYPE.test(type)) return void 0;
   try {
-    return new Blob([(0, import_chunk_XNDPLOEN.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
+    return new Blob([(0, import_chunk_SLRVXSK6.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
   } catch {
     return void 0;
   }
@@ -5507,18 +5754,18 @@ var Names = class {
   }
   /** @param {string} address */
   #isMissing(address) {
-    if (!address || address !== (0, import_chunk_XNDPLOEN.bare)(address)) return false;
+    if (!address || address !== (0, import_chunk_SLRVXSK6.bare)(address)) return false;
     const cached = this.#cache.get(address);
     return !cached || Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection);
   }
   /** @param {string[]} addresses */
   async #request(addresses) {
-    const items = addresses.map((jid) => (0, import_chunk_XNDPLOEN.export_xml)("item", { jid }));
-    const result = await this.#session.request("get", (0, import_chunk_XNDPLOEN.export_xml)("names", { xmlns: import_chunk_2VTDUUMR.EIDER_NAMES }, items)).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+    const items = addresses.map((jid) => (0, import_chunk_SLRVXSK6.export_xml)("item", { jid }));
+    const result = await this.#session.request("get", (0, import_chunk_SLRVXSK6.export_xml)("names", { xmlns: import_chunk_2VTDUUMR.EIDER_NAMES }, items)).catch(import_chunk_2VTDUUMR.ignoreRefusal);
     const found = new Map(result?.getChildren("item").map(({ attrs }) => [attrs.jid, attrs]));
     for (const address of addresses) {
       const { name, picture } = found.get(address) ?? {};
-      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_XNDPLOEN.domainOf)(address) !== (0, import_chunk_XNDPLOEN.domainOf)(this.#session.account);
+      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_SLRVXSK6.domainOf)(address) !== (0, import_chunk_SLRVXSK6.domainOf)(this.#session.account);
       const known2 = asksRemote ? this.#cache.get(address)?.name : void 0;
       this.#cache.set(address, {
         name: name ?? known2,
@@ -5546,12 +5793,12 @@ var Pubsub = class {
     this.#session = session;
   }
   /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string}} options */
-  async publish(node, payload, { id = (0, import_chunk_XNDPLOEN.randomId)(), service } = {}) {
-    const request = (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("publish", { node }, (0, import_chunk_XNDPLOEN.export_xml)("item", { id }, (0, import_chunk_XNDPLOEN.fromPlain)(payload))));
+  async publish(node, payload, { id = (0, import_chunk_SLRVXSK6.randomId)(), service } = {}) {
+    const request = (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("publish", { node }, (0, import_chunk_SLRVXSK6.export_xml)("item", { id }, (0, import_chunk_SLRVXSK6.fromPlain)(payload))));
     const to = await this.#service(service);
     await this.#session.request("set", request, to).catch(async (error) => {
       if (error.code !== "item-not-found") throw error;
-      await this.#session.request("set", (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("create", { node })), to);
+      await this.#session.request("set", (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("create", { node })), to);
       await this.#session.request("set", request, to);
     });
     return id;
@@ -5561,7 +5808,7 @@ var Pubsub = class {
     const session = this.#session;
     const to = await this.#service(service);
     const view = { to, node };
-    const items = new import_chunk_XNDPLOEN.Value(
+    const items = new import_chunk_SLRVXSK6.Value(
       /** @type {api.PubsubItem[]} */
       []
     );
@@ -5570,13 +5817,13 @@ var Pubsub = class {
       if (!this.#views.has(view)) return;
       await connection.request(
         "set",
-        (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("subscribe", { node, jid: connection.fullAddress })),
+        (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("subscribe", { node, jid: connection.fullAddress })),
         to
       );
       meanwhile = [];
       const result = await connection.request(
         "get",
-        (0, import_chunk_KOKP23JM.pubsub)((0, import_chunk_XNDPLOEN.export_xml)("items", { node, max_items: ITEMS_MAX })),
+        (0, import_chunk_562XQPE5.pubsub)((0, import_chunk_SLRVXSK6.export_xml)("items", { node, max_items: ITEMS_MAX })),
         to
       );
       items.set(
@@ -5594,7 +5841,7 @@ var Pubsub = class {
         const event = stanza.getChild("event", import_chunk_2VTDUUMR.EVENT)?.getChildElements()[0];
         if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
           return;
-        const changes = (0, import_chunk_KOKP23JM.eventOf)(stanza, node)?.getChildElements() ?? [event];
+        const changes = (0, import_chunk_562XQPE5.eventOf)(stanza, node)?.getChildElements() ?? [event];
         meanwhile?.push(...changes);
         items.set(changes.reduce(applyChange, items.get()));
       })
@@ -5603,8 +5850,8 @@ var Pubsub = class {
       for (const unsubscribe of subscriptions) unsubscribe();
       this.#views.delete(view);
       if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-      const request = (0, import_chunk_KOKP23JM.pubsub)(
-        (0, import_chunk_XNDPLOEN.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
+      const request = (0, import_chunk_562XQPE5.pubsub)(
+        (0, import_chunk_SLRVXSK6.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
       );
       await session.connection?.request("set", request, to).catch(import_chunk_2VTDUUMR.logUnexpected);
     };
@@ -5617,7 +5864,7 @@ var Pubsub = class {
     await this.#session.connected();
     const service = named ?? this.#session.services?.pubsub;
     if (!service) throw new import_chunk_2VTDUUMR.ChatError("unsupported", "The server has no pubsub service.");
-    return (0, import_chunk_XNDPLOEN.normalise)(service);
+    return (0, import_chunk_SLRVXSK6.normalise)(service);
   }
 };
 function applyChange(items, change) {
@@ -5625,7 +5872,7 @@ function applyChange(items, change) {
   const { id = "" } = change.attrs;
   const others = items.filter((item) => item.id !== id);
   const [payload] = change.getChildElements();
-  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_XNDPLOEN.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
+  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_SLRVXSK6.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
 }
 function fieldsOf(target) {
   if (!("service" in target)) {
@@ -5648,14 +5895,14 @@ function fieldsOf(target) {
 }
 function pushActions(session, hasPush) {
   let enabled;
-  const service = { xmlns: import_chunk_2VTDUUMR.PUSH, jid: (0, import_chunk_XNDPLOEN.domainOf)(session.account) };
+  const service = { xmlns: import_chunk_2VTDUUMR.PUSH, jid: (0, import_chunk_SLRVXSK6.domainOf)(session.account) };
   async function register(fields) {
     const connection = await session.connected();
     if (fields && session.isLoggingOut) return;
     const attrs = { ...service, node: session.storage.device.get()?.tag };
     await connection.request(
       "set",
-      fields ? (0, import_chunk_XNDPLOEN.export_xml)("enable", attrs, (0, import_chunk_XNDPLOEN.form)(fields)) : (0, import_chunk_XNDPLOEN.export_xml)("disable", attrs)
+      fields ? (0, import_chunk_SLRVXSK6.export_xml)("enable", attrs, (0, import_chunk_SLRVXSK6.form)(fields)) : (0, import_chunk_SLRVXSK6.export_xml)("disable", attrs)
     );
     enabled = fields;
     hasPush.set(Boolean(fields));
@@ -5663,13 +5910,13 @@ function pushActions(session, hasPush) {
   const renewal = new import_chunk_2VTDUUMR.Job(session, async () => enabled && register(enabled));
   session.online.on(() => renewal.schedule());
   return {
-    key: async () => (await session.request("get", (0, import_chunk_XNDPLOEN.export_xml)("vapid", { xmlns: import_chunk_2VTDUUMR.EIDER_PUSH })))?.text() ?? "",
+    key: async () => (await session.request("get", (0, import_chunk_SLRVXSK6.export_xml)("vapid", { xmlns: import_chunk_2VTDUUMR.EIDER_PUSH })))?.text() ?? "",
     enable: async (target) => register({
       ...fieldsOf(target),
       known_callers: session.options.calls ? "true" : void 0
     }),
     async disable(node) {
-      await (node ? session.request("set", (0, import_chunk_XNDPLOEN.export_xml)("disable", { ...service, node })) : register(void 0));
+      await (node ? session.request("set", (0, import_chunk_SLRVXSK6.export_xml)("disable", { ...service, node })) : register(void 0));
     }
   };
 }
@@ -5687,8 +5934,8 @@ var Clock = class {
   /** @param {import('./protocol/connection.js').Connection} connection */
   async synchronise(connection) {
     const sent = Date.now();
-    const request = (0, import_chunk_XNDPLOEN.export_xml)("time", { xmlns: import_chunk_2VTDUUMR.TIME });
-    const answer = await connection.request("get", request, (0, import_chunk_XNDPLOEN.domainOf)(connection.account)).catch(import_chunk_2VTDUUMR.ignoreRefusal);
+    const request = (0, import_chunk_SLRVXSK6.export_xml)("time", { xmlns: import_chunk_2VTDUUMR.TIME });
+    const answer = await connection.request("get", request, (0, import_chunk_SLRVXSK6.domainOf)(connection.account)).catch(import_chunk_2VTDUUMR.ignoreRefusal);
     const time = Date.parse(answer?.getChildText("utc") ?? "");
     if (!time) return;
     const [least, most] = [time - Date.now(), time + PRECISION_MS - sent];
@@ -5716,16 +5963,19 @@ var RequestCache = class {
   }
 };
 var SILENCE_MS = 12e3;
-var CHECK_MS = 1500;
+var CHECK_MS2 = 1500;
 var IDLE_MS = 3e4;
 var REQUEST_TIMEOUT_MS = 8e4;
 var SLOWEST_BYTES_PER_MS = 4;
+var CONGESTION_BYTES = 256 * 1024;
 var STANZAS = ["message", "presence", "iq"];
 var Connection = class {
   /** @type {Signal<Element>} */
-  received = new import_chunk_XNDPLOEN.Signal();
+  received = new import_chunk_SLRVXSK6.Signal();
   /** @type {Signal<ChatError>} */
-  ended = new import_chunk_XNDPLOEN.Signal();
+  ended = new import_chunk_SLRVXSK6.Signal();
+  /** So much has arrived that the server's queue may have been full, which then drops copies. @type {Signal<void>} */
+  congested = new import_chunk_SLRVXSK6.Signal();
   /** Why it has ended. @type {ChatError | undefined} */
   error;
   /** The session's address, once it is bound. */
@@ -5740,6 +5990,8 @@ var Connection = class {
   #socket;
   /** The counters of XEP-0198. */
   #counts = { sent: 0, received: 0 };
+  /** The size of what has arrived unrequested since the last `congested`. */
+  #pushedBytes = 0;
   #isProbing = false;
   /** Whether it has ended its stream. The server would treat any later frame as an error. */
   #hasSentClose = false;
@@ -5753,7 +6005,7 @@ var Connection = class {
     this.account = address;
     this.#socket = /** @type {WebSocket} */
     new Socket(url, "xmpp");
-    this.#socket.onopen = () => this.send((0, import_chunk_XNDPLOEN.export_xml)("open", { xmlns: import_chunk_2VTDUUMR.FRAMING, to: (0, import_chunk_XNDPLOEN.domainOf)(address), version: "1.0" }));
+    this.#socket.onopen = () => this.send((0, import_chunk_SLRVXSK6.export_xml)("open", { xmlns: import_chunk_2VTDUUMR.FRAMING, to: (0, import_chunk_SLRVXSK6.domainOf)(address), version: "1.0" }));
     this.#socket.onmessage = ({ data }) => this.#receive(String(data));
     this.#socket.onclose = this.#socket.onerror = () => this.drop();
     this.#watch();
@@ -5762,8 +6014,8 @@ var Connection = class {
   send(element) {
     if (this.error) return;
     element.attrs.xmlns ??= import_chunk_2VTDUUMR.CLIENT;
-    const text = (0, import_chunk_XNDPLOEN.serialise)(element);
-    const bytes = (0, import_chunk_XNDPLOEN.utf8)(text).length;
+    const text = (0, import_chunk_SLRVXSK6.serialise)(element);
+    const bytes = (0, import_chunk_SLRVXSK6.utf8)(text).length;
     if (bytes > this.stanzaBytesMax)
       throw new import_chunk_2VTDUUMR.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
     if (!this.#hasSentClose) this.#socket.send(text);
@@ -5779,15 +6031,15 @@ var Connection = class {
   probe() {
     if (this.#isProbing || !this.fullAddress) return;
     this.#isProbing = true;
-    this.send((0, import_chunk_XNDPLOEN.export_xml)("r", { xmlns: import_chunk_2VTDUUMR.SM }));
+    this.send((0, import_chunk_SLRVXSK6.export_xml)("r", { xmlns: import_chunk_2VTDUUMR.SM }));
     this.#watch();
   }
   /** Drops the connection unless the server soon sends anything. */
   check() {
-    if (!this.fullAddress && Math.abs(Date.now() - this.#startedAt) < 2 * CHECK_MS) return;
+    if (!this.fullAddress && Math.abs(Date.now() - this.#startedAt) < 2 * CHECK_MS2) return;
     this.probe();
     this.isInDoubt = true;
-    this.next(() => true, CHECK_MS + this.#transmittingMs()).then(
+    this.next(() => true, CHECK_MS2 + this.#transmittingMs()).then(
       () => this.isInDoubt = false,
       () => this.drop((0, import_chunk_2VTDUUMR.offline)("The server does not answer."))
     );
@@ -5795,7 +6047,7 @@ var Connection = class {
   /** Resolves when the server has handled all stanzas so far. Their errors arrive before that. */
   async acknowledged() {
     const { sent } = this.#counts;
-    this.send((0, import_chunk_XNDPLOEN.export_xml)("r", { xmlns: import_chunk_2VTDUUMR.SM }));
+    this.send((0, import_chunk_SLRVXSK6.export_xml)("r", { xmlns: import_chunk_2VTDUUMR.SM }));
     await this.next((element) => element.is("a", import_chunk_2VTDUUMR.SM) && Number(element.attrs.h) >= sent);
   }
   /**
@@ -5805,8 +6057,8 @@ var Connection = class {
    * @param {string} id
    * @returns {Promise<Element | undefined>}
    */
-  async request(type, payload, to = this.account, id = (0, import_chunk_XNDPLOEN.randomId)()) {
-    this.send((0, import_chunk_XNDPLOEN.export_xml)("iq", { type, to, id }, payload));
+  async request(type, payload, to = this.account, id = (0, import_chunk_SLRVXSK6.randomId)()) {
+    this.send((0, import_chunk_SLRVXSK6.export_xml)("iq", { type, to, id }, payload));
     const answer = await this.next(
       ({ name, attrs }) => name === "iq" && attrs.id === id && (attrs.type === "result" || attrs.type === "error")
     );
@@ -5851,7 +6103,7 @@ var Connection = class {
   async close() {
     if (this.fullAddress) this.#acknowledge();
     if (this.fullAddress && !this.waits) {
-      this.send((0, import_chunk_XNDPLOEN.export_xml)("close", { xmlns: import_chunk_2VTDUUMR.FRAMING }));
+      this.send((0, import_chunk_SLRVXSK6.export_xml)("close", { xmlns: import_chunk_2VTDUUMR.FRAMING }));
       this.#hasSentClose = true;
       await this.next((element) => element.is("close"), 1e3).catch(() => {
       });
@@ -5880,9 +6132,14 @@ var Connection = class {
     }
     this.#watch();
     this.received.emit(element);
+    const isAnswer = element.attrs.type === "result" || element.getChild("result", import_chunk_2VTDUUMR.MAM);
+    if (!isAnswer) this.#pushedBytes += (0, import_chunk_SLRVXSK6.utf8)(frame).length;
+    if (this.#pushedBytes < CONGESTION_BYTES) return;
+    this.#pushedBytes = 0;
+    this.congested.emit();
   }
   #acknowledge() {
-    this.send((0, import_chunk_XNDPLOEN.export_xml)("a", { xmlns: import_chunk_2VTDUUMR.SM, h: this.#counts.received }));
+    this.send((0, import_chunk_SLRVXSK6.export_xml)("a", { xmlns: import_chunk_2VTDUUMR.SM, h: this.#counts.received }));
   }
   #transmittingMs() {
     return Math.max(0, this.#transmittingUntil - performance.now());
@@ -5899,9 +6156,9 @@ function parseFrame(frame) {
       /<!\[CDATA\[(.*?)\]\]>/gs,
       (_, text) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;")
     );
-    return (0, import_chunk_XNDPLOEN.parse)(plain) ?? (0, import_chunk_XNDPLOEN.export_xml)("message");
+    return (0, import_chunk_SLRVXSK6.parse)(plain) ?? (0, import_chunk_SLRVXSK6.export_xml)("message");
   } catch {
-    return (0, import_chunk_XNDPLOEN.export_xml)("message");
+    return (0, import_chunk_SLRVXSK6.export_xml)("message");
   }
 }
 var TOKENS_KEPT = 3;
@@ -5947,10 +6204,10 @@ var Login = class {
     const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
     const resumption = connection.isResumable && { resume: true, max: RESUME_SECONDS };
     const enable = [
-      (0, import_chunk_XNDPLOEN.export_xml)("enable", { xmlns: import_chunk_2VTDUUMR.CARBONS }),
-      (0, import_chunk_XNDPLOEN.export_xml)("enable", { xmlns: import_chunk_2VTDUUMR.SM, ...resumption })
+      (0, import_chunk_SLRVXSK6.export_xml)("enable", { xmlns: import_chunk_2VTDUUMR.CARBONS }),
+      (0, import_chunk_SLRVXSK6.export_xml)("enable", { xmlns: import_chunk_2VTDUUMR.SM, ...resumption })
     ];
-    const bind = (0, import_chunk_XNDPLOEN.export_xml)("bind", { xmlns: import_chunk_2VTDUUMR.BIND }, (0, import_chunk_XNDPLOEN.export_xml)("tag", {}, tag), enable);
+    const bind = (0, import_chunk_SLRVXSK6.export_xml)("bind", { xmlns: import_chunk_2VTDUUMR.BIND }, (0, import_chunk_SLRVXSK6.export_xml)("tag", {}, tag), enable);
     const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_2VTDUUMR.FAST));
     const features = connection.next((element) => element.is("features"));
     features.catch(() => {
@@ -5991,9 +6248,9 @@ var Login = class {
     for (; ; ) {
       const token = (await this.#device.load())?.tokens.find((one) => !this.#ended.has(one));
       if (!token) return void 0;
-      const proofOf = (side) => (0, import_chunk_XNDPLOEN.binary)((0, import_chunk_KOKP23JM.hmac)(import_chunk_KOKP23JM.sha256, (0, import_chunk_XNDPLOEN.utf8)(token), (0, import_chunk_XNDPLOEN.utf8)(side)));
-      const response = `${(0, import_chunk_XNDPLOEN.binary)((0, import_chunk_XNDPLOEN.utf8)((0, import_chunk_XNDPLOEN.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
-      const fast = (0, import_chunk_XNDPLOEN.export_xml)("fast", { xmlns: import_chunk_2VTDUUMR.FAST, invalidate });
+      const proofOf = (side) => (0, import_chunk_SLRVXSK6.binary)((0, import_chunk_562XQPE5.hmac)(import_chunk_562XQPE5.sha256, (0, import_chunk_SLRVXSK6.utf8)(token), (0, import_chunk_SLRVXSK6.utf8)(side)));
+      const response = `${(0, import_chunk_SLRVXSK6.binary)((0, import_chunk_SLRVXSK6.utf8)((0, import_chunk_SLRVXSK6.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
+      const fast = (0, import_chunk_SLRVXSK6.export_xml)("fast", { xmlns: import_chunk_2VTDUUMR.FAST, invalidate });
       const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
         bind,
         fast
@@ -6023,9 +6280,9 @@ var Login = class {
     if (source === void 0)
       throw new import_chunk_2VTDUUMR.ChatError("credentials-expired", "This device is not logged in.");
     const password = typeof source === "string" ? source : await Promise.race([source(), connection.next(() => false)]);
-    const response = (0, import_chunk_XNDPLOEN.binary)((0, import_chunk_XNDPLOEN.utf8)(`\0${(0, import_chunk_XNDPLOEN.userOf)(connection.account)}\0${password}`));
+    const response = (0, import_chunk_SLRVXSK6.binary)((0, import_chunk_SLRVXSK6.utf8)(`\0${(0, import_chunk_SLRVXSK6.userOf)(connection.account)}\0${password}`));
     const wantsToken = offersTokens && typeof source === "string";
-    const request = wantsToken && (0, import_chunk_XNDPLOEN.export_xml)("request-token", { xmlns: import_chunk_2VTDUUMR.FAST, mechanism: TOKEN_MECHANISM });
+    const request = wantsToken && (0, import_chunk_SLRVXSK6.export_xml)("request-token", { xmlns: import_chunk_2VTDUUMR.FAST, mechanism: TOKEN_MECHANISM });
     const earlier = (await this.#device.load())?.tokens ?? [];
     this.#unanswered++;
     const answer = await this.#authenticate(connection, "PLAIN", response, [
@@ -6055,15 +6312,15 @@ var Login = class {
    */
   #authenticate(connection, mechanism, response, requests) {
     const { software = "eider-client", name } = this.#names ?? {};
-    const agent = (0, import_chunk_XNDPLOEN.export_xml)(
+    const agent = (0, import_chunk_SLRVXSK6.export_xml)(
       "user-agent",
       { id: this.#device.get()?.id },
-      (0, import_chunk_XNDPLOEN.export_xml)("software", {}, software),
-      (0, import_chunk_XNDPLOEN.export_xml)("device", {}, name)
+      (0, import_chunk_SLRVXSK6.export_xml)("software", {}, software),
+      (0, import_chunk_SLRVXSK6.export_xml)("device", {}, name)
     );
-    const initial = (0, import_chunk_XNDPLOEN.export_xml)("initial-response", {}, btoa(response));
+    const initial = (0, import_chunk_SLRVXSK6.export_xml)("initial-response", {}, btoa(response));
     connection.send(
-      (0, import_chunk_XNDPLOEN.export_xml)("authenticate", { xmlns: import_chunk_2VTDUUMR.SASL, mechanism }, initial, agent, requests)
+      (0, import_chunk_SLRVXSK6.export_xml)("authenticate", { xmlns: import_chunk_2VTDUUMR.SASL, mechanism }, initial, agent, requests)
     );
     return connection.next((element) => element.getNS() === import_chunk_2VTDUUMR.SASL);
   }
@@ -6079,7 +6336,7 @@ var STABLE_MS = 5e3;
 var FLUSH_MS = 3e3;
 var PAUSED = { code: "paused", message: "The app has paused the connection." };
 var Session = class {
-  status = new import_chunk_XNDPLOEN.Value(
+  status = new import_chunk_SLRVXSK6.Value(
     /** @type {Status} */
     { state: "connecting" }
   );
@@ -6093,13 +6350,13 @@ var Session = class {
   savers = [];
   cache = new RequestCache();
   /** @type {Signal<Connection>} */
-  online = new import_chunk_XNDPLOEN.Signal();
+  online = new import_chunk_SLRVXSK6.Signal();
   /** Incoming stanzas. They wait for the loaders, so that a change is applied after the state. @type {Signal<Element>} */
-  stanzas = new import_chunk_XNDPLOEN.Signal();
+  stanzas = new import_chunk_SLRVXSK6.Signal();
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** The features that it announces. The other entry points add theirs before the first connection. */
-  features = import_chunk_PC22J2H4.OWN_FEATURES;
+  features = import_chunk_MFPDDIWB.OWN_FEATURES;
   /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
   handlers = /* @__PURE__ */ new Map();
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -6145,7 +6402,7 @@ var Session = class {
   /** Waits a limited time for a connection. */
   async connected() {
     const isDecided = () => Boolean(this.connection) || this.isStopped;
-    if (!isDecided()) await (0, import_chunk_XNDPLOEN.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
+    if (!isDecided()) await (0, import_chunk_SLRVXSK6.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
     this.assertRunning();
     if (!this.connection) throw (0, import_chunk_2VTDUUMR.offline)();
     return this.connection;
@@ -6156,11 +6413,11 @@ var Session = class {
   }
   sendPresence(connection = this.connection) {
     connection?.send(
-      (0, import_chunk_XNDPLOEN.export_xml)(
+      (0, import_chunk_SLRVXSK6.export_xml)(
         "presence",
         {},
-        (0, import_chunk_PC22J2H4.capabilities)(this.features),
-        this.show && (0, import_chunk_XNDPLOEN.export_xml)("show", {}, this.show)
+        (0, import_chunk_MFPDDIWB.capabilities)(this.features),
+        this.show && (0, import_chunk_SLRVXSK6.export_xml)("show", {}, this.show)
       )
     );
   }
@@ -6184,7 +6441,7 @@ var Session = class {
     const { outbox, marks, flags } = this.storage;
     await this.prepared.then(() => this.storage.load()).catch(import_chunk_2VTDUUMR.logUnexpected);
     const isDone = () => !["connecting", "online"].includes(this.status.get().state) || outbox.get().every(({ failure }) => failure) && marks.get().length + flags.get().length === 0;
-    await (0, import_chunk_XNDPLOEN.until)(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
+    await (0, import_chunk_SLRVXSK6.until)(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
   }
   #closeAll() {
     const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
@@ -6274,7 +6531,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_PC22J2H4.findServices)(connection);
+    const services = await (0, import_chunk_MFPDDIWB.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -6288,7 +6545,7 @@ var Session = class {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
       const handler = isRequest && this.handlers.get(element.getChildElements()[0]?.getNS());
       if (handler) return handler(element, connection);
-      if (isRequest) connection.send((0, import_chunk_PC22J2H4.answerTo)(element, this.account, this.features));
+      if (isRequest) connection.send((0, import_chunk_MFPDDIWB.answerTo)(element, this.account, this.features));
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -6300,15 +6557,15 @@ var Session = class {
       const discovery = this.#discover(connection);
       if (this.services) discovery.catch(import_chunk_2VTDUUMR.logUnexpected);
       else await discovery;
-      const ownCarbons = (0, import_chunk_XNDPLOEN.export_xml)(
+      const ownCarbons = (0, import_chunk_SLRVXSK6.export_xml)(
         "enable",
         { xmlns: import_chunk_2VTDUUMR.CARBONS },
-        (0, import_chunk_XNDPLOEN.export_xml)("own", { xmlns: import_chunk_2VTDUUMR.EIDER_CARBONS })
+        (0, import_chunk_SLRVXSK6.export_xml)("own", { xmlns: import_chunk_2VTDUUMR.EIDER_CARBONS })
       );
       const preparations = [
         connection.request("set", ownCarbons).catch(import_chunk_2VTDUUMR.ignoreRefusal),
-        connection.request("set", (0, import_chunk_XNDPLOEN.export_xml)("skip-replay", { xmlns: import_chunk_2VTDUUMR.EIDER_MUCSUB })).catch(import_chunk_2VTDUUMR.ignoreRefusal),
-        connection.request("set", (0, import_chunk_XNDPLOEN.export_xml)("skip-fetch", { xmlns: import_chunk_2VTDUUMR.EIDER_OFFLINE })).catch(import_chunk_2VTDUUMR.ignoreRefusal),
+        connection.request("set", (0, import_chunk_SLRVXSK6.export_xml)("skip-replay", { xmlns: import_chunk_2VTDUUMR.EIDER_MUCSUB })).catch(import_chunk_2VTDUUMR.ignoreRefusal),
+        connection.request("set", (0, import_chunk_SLRVXSK6.export_xml)("skip-fetch", { xmlns: import_chunk_2VTDUUMR.EIDER_OFFLINE })).catch(import_chunk_2VTDUUMR.ignoreRefusal),
         this.clock.synchronise(connection)
       ];
       this.sendPresence(connection);
@@ -6344,8 +6601,8 @@ function createChat(options) {
   const flags = new PendingFlags(parts, list);
   const { summaries } = flags;
   const search = new Search(parts);
-  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_XNDPLOEN.normalise)(conversation), onDevice);
-  const hasPush = new import_chunk_XNDPLOEN.Value(
+  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_SLRVXSK6.normalise)(conversation), onDevice);
+  const hasPush = new import_chunk_SLRVXSK6.Value(
     /** @type {boolean | undefined} */
     void 0
   );
@@ -6353,13 +6610,13 @@ function createChat(options) {
   waitInRemoteGroups(parts, hasPush);
   let loadCalls;
   session.prepare = async () => {
-    loadCalls = (0, import_chunk_PC22J2H4.followCalls)(parts, await options.calls);
+    loadCalls = (0, import_chunk_MFPDDIWB.followCalls)(parts, await options.calls);
     const extension = (
       /** @type {import('./cipher.js').Extension | undefined} */
       await options.encryption
     );
     session.cipher = await extension?.attach(parts, {
-      Archive: import_chunk_PC22J2H4.Archive,
+      Archive: import_chunk_MFPDDIWB.Archive,
       ChatError: import_chunk_2VTDUUMR.ChatError,
       Job: import_chunk_2VTDUUMR.Job,
       expectReturn: import_chunk_2VTDUUMR.expectReturn,
@@ -6377,11 +6634,11 @@ function createChat(options) {
     status: session.status,
     conversations: summaries,
     isListCurrent: list.isCurrent,
-    unread: (0, import_chunk_XNDPLOEN.derive)(
+    unread: (0, import_chunk_SLRVXSK6.derive)(
       summaries,
       (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0
     ),
-    unsent: (0, import_chunk_XNDPLOEN.derive)(
+    unsent: (0, import_chunk_SLRVXSK6.derive)(
       parts.outbox.entries,
       (entries) => entries.map(({ to, failure }) => ({
         conversation: to,
@@ -6392,7 +6649,7 @@ function createChat(options) {
       }))
     ),
     conversation(given) {
-      const address = (0, import_chunk_XNDPLOEN.normalise)(given);
+      const address = (0, import_chunk_SLRVXSK6.normalise)(given);
       const conversation = conversations.get(address) ?? new Conversation(parts, flags, address);
       conversations.set(address, conversation);
       return conversation;
@@ -6414,11 +6671,11 @@ function createChat(options) {
       return loadCalls();
     },
     async ping() {
-      await session.request("get", (0, import_chunk_XNDPLOEN.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }));
+      await session.request("get", (0, import_chunk_SLRVXSK6.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }));
     },
     async request(type, payload, to) {
-      const result = await session.request(type, (0, import_chunk_XNDPLOEN.fromPlain)(payload), to && (0, import_chunk_XNDPLOEN.normalise)(to));
-      return result && (0, import_chunk_XNDPLOEN.toPlain)(result);
+      const result = await session.request(type, (0, import_chunk_SLRVXSK6.fromPlain)(payload), to && (0, import_chunk_SLRVXSK6.normalise)(to));
+      return result && (0, import_chunk_SLRVXSK6.toPlain)(result);
     },
     pause: () => session.pause(),
     reconnect: () => session.reconnect(),
