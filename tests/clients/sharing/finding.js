@@ -44,8 +44,11 @@ export async function findThings(juliet, url) {
     await share("oldest.png");
     await share("letter.pdf");
     await say(env.EIDER_JULIET, "Birthdays at the Café");
-    for (let count = 0; count < TEXTS_BETWEEN; count++)
+    for (let count = 0; count < TEXTS_BETWEEN; count++) {
       await say(env.EIDER_JULIET, `Verse ${count}`);
+      // One wait would have to cover the drawing of all of them.
+      if (count % 10 === 9) await juliet.reads(`Verse ${count}`);
+    }
     await share("newest.png");
     await say(env.EIDER_JULIET, "Farewell");
     await juliet.reads("Farewell");
