@@ -158,7 +158,21 @@ async fn a_login_loads_only_the_rooms_with_news() -> Result<()> {
     ensure!(nodes == 0, "{nodes} device lists were read one by one");
 
     backend.say(&room(9), "wakes-the-room").await?;
-    hear(&mut bert, ["wakes-the-room".to_owned()]).await
+    hear(&mut bert, ["wakes-the-room".to_owned()]).await?;
+
+    // Every room announces a removed member, also if it has to be loaded for that.
+    backend
+        .call("user-remove", json!({ "account": "dora@localhost" }))
+        .await?;
+    let mut silent = BTreeSet::from_iter((0..ROOMS).map(room));
+    while !silent.is_empty() {
+        let notice = bert
+            .until(|node| node.to_string().contains("members-changed"))
+            .await
+            .with_context(|| format!("no notice from {silent:?}"))?;
+        silent.remove(notice.attr("from").unwrap_or_default());
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -268,8 +268,9 @@ impl ImportedOccupantIds {
 }
 
 impl Rooms {
-    /// Makes a room that is loaded on this server read its stored state again. Its occupants stay.
+    /// Makes a room that is loaded or followed on this server read its stored state again. Its occupants stay.
     pub async fn reload(&self, room: &BareJid) {
+        self.0.load_for_followers(room).await;
         if self.0.loaded(|loaded| loaded == room).is_empty() {
             return;
         }

@@ -97,11 +97,10 @@ impl Room {
 impl Rooms {
     /// If a room is in use on this server, makes it drop its history from memory, and tell its occupants and followers.
     pub async fn history_cleared(&self, room: &BareJid) {
-        self.0.load_for_followers(room).await;
-        if self.0.loaded(|loaded| loaded == room).is_empty() {
+        self.reload(room).await;
+        if !self.0.is_loaded(room) {
             return;
         }
-        self.reload(room).await;
         let work = Work::Event(Event::HistoryCleared);
         self.0.enqueue(room, Job { work, done: None }).await;
     }

@@ -13,11 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::retry;
+use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{Error, MembershipFilter};
 use eider_xmpp::jid::BareJid;
+use futures_util::future::join_all;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::followers::is_gone;
@@ -31,6 +33,8 @@ const GATHER_DELAY: Duration = Duration::from_millis(10);
 const ROOMS_PER_QUERY: u32 = 1_000;
 /// How often the sessions that ended without notice are dropped.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
+/// How long an account's removal waits for its rooms to load.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Report {
     session: Arc<SessionHandle>,
@@ -150,18 +154,28 @@ impl Shared {
         Ok(())
     }
 
-    /// Has a room loaded if it has parked followers. Call it before an event that is otherwise only for loaded rooms.
-    pub(crate) async fn load_for_followers(self: &Arc<Self>, room: &BareJid) {
-        if self.parked.least_position(room).is_some() {
-            let work = Work::RetryLoad;
-            self.enqueue(room, Job { work, done: None }).await;
-        }
+    /// Has a room loaded if it has parked followers. Call it before an event that is otherwise only for loaded rooms. The
+    /// receiver completes after the first attempt to load.
+    pub(crate) async fn load_for_followers(
+        self: &Arc<Self>,
+        room: &BareJid,
+    ) -> Option<oneshot::Receiver<Stored>> {
+        self.parked.least_position(room)?;
+        let (done, loaded) = oneshot::channel();
+        let job = Job {
+            work: Work::RetryLoad,
+            done: Some(done),
+        };
+        self.enqueue(room, job).await;
+        Some(loaded)
     }
 
-    /// Like [`Shared::load_for_followers`], for each room of which an account is a member.
+    /// Like [`Shared::load_for_followers`], for each room of which an account is a member. It waits for the rooms, because one
+    /// that is read after the account's rows are deleted has no change to announce.
     pub(crate) async fn load_rooms_of(self: &Arc<Self>, account: &BareJid) -> Result<(), Error> {
         let has_parked = !self.parked.reports.lock().by_room.is_empty();
         let mut next = has_parked.then(String::new);
+        let mut loads = Vec::new();
         while let Some(after) = next {
             let filter = MembershipFilter::All;
             let page = self
@@ -169,12 +183,14 @@ impl Shared {
                 .room_memberships(account.as_str(), filter, &after, ROOMS_PER_QUERY)
                 .await?;
             for room in page.iter().filter_map(|one| BareJid::parse(&one.jid).ok()) {
-                self.load_for_followers(&room).await;
+                loads.extend(self.load_for_followers(&room).await);
             }
             next = page
                 .get(ROOMS_PER_QUERY as usize - 1)
                 .map(|last| last.jid.clone());
         }
+
+        let _ = timeout(LOAD_TIMEOUT, join_all(loads)).await;
         Ok(())
     }
 }
