@@ -6,6 +6,9 @@ use anyhow::{Context, Result};
 use eider_tests::harness::postgres::Postgres;
 use tokio::task::block_in_place;
 
+/// Part of the statement that copies a changed membership to the file of revocations. It runs on a timer, so it is never counted.
+const REVOCATION_COPY: &str = "SELECT a.affiliation, a.nodes IS NOT NULL FROM room_affiliation a";
+
 pub struct StatementCounts {
     pub database: Arc<Postgres>,
 }
@@ -31,16 +34,18 @@ impl StatementCounts {
 
     /// How often the statements that contain `text` have run since the last reset.
     pub fn calls(&self, text: &str) -> Result<u64> {
-        let sum = self.sql(&format!(
-            "SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE strpos(query, '{text}') > 0"
-        ))?;
-        sum.trim().parse().context("not a number")
+        self.sum("calls", text)
     }
 
     /// How many rows the statements that contain `text` have returned or changed since the last reset.
     pub fn rows(&self, text: &str) -> Result<u64> {
+        self.sum("rows", text)
+    }
+
+    fn sum(&self, column: &str, text: &str) -> Result<u64> {
         let sum = self.sql(&format!(
-            "SELECT coalesce(sum(rows), 0) FROM pg_stat_statements WHERE strpos(query, '{text}') > 0"
+            "SELECT coalesce(sum({column}), 0) FROM pg_stat_statements
+             WHERE strpos(query, '{text}') > 0 AND strpos(query, '{REVOCATION_COPY}') = 0"
         ))?;
         sum.trim().parse().context("not a number")
     }
