@@ -279,7 +279,7 @@ pub async fn follow(storage: Arc<dyn Storage>, directory: PathBuf) {
             appended = 0;
             let rewritten = rewrite(&*storage, &directory).await;
             rewritten_at = rewritten.is_ok().then_some(began);
-            rewritten
+            rewritten.map(|latest| copied = latest)
         } else {
             let age = copied_at.elapsed() + OVERLAP;
             let count = copy(&*storage, &directory, age, &mut copied).await;
@@ -335,8 +335,11 @@ async fn copy(
 }
 
 /// Writes the file again, with all revocations that it lacks and without the outdated lines. It is created even if it is empty,
-/// so that a restore can tell that nothing was revoked.
-async fn rewrite(storage: &dyn Storage, directory: &Path) -> Result<(), Error> {
+/// so that a restore can tell that nothing was revoked. Returns the latest revocations, which the next poll need not copy.
+async fn rewrite(
+    storage: &dyn Storage,
+    directory: &Path,
+) -> Result<HashSet<(String, Timestamp)>, Error> {
     let mut entries = with_file(directory, Entries::read).await?;
     let mut times = storage.revocation_times(None).await?;
     let horizon = Horizon::of(&times);
@@ -346,6 +349,10 @@ async fn rewrite(storage: &dyn Storage, directory: &Path) -> Result<(), Error> {
     entries
         .all
         .retain(|(_, subject), entry| horizon.keeps(subject, entry.revocation.at));
+
+    let newest = times.last().map_or(0, |(_, at)| at.0);
+    let since = newest.saturating_sub(OVERLAP.as_micros() as i64);
+    let latest = HashSet::from_iter(times.iter().filter(|(_, at)| at.0 >= since).cloned());
 
     let database = database_id(storage).await?;
     times.retain(|(subject, at)| {
@@ -361,7 +368,8 @@ async fn rewrite(storage: &dyn Storage, directory: &Path) -> Result<(), Error> {
         write(File::create(&draft)?, entries.all.into_values())?;
         std::fs::rename(draft, path)
     })
-    .await
+    .await?;
+    Ok(latest)
 }
 
 async fn database_id(storage: &dyn Storage) -> Result<String, Error> {

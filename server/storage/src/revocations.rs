@@ -264,26 +264,29 @@ pub trait Revocations: Sql {
         self.execute(statement!(sql, subject)).await.map(drop)
     }
 
-    /// Whether the changes within `age` are exactly those with the `known` times. It returns one row, however many there are.
+    /// Whether there are changes within `age`, and exactly those with the `known` times. It returns one row for any number.
     async fn revocation_times_are(
         &self,
         age: Duration,
         known: &[Timestamp],
     ) -> Result<bool, Error> {
-        // A subject's time only rises, so each change raises the count or the sum.
+        // A subject's time only rises, so each change raises the count or the sum. The order and the limit keep
+        // PostgreSQL from scanning the whole table.
         let sql = format!(
-            "SELECT max(since.at), count(r.at), CAST(coalesce(sum(r.at - since.at), 0) AS bigint)
-             FROM (SELECT {} - $1 AS at LIMIT 1) since LEFT JOIN revocation r ON r.at > since.at",
+            "WITH since AS MATERIALIZED (SELECT {} - $1 AS at)
+             SELECT (SELECT at FROM since), count(*), CAST(coalesce(sum(r.at - (SELECT at FROM since)), 0) AS bigint)
+             FROM (SELECT at FROM revocation WHERE at > (SELECT at FROM since) ORDER BY at LIMIT $2) r",
             now(self.dialect())
         );
-        let rows = self.select(statement!(sql, age.as_micros() as i64)).await?;
+        let (micros, limit) = (age.as_micros() as i64, known.len() as i64 + 1);
+        let rows = self.select(statement!(sql, micros, limit)).await?;
         let totals = rows.first(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
         let (since, count, sum): (i64, i64, i64) = totals.unwrap_or_default();
         let offsets = known
             .iter()
             .map(|at| at.0 - since)
             .filter(|offset| *offset > 0);
-        Ok(offsets.clone().count() as i64 == count && offsets.sum::<i64>() == sum)
+        Ok(count > 0 && offsets.clone().count() as i64 == count && offsets.sum::<i64>() == sum)
     }
 
     /// The subjects with the times of their last changes, oldest first: all, or those that changed within `age` by the database's
