@@ -239,6 +239,31 @@ async fn filling_a_channel_continues_after_a_crash() -> Result<()> {
     until_members(&server, &[]).await
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_who_is_removed_before_her_bookmark_is_written_stays_out() -> Result<()> {
+    let server = with_room("").await?;
+    let database = || rusqlite::Connection::open(server.directory.join("data/eider.sqlite"));
+    let is_applied = async || -> Result<bool> {
+        let sql = "SELECT count(*) = 0 FROM group_account WHERE changed > applied";
+        Ok(database()?.query_row(sql, [], |row| row.get(0))?)
+    };
+    set(&server, "everybody=1").await?;
+    until_members(&server, &["bert", "carl"]).await?;
+    eventually("the bookmarks", is_applied).await?;
+
+    // The grants are set back to their state before the bookmarks, which lasts for minutes on a large host.
+    block_in_place(|| server.terminate())?;
+    let sql = r#"UPDATE group_account SET changed = changed + 1,
+        rooms = replace(rooms, '"is_done":true', '"is_done":false') WHERE rooms LIKE '%"channel":%'"#;
+    assert_eq!(database()?.execute(sql, [])?, 3);
+    set(&server, "--none bert@localhost").await?;
+    block_in_place(|| server.run())?;
+
+    eventually("the second update", is_applied).await?;
+    assert_eq!(members(&server)?, ["carl"]);
+    Ok(())
+}
+
 #[tokio::test]
 async fn the_check_names_a_channel_that_lacks_accounts() -> Result<()> {
     let server = with_room("").await?;

@@ -142,6 +142,25 @@ pub fn change_stored(
 }
 
 impl Room {
+    /// Makes the unaffiliated among `accounts` members. Only the room can decide that without overwriting a concurrent ban.
+    pub(crate) fn include(&self, mut accounts: Vec<String>, out: &mut Effects) {
+        accounts.retain(|account| {
+            self.affiliations.own(account) == Affiliation::None
+                && BareJid::parse(account)
+                    .is_ok_and(|jid| self.affiliations.of(&jid) != Affiliation::Outcast)
+        });
+        if accounts.is_empty() {
+            return;
+        }
+
+        let members = accounts.into_iter().map(|jid| (jid, "member".to_owned()));
+        let change = RoomChange {
+            affiliations: members.collect(),
+            ..RoomChange::default()
+        };
+        self.apply_operator_change(&change, out);
+    }
+
     /// Applies an operator's change. An invalid one is ignored, because the command has already validated it.
     pub(crate) fn apply_operator_change(&self, change: &RoomChange, out: &mut Effects) {
         let archives = self.limits.archives;

@@ -413,6 +413,7 @@ impl Room {
             Event::Banned(hashes, list) => self.remove_banned(&hashes, &list, &mut out),
             Event::Ordered(RoomOrder::Set(change)) => self.apply_operator_change(&change, &mut out),
             Event::Ordered(RoomOrder::Admit(account)) => self.admit_invitee(&account, &mut out),
+            Event::Ordered(RoomOrder::Include(accounts)) => self.include(accounts, &mut out),
             Event::Ordered(RoomOrder::End(gone)) => {
                 let destroy = Destroy {
                     jid: gone.address.clone(),

@@ -256,8 +256,8 @@ pub trait Groups: Sql {
         rows.all(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))
     }
 
-    /// A host's enabled accounts that `room` has not banned, and whose `rooms` do not match the `LIKE` pattern `admitted`. Due
-    /// accounts without an affiliation are included even if they match. They are in the order of their names after `after`.
+    /// A host's enabled accounts that `room` has not banned, and whose `rooms` do not match the `LIKE` pattern `admitted`. They
+    /// are in the order of their names after `after`.
     async fn channel_newcomers(
         &self,
         host: &str,
@@ -271,9 +271,8 @@ pub trait Groups: Sql {
         let sql = format!(
             "SELECT a.id, a.localpart, {affiliation}, coalesce(g.rooms, '[]')
              FROM account a LEFT JOIN group_account g ON g.account = a.id
-             WHERE a.host = $1 AND a.localpart > $4 AND a.disabled = 0 AND CASE
-                 WHEN coalesce(g.rooms, '') NOT LIKE $3 THEN {affiliation} <> 'outcast'
-                 WHEN g.changed > g.applied THEN {affiliation} = 'none' ELSE false END
+             WHERE a.host = $1 AND a.localpart > $4 AND a.disabled = 0
+                 AND CASE WHEN coalesce(g.rooms, '') NOT LIKE $3 THEN {affiliation} <> 'outcast' ELSE false END
              ORDER BY a.localpart LIMIT $5"
         );
         let query = statement!(sql, host, room, admitted, after, limit);

@@ -4,20 +4,18 @@
 //! affiliation and a bookmark. No event starts this. The keeper compares the host's accounts with their grants, so it does not
 //! matter how an account was created, or whether an earlier attempt was interrupted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use eider_config::Config;
 use eider_core::peers::FeatureLevel;
-use eider_core::presence::RoomChange;
 use eider_storage::{AccountId, ChannelNewcomer, Error, GroupState, SharedGroup, Storage};
 use eider_xmpp::jid::BareJid;
 use tokio::time::{Instant, sleep};
 
 use super::rooms::{Grant, IMPORTED, decode, decode_text, encode};
 use super::{COMMAND_TIMEOUT, POLL_INTERVAL, SharedGroups};
-use crate::operations::rooms;
-use crate::protocol::Failure;
+use crate::protocol::{Failure, FailureKind};
 
 const ACCOUNTS_PER_CHANGE: u32 = 1_000;
 const COMMAND_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -53,7 +51,7 @@ impl Channel {
         after: &str,
         limit: u32,
     ) -> Result<Vec<ChannelNewcomer>, Error> {
-        let admitted = format!(r#"%"channel":{}}}%"#, self.id.0);
+        let admitted = format!(r#"%"is_admitted":true,"channel":{}}}%"#, self.id.0);
         storage
             .channel_newcomers(&self.host, self.id, &admitted, after, limit)
             .await
@@ -73,9 +71,11 @@ impl Channel {
             });
             grants.len() - 1
         });
-        grants[at].room_id = self.id.0;
-        grants[at].channel = Some(self.id.0);
-        !has_affiliation && !grants[at].is_done
+        let grant = &mut grants[at];
+        grant.room_id = self.id.0;
+        grant.channel = Some(self.id.0);
+        grant.is_admitted |= has_affiliation || grant.is_done;
+        !grant.is_admitted
     }
 }
 
@@ -174,7 +174,7 @@ impl SharedGroups {
         known.ids = Some(ids);
 
         for channel in &channels {
-            if let Err(error) = self.admit_newcomers(&config, channel).await {
+            if let Err(error) = self.admit_newcomers(channel).await {
                 tracing::warn!(room = %channel.room, %error, "cannot add everybody to a channel yet; will retry");
             }
         }
@@ -202,7 +202,7 @@ impl SharedGroups {
     }
 
     /// Gives the affiliations at once, because a member reads only later messages. The bookmarks follow, one account at a time.
-    async fn admit_newcomers(&self, config: &Config, channel: &Channel) -> Result<(), Failure> {
+    async fn admit_newcomers(&self, channel: &Channel) -> Result<(), Failure> {
         let storage = &*self.storage;
         let mut after = String::new();
         loop {
@@ -214,22 +214,55 @@ impl SharedGroups {
             };
             after.clone_from(&last.localpart);
 
-            let (mut changed, mut change) = (Vec::new(), RoomChange::default());
+            let (mut changed, mut waiting) = (Vec::new(), BTreeMap::new());
             for account in &page {
                 let mut grants = decode_text(&account.rooms);
                 let has_affiliation = !matches!(account.affiliation.as_str(), "none" | "pending");
-                if channel.add_to(&mut grants, has_affiliation) {
-                    let jid = format!("{}@{}", account.localpart, channel.host);
-                    change.affiliations.push((jid, "member".to_owned()));
-                }
+                let is_waiting = channel.add_to(&mut grants, has_affiliation);
                 changed.push((account.id, encode(&grants)));
+                if is_waiting {
+                    let jid = format!("{}@{}", account.localpart, channel.host);
+                    waiting.insert(jid, (account.id, grants));
+                }
             }
             // The grants come first, so that no crash leaves a membership that cannot be taken back.
             storage.group_progress_set_all(&changed).await?;
-            if !change.affiliations.is_empty() {
-                rooms::set(storage, config, &self.changes, &channel.room, change).await?;
+            if !waiting.is_empty() {
+                self.admit(channel, waiting).await?;
             }
         }
+    }
+
+    /// Makes the accounts with these bare JIDs members, and records that in their grants. One that was banned meanwhile remains a
+    /// newcomer, so it is admitted when the ban is lifted.
+    async fn admit(
+        &self,
+        channel: &Channel,
+        mut waiting: BTreeMap<String, (AccountId, Vec<Grant>)>,
+    ) -> Result<(), Failure> {
+        let jids = Vec::from_iter(waiting.keys().cloned());
+        self.changes
+            .include_in_room(&channel.room, jids.clone())
+            .await;
+
+        let mut admitted = Vec::new();
+        for row in self.storage.room_rows_of(channel.id, &jids).await? {
+            if row.is_banned() {
+                waiting.remove(&row.jid);
+            } else if row.is_member()
+                && let Some((id, mut grants)) = waiting.remove(&row.jid)
+            {
+                channel.add_to(&mut grants, true);
+                admitted.push((id, encode(&grants)));
+            }
+        }
+        self.storage.group_rooms_put(&admitted).await?;
+
+        if !waiting.is_empty() {
+            let what = "the room has not stored its new members";
+            return Err(Failure::new(FailureKind::Failed, what));
+        }
+        Ok(())
     }
 
     /// An account's shared groups, and a group without members for each channel that has admitted it and still exists.

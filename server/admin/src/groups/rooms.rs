@@ -23,6 +23,7 @@ use eider_xmpp::payload::bookmarks::{Bookmark, List};
 use serde::{Deserialize, Serialize};
 
 use super::SharedGroups;
+use super::channels::is_channel;
 use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
@@ -45,7 +46,11 @@ pub(super) struct Grant {
     /// The name and the nickname that were last written to the bookmark. They are kept up to date unless the user replaces them.
     pub name: Option<String>,
     pub nick: Option<String>,
-    /// The room's id again, if it is a channel for everybody. `channels.rs` searches the JSON for it, so it must come last.
+    /// Whether the account has been a member of this channel for everybody. The bookmark can follow minutes later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_admitted: bool,
+    /// The room's id again, if it is a channel for everybody. `channels.rs` searches the JSON for `is_admitted` followed by this
+    /// field, so they must come last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channel: Option<i64>,
 }
@@ -332,6 +337,10 @@ impl SharedGroups {
                 });
             }
             if !grants[at].is_done {
+                // Only `channels.rs` admits to a channel, and only once.
+                if affiliation == "none" && (grants[at].is_admitted || is_channel(group)) {
+                    continue;
+                }
                 // This only reads the bookmarks, so that the grant can be stored before the bookmark is added.
                 let mut is_missing = false;
                 self.edit_bookmarks(account, id, &mut |list| {

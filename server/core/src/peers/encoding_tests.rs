@@ -344,6 +344,10 @@ fn room_orders(lines: &mut Lines) {
             invited: BTreeSet::from(["a@h".into()]),
         },
     });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Include(vec!["a@h".into()]),
+    });
     lines.acked(messages::EntryChanged {
         account: bare("a@h"),
         room: bare("r@m"),

@@ -75,6 +75,8 @@ pub enum Order {
         data: Option<String>,
         invited: BTreeSet<String>,
     },
+    /// Makes accounts members, except those that have an affiliation or a ban. It needs `FeatureLevel::V0_7`.
+    Include(Vec<String>),
 }
 
 /// A change to an account.

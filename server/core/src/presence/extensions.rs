@@ -55,12 +55,15 @@ pub enum RoomOrder {
     Set(RoomChange),
     /// Makes an account a member, unless it has an affiliation, such as a ban.
     Admit(String),
+    /// Makes accounts members, except those that have an affiliation of their own or whose domain is banned.
+    Include(Vec<String>),
 }
 
 impl From<RoomOrder> for Order {
     fn from(order: RoomOrder) -> Order {
         match order {
             RoomOrder::Admit(account) => Order::Admit(account),
+            RoomOrder::Include(accounts) => Order::Include(accounts),
             RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
             RoomOrder::Set(change) if !change.invited.is_empty() => Order::Invite {
                 fields: change.fields,
@@ -91,6 +94,7 @@ impl From<Order> for RoomOrder {
     fn from(order: Order) -> RoomOrder {
         match order {
             Order::Admit(account) => RoomOrder::Admit(account),
+            Order::Include(accounts) => RoomOrder::Include(accounts),
             Order::End(until, address, reason) => RoomOrder::End(RoomGone {
                 until: Timestamp(until),
                 address,

@@ -124,3 +124,29 @@ fn a_link_replaces_no_affiliation() {
         assert_eq!(bench.room.affiliations.of(&jid), expected, "{account}");
     }
 }
+
+#[test]
+fn including_everybody_replaces_no_affiliation() {
+    use eider_core::presence::RoomOrder;
+
+    let known = [
+        ("owner@x", Affiliation::Owner),
+        ("admin@x", Affiliation::Admin),
+        ("banned@x", Affiliation::Outcast),
+        ("spam.example", Affiliation::Outcast),
+        ("staff.example", Affiliation::Member),
+    ];
+    let mut bench = Bench::new(RoomConfig::default(), &known);
+    let expected = [
+        ("new@x", Affiliation::Member),
+        ("admin@x", Affiliation::Admin),
+        ("banned@x", Affiliation::Outcast),
+        ("any@spam.example", Affiliation::None),
+        ("any@staff.example", Affiliation::Member),
+    ];
+    let accounts = expected.map(|(account, _)| account.to_owned());
+    bench.apply(Event::Ordered(RoomOrder::Include(accounts.to_vec())));
+    for (account, own) in expected {
+        assert_eq!(bench.room.affiliations.own(account), own, "{account}");
+    }
+}

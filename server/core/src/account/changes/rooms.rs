@@ -112,6 +112,13 @@ impl AccountChanges {
         Ok(is_stored)
     }
 
+    /// Has the running room make these accounts members, unless they have an affiliation or a ban by then. An order reports no
+    /// failure, so the caller must read the result. In a cluster, this needs `FeatureLevel::V0_7`.
+    pub async fn include_in_room(&self, room: &BareJid, accounts: Vec<String>) {
+        let order = RoomOrder::Include(accounts);
+        self.presence.order_room(room, order).await;
+    }
+
     /// Stores a change that no running room has applied, and so reports any failure.
     ///
     /// # Errors

@@ -275,12 +275,9 @@ pub async fn a_channel_finds_the_accounts_that_it_lacks(bench: &mut Bench) {
     assert_eq!(newcomers("").await, ["alice owner", "bob none"]);
     assert_eq!(newcomers("alice").await, ["bob none"]);
 
-    // Bob is reported until he has an affiliation, or is no longer due.
+    // Once his grant matches, Bob is not reported, although he is due and has no affiliation.
     let admitted = [(alice, "[7]".to_owned()), (bob, "[7]".to_owned())];
     s.group_progress_set_all(&admitted).await.unwrap();
-    assert_eq!(newcomers("").await, ["bob none"]);
-    let changed = s.group_progress(bob).await.unwrap().unwrap().changed;
-    s.group_progress_put(bob, changed, "[7]").await.unwrap();
     assert!(newcomers("").await.is_empty());
     assert_eq!(
         s.group_progress_matching("%7%", alice, 9).await.unwrap(),
