@@ -210,7 +210,7 @@ async fn build_member(
     let records = SharedRecords::open(joined.store.clone(), storage.clone(), members).await?;
     certificates::share(&records, &setup.reloader, &tls, &setup.lifecycle).await;
     let (bound, mut listeners) = listeners::bind(&config)?;
-    listeners.extend(listeners::start_relay(&setup, &*storage, &tls).await?);
+    listeners.extend(listeners::start_relay(&setup, &storage, &tls).await?);
     listeners.extend(setup.probes.clone());
     let election = Arc::new(OnceCell::new());
     let peers = duties::peers(&setup, joined.run, &election);

@@ -220,7 +220,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     certificates::serve_stored(&vault, reloader, &tls).await;
     // Bind before saved sessions are removed from the database: they would be lost if a port in use aborted the start.
     let (bound, mut listeners) = listeners::bind(&config)?;
-    listeners.extend(listeners::start_relay(&setup, &*storage, &tls).await?);
+    listeners.extend(listeners::start_relay(&setup, &storage, &tls).await?);
     let files = open_files(&setup, &storage).await;
     let peers = Peers::default();
     let core = build(&setup, &storage, files.as_ref(), &tls, &policy, peers).await?;

@@ -152,3 +152,21 @@ def test_credentials(binary: Path, internet: Internet) -> None:
             Uclient(internet, service, *TO_CLIENT).fails_with("Cannot complete Allocation")
         assert server.metric("eider_turn_allocations") == 0
         Uclient(internet, valid, *TO_CLIENT).passes()
+
+    with step("a disabled account loses its relay ports, and its credentials are refused"):
+        client = Uclient(internet, valid, *TO_CLIENT, "-n", "100000")
+        until("the client has its relay ports", lambda: server.metric("eider_turn_allocations") >= 2, 60)
+        server.run("user", "disable", f"anna@{server.domain}")
+        until("the relay ports are closed", lambda: server.metric("eider_turn_allocations") == 0, 60)
+        client.stop()
+        Uclient(internet, valid, *TO_CLIENT).fails_with("Cannot complete Allocation")
+
+    with step("a removed account's credentials are refused after a restart, although its name has a new holder"):
+        server.run("user", "remove", f"anna@{server.domain}")
+        server.add_account("anna")
+        server.process.terminate()
+        server.process.wait(60)
+        server.start()
+        server.wait_until_ready()
+        Uclient(internet, valid, *TO_CLIENT).fails_with("Cannot complete Allocation")
+        Uclient(internet, server.ways()["udp"], *TO_CLIENT).passes()

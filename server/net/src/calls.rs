@@ -6,6 +6,7 @@
 mod addresses;
 mod listeners;
 mod relay;
+mod revoked;
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::IpAddr;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::addresses::{is_local, own_public_addresses};
 use self::relay::Running;
+pub use self::revoked::relay_name;
 
 /// How many members' relays are offered to a client. A call's TURN allocation is lost if its member fails, and the client then
 /// uses the second one.

@@ -61,14 +61,15 @@ pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>
 /// Starts the built-in STUN and TURN server if it is enabled, and returns a description of each of its listeners.
 pub(crate) async fn start_relay(
     setup: &Setup,
-    storage: &dyn Storage,
+    storage: &Arc<dyn Storage>,
     tls: &Arc<TlsContext>,
 ) -> Result<Vec<String>, Error> {
     if !setup.reloader.current().calls.enabled {
         return Ok(Vec::new());
     }
-    let secret = secret::<32>(storage, TURN_SECRET).await?;
-    let started = (setup.calls).start(setup.reloader.watch(), tls.clone(), &setup.metrics, &secret);
+    let secret = secret::<32>(&**storage, TURN_SECRET).await?;
+    let config = setup.reloader.watch();
+    let started = (setup.calls).start(config, tls.clone(), storage, &setup.metrics, &secret);
     started
         .await
         .map_err(Error::system("cannot start the TURN server"))

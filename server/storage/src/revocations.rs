@@ -315,6 +315,26 @@ pub trait Revocations: Sql {
         }
     }
 
+    /// The accounts whose logins have changed within `age`, each with whether it is now disabled or removed.
+    async fn revocation_accounts(&self, age: Duration) -> Result<Vec<(AccountId, bool)>, Error> {
+        let mut changed = Vec::new();
+        for (subject, _) in self.revocation_times(Some(age)).await? {
+            if let Some(Subject::Account(account)) = Subject::parse(&subject) {
+                changed.push(account.id);
+            }
+        }
+
+        let is_listed = self.dialect().is_among("$1");
+        let sql = format!("SELECT id FROM account WHERE id {is_listed} AND disabled = 0");
+        let mut accounts = Vec::new();
+        for page in changed.chunks(PAGE as usize) {
+            let rows = self.select(statement!(sql.clone(), page)).await?;
+            let enabled: Vec<AccountId> = rows.all(|row| row.get(0))?;
+            accounts.extend(page.iter().map(|id| (*id, !enabled.contains(id))));
+        }
+        Ok(accounts)
+    }
+
     /// The access that a subject gives now. `None` if there is nothing to take away from an older database.
     async fn revocation_access(&self, subject: &str) -> Result<Option<Access>, Error> {
         Ok(match Subject::parse(subject) {

@@ -34,10 +34,13 @@ impl Secret {
 
     /// Credentials that expire at this Unix time. User names travel unencrypted, so they contain a pseudonym of the account.
     pub fn issue(&self, account: &str, expiry: u64) -> Credentials {
-        let pseudonym = short_tag(&self.0, &format!("account {account}"));
-        let username = format!("{expiry}:{pseudonym}");
+        let username = format!("{expiry}:{}", self.pseudonym(account));
         let password = self.password(&username);
         Credentials { username, password }
+    }
+
+    pub(crate) fn pseudonym(&self, account: &str) -> String {
+        short_tag(&self.0, &format!("account {account}"))
     }
 
     pub(crate) fn password(&self, username: &str) -> String {

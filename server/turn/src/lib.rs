@@ -132,6 +132,8 @@ struct State {
     owners: HashMap<SocketAddr, ClientId>,
     /// The accounts that have allocations, or have just had one.
     accounts: HashMap<Arc<str>, Account>,
+    /// The pseudonyms whose credentials are refused, each with the time by which all of those have expired.
+    revoked: HashMap<String, Instant>,
     bandwidth: Bandwidth,
     /// Limits the replies to each network, for requests that count against no account.
     replies: ReplyLimit,
@@ -149,6 +151,7 @@ impl Relay {
             allocations: HashMap::default(),
             owners: HashMap::default(),
             accounts: HashMap::default(),
+            revoked: HashMap::default(),
             bandwidth: Bandwidth::default(),
             replies: ReplyLimit::new(),
             streams: streams::OpenStreams::default(),
@@ -159,6 +162,32 @@ impl Relay {
     /// Replaces the settings. Existing allocations keep their addresses, and permissions last until they expire.
     pub fn configure(&self, settings: Settings) {
         self.0.lock().settings = settings;
+    }
+
+    /// Refuses the credentials of the accounts that come with `true`, for at least `duration`, and deletes their allocations.
+    /// Accepts those of the others again. An account has the name that [`Secret::issue`] was given.
+    pub fn set_revoked(&self, accounts: &[(String, bool)], duration: Duration) {
+        // The hashes are computed without the lock, which would hold up all calls.
+        let secret = self.0.lock().settings.secret.clone();
+        let hashed = accounts
+            .iter()
+            .map(|(account, is_revoked)| (secret.pseudonym(account), *is_revoked));
+        let hashed = Vec::from_iter(hashed);
+
+        let (mut state, now) = (self.0.lock(), Instant::now());
+        state.revoked.retain(|_, until| *until > now);
+        for (pseudonym, is_revoked) in hashed {
+            if is_revoked {
+                state.revoked.insert(pseudonym, now + duration);
+            } else {
+                state.revoked.remove(&pseudonym);
+            }
+        }
+
+        let all = state.allocations.iter();
+        let ended = all.filter(|(_, allocation)| state.revoked.contains_key(&*allocation.account));
+        let ended: Vec<ClientId> = ended.map(|(client, _)| *client).collect();
+        ended.into_iter().for_each(|client| state.remove(client));
     }
 
     /// The addresses at which peers reach the relay.

@@ -160,8 +160,9 @@ impl State {
         if self.allocations.contains_key(&client.id) {
             unix_time = unix_time.saturating_sub(EXPIRY_GRACE);
         }
-        let is_current =
-            parse_username(&username).is_some_and(|(expiry, _)| expiry > unix_time.as_secs());
+        let is_current = parse_username(&username).is_some_and(|(expiry, account)| {
+            expiry > unix_time.as_secs() && !self.revoked.contains_key(account)
+        });
         if !is_current || message.validate_integrity_with_key(&key).is_err() {
             return Err(challenge(ErrorCode::UNAUTHORIZED));
         }

@@ -532,3 +532,24 @@ async fn damaged_messages_cause_no_panic() {
     assert!(answered > original.len());
     anna.permit(PEERS).unwrap();
 }
+
+#[tokio::test]
+async fn a_revoked_account_loses_its_allocations_and_gets_no_new_ones() {
+    let relay = Relay::new("eider", settings());
+    let set_revoked = |is_revoked| {
+        relay.set_revoked(&[("anna".to_owned(), is_revoked)], Duration::from_secs(60));
+    };
+    let mut anna = TestClient::new(&relay, "anna").await;
+    let mut ben = TestClient::new(&relay, "ben").await;
+    anna.allocate().unwrap();
+    ben.allocate().unwrap();
+
+    set_revoked(true);
+    assert_eq!(relay.allocations(), 1);
+    assert_eq!(anna.ask(REFRESH, &[]), Err(401));
+    assert_eq!(anna.allocate(), Err(401));
+    ben.ask(REFRESH, &[]).unwrap();
+
+    set_revoked(false);
+    anna.allocate().unwrap();
+}

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eider_net::calls::{Calls, Endpoint};
+use eider_net::calls::{Calls, Endpoint, relay_name};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
@@ -59,9 +59,9 @@ fn check(request: &Request) -> Result<(), StanzaError> {
 
 /// Adds credentials to a service. `None` for an anonymous user, whose use of the relay could not be limited.
 fn with_credentials(calls: &Calls, request: &Request, service: Service<'_>) -> Option<Element> {
-    request.session.as_ref()?.account?;
-    let (config, account) = (&request.config, request.from.bare_str());
-    let (issued, expiry) = calls.credentials(config, account, config.calls.credential_seconds)?;
+    let account = relay_name(request.session.as_ref()?.account?);
+    let config = &request.config;
+    let (issued, expiry) = calls.credentials(config, &account, config.calls.credential_seconds)?;
     Some(service.restricted(&issued.username, &issued.password, expiry))
 }
 

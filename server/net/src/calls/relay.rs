@@ -8,6 +8,7 @@ use std::time::Duration;
 use eider_base::metrics::Metrics;
 use eider_base::tasks;
 use eider_config::{Config, ConfigWatch};
+use eider_storage::Storage;
 use eider_tls::TlsContext;
 use eider_turn::credentials::Secret;
 use eider_turn::{Limits, Refusal, Relay, Settings};
@@ -15,7 +16,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::listeners::Listeners;
-use super::{Calls, addresses, configured_secret};
+use super::{Calls, addresses, configured_secret, revoked};
 
 /// The TURN realm. Passwords do not depend on it, so all hosts and members can use the same realm.
 const REALM: &str = "eider";
@@ -39,11 +40,12 @@ impl Calls {
     /// It runs on a thread of its own, so that XMPP load does not delay audio, and relaying takes at most one core.
     ///
     /// # Errors
-    /// If a port cannot be bound.
+    /// If a port cannot be bound, or the database fails.
     pub fn start<'a>(
         self: &'a Arc<Self>,
         config: ConfigWatch,
         tls: Arc<TlsContext>,
+        storage: &'a Arc<dyn Storage>,
         metrics: &'a Metrics,
         generated_secret: &'a [u8],
     ) -> BoxFuture<'a, io::Result<Vec<String>>> {
@@ -54,6 +56,9 @@ impl Calls {
                 _ => addresses::without_dns(&current),
             };
             let relay = Relay::new(REALM, self.settings(&current, &secret, public));
+            let read_at = Instant::now();
+            let applied = revoked::apply(&relay, &**storage, revoked::CREDENTIAL_AGE_MAX);
+            applied.await.map_err(io::Error::other)?;
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()?;
@@ -75,6 +80,8 @@ impl Calls {
             thread.spawn(move || runtime.block_on(serving))?;
             let limits = config.clone();
             tasks::spawn(self.clone().follow(relay.clone(), config, secret.clone()));
+            let storage = Arc::downgrade(storage);
+            tasks::spawn(revoked::follow(relay.clone(), storage, read_at));
             let sampled = relay.clone();
             metrics.on_scrape(move |metrics| {
                 sample(&sampled, metrics);

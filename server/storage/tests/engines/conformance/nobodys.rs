@@ -24,6 +24,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("erasure_finish", "internal"),
     ("erasure_replace_sender", "internal"),
     ("revocation_access", "internal"),
+    ("revocation_accounts", "internal"),
     ("revocation_apply", "internal"),
     ("revocation_deletion", "internal"),
     ("revocation_of_jwts", "internal"),
