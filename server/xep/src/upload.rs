@@ -96,7 +96,7 @@ pub fn routes(
     vec![slots, deletions]
 }
 
-/// Deletes one of the requester's files, unless a message of hers still has it, or gives back a slot whose file has not arrived.
+/// Deletes one of the requester's files, or gives back its slot, unless a message of hers still has it.
 async fn delete(storage: &dyn Storage, files: Option<&Files>, request: &Request) -> Answer {
     let refuse = |condition: StanzaCondition, text: &str| StanzaError::new(condition).text(text);
     let session = request.own_session()?;
@@ -118,24 +118,18 @@ async fn delete(storage: &dyn Storage, files: Option<&Files>, request: &Request)
             "You have no such file",
         ));
     };
-    if !has_arrived(storage, files, &request.config, &upload).await? {
-        let expired = storage.upload_expire(upload.account, id, clock::timestamp(), Cause::Request);
-        expired.await.map_err(|error| storage_error(&error))?;
-        return Ok(None);
-    }
-    if !request.config.archive.full_text || !host.has(Feature::Archive) {
+    if request.config.archive.full_text && host.has(Feature::Archive) {
+        let (owner, service) = ((&session.bare, upload.account), host.rooms_domain());
+        let is_used = file_use::is_used(storage, owner, &service, id).await;
+        if is_used.map_err(|error| storage_error(&error))? {
+            let text = "One of your messages still has this file";
+            return Err(refuse(StanzaCondition::Conflict, text));
+        }
+    } else if has_arrived(storage, files, &request.config, &upload).await? {
         let text = "Without a searchable archive, it is unknown whether a message has this file";
         return Err(refuse(StanzaCondition::NotAllowed, text));
     }
 
-    let (owner, service) = ((&session.bare, upload.account), host.rooms_domain());
-    let is_used = file_use::is_used(storage, owner, &service, id).await;
-    if is_used.map_err(|error| storage_error(&error))? {
-        return Err(refuse(
-            StanzaCondition::Conflict,
-            "One of your messages still has this file",
-        ));
-    }
     let expired = storage.upload_expire(upload.account, id, clock::timestamp(), Cause::Request);
     expired.await.map_err(|error| storage_error(&error))?;
     Ok(None)
