@@ -4,10 +4,11 @@
 
 use std::sync::Arc;
 
+use eider_base::clock;
 use eider_core::account::assigned_names::holders;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::sessions::SessionHandle;
-use eider_storage::{AccountId, ArchivedRow, Error, MessageKind};
+use eider_storage::{AccountId, ArchivedRow, Error, MessageKind, RoomFound};
 use eider_xep::blocking::RoomReports;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::muc::Affiliation;
@@ -66,23 +67,18 @@ impl Shared {
         jid: &BareJid,
     ) -> Result<Option<ReportedRoom>, Error> {
         let name = jid.localpart().unwrap_or_default();
-        let Some(record) = self.storage.room_record(jid.domain(), name).await? else {
+        let found = self
+            .storage
+            .room_find(jid.domain(), name, clock::timestamp())
+            .await?;
+        let Some(RoomFound::Room(record, rows, _)) = found else {
             return Ok(None);
         };
         let Ok(config) = serde_json::from_slice::<RoomConfig>(&record.settings.config) else {
             return Ok(None);
         };
-        let user = &reporter.bare;
-        let mut rows = self
-            .storage
-            .room_rows_of(record.id, &[user.to_string()])
-            .await?;
-        let others = self
-            .storage
-            .room_owners_and_domain(&[record.id], user.domain())
-            .await?;
-        rows.extend(others.into_iter().map(|(_, row)| row));
         let affiliations = Affiliations::new(&rows);
+        let user = &reporter.bare;
         let is_inside = affiliations.subscribers.contains(user.as_str())
             || self.is_occupant(reporter, jid).await;
         let access = Access {
