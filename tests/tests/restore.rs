@@ -1,5 +1,6 @@
 //! A restore gives back no access that was taken away after its backup.
 
+mod contacts;
 mod removals;
 
 use std::path::{Path, PathBuf};

@@ -7,7 +7,7 @@ use eider_tests::harness::postgres::Postgres;
 use tokio::task::block_in_place;
 
 /// Part of the statement that copies a changed membership to the file of revocations. It runs on a timer, so it is never counted.
-const REVOCATION_COPY: &str = "SELECT a.affiliation, a.nodes IS NOT NULL FROM room_affiliation a";
+const REVOCATION_COPY: &str = "SELECT a.hats, a.affiliation, a.nodes IS NOT NULL";
 
 pub struct StatementCounts {
     pub database: Arc<Postgres>,

@@ -29,13 +29,16 @@ use self::describe::describe;
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
 /// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: [(RevocationKind, usize); 3] = [
+const ENTRIES_MAX: [(RevocationKind, usize); 4] = [
     (RevocationKind::Rights, 500_000),
     (RevocationKind::Memberships, 100_000),
+    (RevocationKind::Contacts, 100_000),
     (RevocationKind::Messages, 100_000),
 ];
 /// The file is written again, and the limits are applied, when this many lines have been appended.
 const APPENDED_MAX: usize = 100_000;
+/// A block list counts as one more line for this many bytes, because a user decides how large it is.
+const LINE_BYTES: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How far each poll looks back beyond the previous one, because a change is dated before its commit.
 const OVERLAP: Duration = Duration::from_secs(60);
@@ -185,6 +188,8 @@ fn can_be_given_back(access: &Access) -> bool {
             | Access::Room { .. }
             | Access::Destroyed
             | Access::Member { .. }
+            | Access::Blocks(_)
+            | Access::Contacts(_)
     )
 }
 
@@ -311,7 +316,7 @@ pub async fn copy_before_closing(storage: &dyn Storage, directory: &Path, age: O
     }
 }
 
-/// Appends the revocations within `age`, except those in `copied`, which then has them all. Returns their number.
+/// Appends the revocations within `age`, except those in `copied`, which then has them all. Returns the number of lines.
 async fn copy(
     storage: &dyn Storage,
     directory: &Path,
@@ -325,9 +330,14 @@ async fn copy(
 
     let times = storage.revocation_times(Some(age)).await?;
     let new = Vec::from_iter(times.iter().filter(|one| !copied.contains(*one)).cloned());
-    let count = new.len();
+    let mut count = new.len();
     if count > 0 {
         let entries = read_entries(storage, database_id(storage).await?, new).await?;
+        for entry in &entries {
+            if let Access::Blocks(lists) = &entry.revocation.access {
+                count += lists.len() / LINE_BYTES;
+            }
+        }
         with_file(directory, move |path| append(path, entries)).await?;
     }
     *copied = times.into_iter().collect();

@@ -11,15 +11,19 @@
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators |
 //! | `groups ACCOUNT` | An account's shared groups |
+//! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's block list and privacy lists, and its former contacts |
 //! | `room ROOM` | A persistent room and its settings |
-//! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation of an account, or of a remote user or a domain |
+//! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
+//! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
 //!
-//! An account or a room is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
+//! An account, room or node is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
 
 mod accounts;
+mod contacts;
 mod lists;
 mod messages;
+mod nodes;
 mod replaced;
 mod rooms;
 
@@ -58,11 +62,11 @@ pub struct Revocation {
     pub access: Access,
 }
 
-/// The access that a subject still gives. It contains no name and no secret.
+/// The access that a subject still gives. It contains no readable name and no secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
-    /// The API token or the link is revoked, or the link is used up.
+    /// The API token or the link is revoked, the link is used up, or the block list's account is gone.
     Nothing,
     /// How often a link can be used after its next use.
     ExtraUses(u32),
@@ -85,13 +89,26 @@ pub enum Access {
     Member {
         affiliation: String,
         is_subscribed: bool,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_muted: bool,
     },
+    /// The block list and the privacy lists, encrypted.
+    Blocks(String),
+    Contacts(FormerContacts),
     Retracted {
         /// Whether the text was kept for administrators.
         is_kept: bool,
     },
     /// A digest of the other side of each deleted chat.
     Chats(Vec<i64>),
+}
+
+/// Digests of the latest contacts who have lost their access to an account's presence.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerContacts {
+    pub removed: Vec<i64>,
+    /// Those who are still in the roster.
+    pub unsubscribed: Vec<i64>,
 }
 
 /// A removed account counts as disabled by an administrator, and its other fields are unknown.
@@ -163,6 +180,18 @@ pub enum Revoked {
         before: String,
         now: String,
     },
+    Muted {
+        room: String,
+        jid: String,
+    },
+    /// A pubsub affiliation was lowered, or a subscription was ended.
+    Affiliate {
+        service: String,
+        node: String,
+        jid: String,
+    },
+    Blocks(String),
+    Contacts(String),
     Admin {
         account: String,
         host: String,
@@ -173,22 +202,25 @@ pub enum Revoked {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RevocationKind {
     Rights,
-    /// Rooms and shared groups.
+    /// Rooms, shared groups and pubsub nodes.
     Memberships,
+    /// Block lists and rosters.
+    Contacts,
     Messages,
 }
 
 impl RevocationKind {
     pub fn of(subject: &str) -> RevocationKind {
         match subject.split(' ').next() {
-            Some("room" | "member" | "groups") => RevocationKind::Memberships,
+            Some("room" | "member" | "groups" | "node") => RevocationKind::Memberships,
+            Some("blocks" | "contacts") => RevocationKind::Contacts,
             Some("message" | "chat") => RevocationKind::Messages,
             _ => RevocationKind::Rights,
         }
     }
 }
 
-/// Identifies an account or a room in any copy of the database.
+/// Identifies an account, a room or a pubsub node in any copy of the database.
 #[derive(Clone, Copy)]
 struct Stamp {
     id: AccountId,
@@ -221,6 +253,9 @@ enum Subject<'a> {
     List(List),
     Room(Stamp),
     Member(Stamp, Member<'a>),
+    Affiliate(Stamp, Member<'a>),
+    Blocks(Stamp),
+    Contacts(Stamp),
     Message(Stamp, Position),
     Chats(Stamp, Position),
 }
@@ -248,6 +283,14 @@ impl Subject<'_> {
             ["member", room, at, id, created_at] => {
                 Subject::Member(stamp(room, at)?, Member::Account(stamp(id, created_at)?))
             }
+            ["node", node, at, address] => {
+                Subject::Affiliate(stamp(node, at)?, Member::Address(address))
+            }
+            ["node", node, at, id, created_at] => {
+                Subject::Affiliate(stamp(node, at)?, Member::Account(stamp(id, created_at)?))
+            }
+            ["blocks", id, at] => Subject::Blocks(stamp(id, at)?),
+            ["contacts", id, at] => Subject::Contacts(stamp(id, at)?),
             ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
             ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
             _ => return None,
@@ -357,6 +400,11 @@ pub trait Revocations: Sql {
             }
             Some(Subject::Room(room)) => Some(rooms::read_room(self, room).await?),
             Some(Subject::Member(room, member)) => rooms::read_member(self, room, member).await?,
+            Some(Subject::Affiliate(node, member)) => {
+                nodes::read_affiliate(self, node, member).await?
+            }
+            Some(Subject::Blocks(account)) => contacts::read_blocks(self, account).await?,
+            Some(Subject::Contacts(account)) => contacts::read_contacts(self, account).await?,
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
             }
@@ -369,7 +417,7 @@ pub trait Revocations: Sql {
     }
 
     /// Takes away the access that the subject has beyond that of a newer revocation, and records the revocation's time. It
-    /// grants nothing, and does nothing for an account or a token that does not exist.
+    /// grants nothing but the end of a block, and does nothing for an account or a token that does not exist.
     async fn revocation_apply(
         &self,
         revocation: &Revocation,
@@ -410,15 +458,17 @@ pub trait Revocations: Sql {
             (Some(Subject::Room(room)), access @ (Access::Room { .. } | Access::Destroyed)) => {
                 rooms::reduce_room(self, room, access, &mut plan).await?;
             }
-            (
-                Some(Subject::Member(room, member)),
-                Access::Member {
-                    affiliation,
-                    is_subscribed,
-                },
-            ) => {
-                let standing = (affiliation.as_str(), *is_subscribed);
-                rooms::reduce_member(self, (room, member), standing, &mut plan).await?;
+            (Some(Subject::Member(room, member)), access) => {
+                rooms::reduce_member(self, (room, member), access, &mut plan).await?;
+            }
+            (Some(Subject::Affiliate(node, member)), access) => {
+                nodes::reduce_affiliate(self, (node, member), access, &mut plan).await?;
+            }
+            (Some(Subject::Blocks(account)), Access::Blocks(lists)) => {
+                contacts::restore_blocks(self, account, lists, &mut plan).await?;
+            }
+            (Some(Subject::Contacts(account)), Access::Contacts(former)) => {
+                contacts::reduce_contacts(self, account, former, &mut plan).await?;
             }
             _ => return Ok(Vec::new()),
         }

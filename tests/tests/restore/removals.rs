@@ -9,16 +9,16 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use serde_json::{Value, json};
 
-use super::{PASSWORD, back_up, file, restore};
+use super::{PASSWORD, back_up, contacts, file, restore};
 use crate::commands::run;
 
-const TEAM: &str = "team@conference.localhost";
+pub(super) const TEAM: &str = "team@conference.localhost";
 const LOBBY: &str = "lobby@conference.localhost";
 const GONE: &str = "gone@conference.localhost";
 const HISTORY: &str = "<query xmlns='urn:xmpp:mam:2'/>";
 const SECRET: &str = "a-long-enough-secret\n";
 
-async fn log_in(server: &Server, user: &str) -> Result<Client> {
+pub(super) async fn log_in(server: &Server, user: &str) -> Result<Client> {
     Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk").await
 }
 
@@ -49,7 +49,7 @@ async fn say(client: &mut Client, to: &str, id: &str, payload: &str) -> Result<(
     client.barrier().await
 }
 
-async fn run_all(server: &Server, commands: &[&str]) -> Result<()> {
+pub(super) async fn run_all(server: &Server, commands: &[&str]) -> Result<()> {
     for command in commands {
         run(server, command, SECRET).await?;
     }
@@ -246,8 +246,10 @@ async fn check_texts(server: &Server) -> Result<()> {
 /// Fills the server, writes a backup, takes things away, and restores the backup after `empty` has replaced the database.
 async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Result<()> {
     let (mut anna, tokens) = fill(server).await?;
+    contacts::fill(server).await?;
     let backup = back_up(server, "backup").await?;
     take_away(server, &mut anna, &tokens).await?;
+    contacts::take_away(server).await?;
     drop(anna);
     server.terminate()?;
     empty()?;
@@ -271,6 +273,7 @@ async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Resul
 
     server.run()?;
     check_texts(server).await?;
+    contacts::check(server).await?;
     check_rights(server, &tokens).await
 }
 

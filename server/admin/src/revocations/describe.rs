@@ -44,14 +44,8 @@ pub(super) fn describe(revoked: Revoked) -> String {
         ),
         Revoked::RoomSettings {
             room,
-            has_new_password: true,
-        } => format!(
-            "the room {room} got a new password after the backup, so it has a random one, and any stricter settings; \
-             `eider room set {room} roomsecret=...` sets another"
-        ),
-        Revoked::RoomSettings { room, .. } => format!(
-            "the room {room} got stricter settings after the backup, and keeps them; `eider room set {room}` changes them"
-        ),
+            has_new_password,
+        } => describe_settings(&room, has_new_password),
         Revoked::Member {
             room,
             jid,
@@ -65,5 +59,25 @@ pub(super) fn describe(revoked: Revoked) -> String {
             "{account} was taken out of the admins of {host} after the backup, and stays out; \
              `eider host set {host} admins=...` gives the role back"
         ),
+        Revoked::Muted { room, jid } => format!(
+            "{jid} was muted in {room} after the backup, and stays so; `eider room unmute {room} {jid}` undoes that"
+        ),
+        Revoked::Affiliate { service, node, jid } => format!(
+            "{jid} lost rights in the pubsub node {node:?} of {service} after the backup; an owner can give them back"
+        ),
+        Revoked::Blocks(account) => format!("{account} keeps its newest block and privacy lists"),
+        Revoked::Contacts(account) => format!("former contacts of {account} stay without access"),
     }
+}
+
+fn describe_settings(room: &str, has_new_password: bool) -> String {
+    if has_new_password {
+        return format!(
+            "the room {room} got a new password after the backup, so it has a random one, and any stricter settings; \
+             `eider room set {room} roomsecret=...` sets another"
+        );
+    }
+    format!(
+        "the room {room} got stricter settings after the backup, and keeps them; `eider room set {room}` changes them"
+    )
 }

@@ -2,6 +2,7 @@
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room_affiliation, metric_history IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE api_token, client, push_registration, invitation, room, group_member, meta IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE roster, pubsub_subscription, pubsub_affiliation IN SHARE ROW EXCLUSIVE MODE;
 
 INSERT INTO meta (key, value) VALUES ('schema/49/usable_from', '47') ON CONFLICT DO NOTHING;
 
@@ -83,7 +84,16 @@ DECLARE
 BEGIN
     IF TG_TABLE_NAME = 'api_token' THEN
         changed := 'token ' || old.id;
+    ELSIF TG_NAME = 'revocation_of_blocks' THEN
+        changed := 'blocks ' || old.id || ' ' || old.created_at;
+    ELSIF TG_TABLE_NAME = 'roster' THEN
+        SELECT 'contacts ' || id || ' ' || created_at INTO changed FROM account WHERE id = old.account;
     ELSIF TG_TABLE_NAME = 'account' THEN
+        -- This makes the servers drop their copies of a removed account's block list.
+        IF TG_OP = 'DELETE' THEN
+            UPDATE revocation SET at = greatest((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, at + 1)
+                WHERE subject = 'blocks ' || old.id || ' ' || old.created_at;
+        END IF;
         changed := 'account ' || old.id || ' ' || old.created_at;
     ELSIF TG_TABLE_NAME = 'meta' THEN
         changed := 'list ' || old.key;
@@ -129,11 +139,22 @@ CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room FOR EACH ROW
     WHEN (old.persistent = 1 AND old.config <> new.config) EXECUTE FUNCTION record_revocation();
 CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room FOR EACH ROW
     WHEN (old.persistent = 1) EXECUTE FUNCTION record_revocation();
+-- The end of a block counts too, so that an older record cannot bring the block back.
+CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists ON account FOR EACH ROW
+    WHEN (old.blocked <> new.blocked OR old.privacy_lists IS DISTINCT FROM new.privacy_lists)
+    EXECUTE FUNCTION record_revocation();
+-- Nothing is recorded for the items that go with their account, or that version 0.1 stored for shared groups.
+CREATE TRIGGER revocation_of_contact AFTER DELETE ON roster FOR EACH ROW
+    WHEN (old.shared IS NULL) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_presence AFTER UPDATE OF subscription, approved ON roster FOR EACH ROW
+    WHEN (old.shared IS NULL AND (old.subscription >= 2 OR old.approved = 1) AND new.subscription < 2 AND new.approved = 0)
+    EXECUTE FUNCTION record_revocation();
 
--- A local member is named by her account, so nothing is recorded for the affiliations that go with an account or a room.
+-- A local member is named by her account, so nothing is recorded for the rows that go with an account, a room or a node.
 CREATE FUNCTION record_membership() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
     entry record;
+    bare text;
     changed text;
     is_addition boolean := TG_OP = 'INSERT';
 BEGIN
@@ -150,13 +171,24 @@ BEGIN
     IF TG_TABLE_NAME = 'group_member' THEN
         SELECT 'groups ' || id || ' ' || created_at INTO changed FROM account WHERE id = entry.account;
     ELSE
-        is_addition := is_addition AND entry.affiliation <> 'outcast';
-        SELECT 'member ' || r.id || ' ' || r.created_at || ' ' || coalesce(
+        IF TG_TABLE_NAME = 'room_affiliation' THEN
+            is_addition := is_addition AND entry.affiliation <> 'outcast' AND (' ' || entry.hats || ' ' NOT LIKE '% muted %');
+            SELECT 'member ' || r.id || ' ' || r.created_at INTO changed FROM room r WHERE r.id = entry.room AND r.persistent = 1;
+        ELSE
+            is_addition := false;
+            -- A subscription that needs no approval is no right.
+            SELECT 'node ' || n.id || ' ' || n.created_at INTO changed FROM pubsub_node n
+                WHERE n.id = entry.node AND NOT EXISTS (SELECT 1 FROM pubsub_gone g WHERE g.node = n.id)
+                AND (TG_TABLE_NAME = 'pubsub_affiliation' OR position('"access_model":"authorize"'::bytea IN n.config) > 0);
+        END IF;
+        IF changed IS NULL THEN
+            RETURN NULL;
+        END IF;
+        bare := split_part(entry.jid, '/', 1);
+        changed := changed || ' ' || coalesce(
             (SELECT a.id || ' ' || a.created_at FROM account a
-                WHERE a.host = split_part(entry.jid, '@', 2) COLLATE "C"
-                AND a.localpart = split_part(entry.jid, '@', 1) COLLATE "C"),
-            (SELECT entry.jid WHERE NOT EXISTS (SELECT 1 FROM host_size WHERE host = split_part(entry.jid, '@', 2) COLLATE "C")))
-            INTO changed FROM room r WHERE r.id = entry.room AND r.persistent = 1;
+                WHERE a.host = split_part(bare, '@', 2) COLLATE "C" AND a.localpart = split_part(bare, '@', 1) COLLATE "C"),
+            (SELECT bare WHERE NOT EXISTS (SELECT 1 FROM host_size WHERE host = split_part(bare, '@', 2) COLLATE "C")));
     END IF;
 
     -- An addition only renews an existing record.
@@ -171,12 +203,24 @@ BEGIN
 END $$;
 
 CREATE TRIGGER revocation_of_member AFTER DELETE ON room_affiliation FOR EACH ROW
-    WHEN (old.affiliation <> 'none' OR old.nodes IS NOT NULL) EXECUTE FUNCTION record_membership();
-CREATE TRIGGER revocation_of_rank AFTER UPDATE OF affiliation, nodes ON room_affiliation FOR EACH ROW
-    WHEN (old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS NULL)) EXECUTE FUNCTION record_membership();
+    WHEN (old.affiliation <> 'none' OR old.nodes IS NOT NULL OR (' ' || old.hats || ' ' LIKE '% muted %'))
+    EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_rank AFTER UPDATE OF affiliation, nodes, hats ON room_affiliation FOR EACH ROW
+    WHEN (old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS NULL)
+        OR (' ' || old.hats || ' ' LIKE '% muted %') <> (' ' || new.hats || ' ' LIKE '% muted %'))
+    EXECUTE FUNCTION record_membership();
 CREATE TRIGGER revocation_of_new_member AFTER INSERT ON room_affiliation FOR EACH ROW EXECUTE FUNCTION record_membership();
 CREATE TRIGGER revocation_of_group_member AFTER INSERT OR DELETE ON group_member FOR EACH ROW
     EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_affiliate AFTER DELETE ON pubsub_affiliation FOR EACH ROW EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_node_rank AFTER UPDATE OF state ON pubsub_affiliation FOR EACH ROW
+    WHEN (old.state <> new.state) EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_node_ban AFTER INSERT ON pubsub_affiliation FOR EACH ROW
+    WHEN (new.state IN ('outcast', 'publish-only')) EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_subscriber AFTER DELETE ON pubsub_subscription FOR EACH ROW
+    WHEN (old.state = 'subscribed') EXECUTE FUNCTION record_membership();
+CREATE TRIGGER revocation_of_approval AFTER UPDATE OF state ON pubsub_subscription FOR EACH ROW
+    WHEN (old.state = 'subscribed' AND new.state <> 'subscribed') EXECUTE FUNCTION record_membership();
 
 -- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.
 CREATE TABLE upload_withdrawn (

@@ -79,6 +79,9 @@ WHEN (old.disabled, old.credentials, old.device_passwords) <> (new.disabled, new
 END;
 
 CREATE TRIGGER revocation_of_removed AFTER DELETE ON account BEGIN
+    -- This makes the servers drop their copies of its block list.
+    UPDATE revocation SET at = max(CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER), at + 1)
+        WHERE subject = 'blocks ' || old.id || ' ' || old.created_at;
     INSERT INTO revocation (subject, at)
         SELECT 'account ' || old.id || ' ' || old.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
         WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
@@ -150,7 +153,8 @@ CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room WHEN old.persistent 
 END;
 
 -- A local member is named by her account, so nothing is recorded for the affiliations that go with an account or a room.
-CREATE TRIGGER revocation_of_member AFTER DELETE ON room_affiliation WHEN old.affiliation <> 'none' OR old.nodes IS NOT NULL BEGIN
+CREATE TRIGGER revocation_of_member AFTER DELETE ON room_affiliation
+WHEN old.affiliation <> 'none' OR old.nodes IS NOT NULL OR (' ' || old.hats || ' ' LIKE '% muted %') BEGIN
     INSERT INTO revocation (subject, at)
         SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
             SELECT 'member ' || id || ' ' || created_at || ' ' || coalesce(
@@ -162,8 +166,9 @@ CREATE TRIGGER revocation_of_member AFTER DELETE ON room_affiliation WHEN old.af
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
-CREATE TRIGGER revocation_of_rank AFTER UPDATE OF affiliation, nodes ON room_affiliation
-WHEN old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS NULL) BEGIN
+CREATE TRIGGER revocation_of_rank AFTER UPDATE OF affiliation, nodes, hats ON room_affiliation
+WHEN old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS NULL)
+    OR (' ' || old.hats || ' ' LIKE '% muted %') <> (' ' || new.hats || ' ' LIKE '% muted %') BEGIN
     INSERT INTO revocation (subject, at)
         SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
             SELECT 'member ' || id || ' ' || created_at || ' ' || coalesce(
@@ -176,7 +181,8 @@ WHEN old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS 
 END;
 
 CREATE TRIGGER revocation_of_ban AFTER INSERT ON room_affiliation
-WHEN new.affiliation = 'outcast' AND NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+WHEN (new.affiliation = 'outcast' OR (' ' || new.hats || ' ' LIKE '% muted %'))
+    AND NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
     INSERT INTO revocation (subject, at)
         SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
             SELECT 'member ' || id || ' ' || created_at || ' ' || coalesce(
@@ -211,6 +217,98 @@ CREATE TRIGGER revocation_of_new_group_member AFTER INSERT ON group_member
 WHEN NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
     UPDATE revocation SET at = max(CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER), at + 1) WHERE subject = (
             SELECT 'groups ' || id || ' ' || created_at AS changed FROM account WHERE id = new.account);
+END;
+
+-- The end of a block counts too, so that an older record cannot bring the block back.
+CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists ON account
+WHEN old.blocked <> new.blocked OR old.privacy_lists IS NOT new.privacy_lists BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'blocks ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = old.id ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- Nothing is recorded for the items that go with their account, or that version 0.1 stored for shared groups.
+CREATE TRIGGER revocation_of_contact AFTER DELETE ON roster WHEN old.shared IS NULL BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'contacts ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = old.account ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_presence AFTER UPDATE OF subscription, approved ON roster
+WHEN old.shared IS NULL AND (old.subscription >= 2 OR old.approved = 1) AND new.subscription < 2 AND new.approved = 0 BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'contacts ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = old.account ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- Nothing is recorded for the rows that go with an account or a node, or for subscriptions that need no approval.
+CREATE TRIGGER revocation_of_affiliate AFTER DELETE ON pubsub_affiliation BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'node ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(bare, instr(bare, '@') + 1)
+                    AND a.localpart = substr(bare, 1, instr(bare, '@') - 1)),
+                (SELECT bare WHERE instr(bare, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(bare, instr(bare, '@') + 1)))) AS changed
+            FROM pubsub_node, (SELECT old.jid AS bare)
+            WHERE id = old.node AND NOT EXISTS (SELECT 1 FROM pubsub_gone WHERE node = old.node))
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_node_rank AFTER UPDATE OF state ON pubsub_affiliation WHEN old.state <> new.state BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'node ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(bare, instr(bare, '@') + 1)
+                    AND a.localpart = substr(bare, 1, instr(bare, '@') - 1)),
+                (SELECT bare WHERE instr(bare, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(bare, instr(bare, '@') + 1)))) AS changed
+            FROM pubsub_node, (SELECT old.jid AS bare)
+            WHERE id = old.node AND NOT EXISTS (SELECT 1 FROM pubsub_gone WHERE node = old.node))
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_node_ban AFTER INSERT ON pubsub_affiliation
+WHEN new.state IN ('outcast', 'publish-only') AND NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'node ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(bare, instr(bare, '@') + 1)
+                    AND a.localpart = substr(bare, 1, instr(bare, '@') - 1)),
+                (SELECT bare WHERE instr(bare, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(bare, instr(bare, '@') + 1)))) AS changed
+            FROM pubsub_node, (SELECT new.jid AS bare)
+            WHERE id = new.node AND NOT EXISTS (SELECT 1 FROM pubsub_gone WHERE node = new.node))
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_subscriber AFTER DELETE ON pubsub_subscription WHEN old.state = 'subscribed' BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'node ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(bare, instr(bare, '@') + 1)
+                    AND a.localpart = substr(bare, 1, instr(bare, '@') - 1)),
+                (SELECT bare WHERE instr(bare, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(bare, instr(bare, '@') + 1)))) AS changed
+            FROM pubsub_node, (SELECT substr(old.jid, 1, instr(old.jid || '/', '/') - 1) AS bare)
+            WHERE id = old.node AND NOT EXISTS (SELECT 1 FROM pubsub_gone WHERE node = old.node)
+                AND instr(CAST(config AS TEXT), '"access_model":"authorize"'))
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_approval AFTER UPDATE OF state ON pubsub_subscription
+WHEN old.state = 'subscribed' AND new.state <> 'subscribed' BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
+            SELECT 'node ' || id || ' ' || created_at || ' ' || coalesce(
+                (SELECT a.id || ' ' || a.created_at FROM account a WHERE a.host = substr(bare, instr(bare, '@') + 1)
+                    AND a.localpart = substr(bare, 1, instr(bare, '@') - 1)),
+                (SELECT bare WHERE instr(bare, '@') = 0
+                    OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(bare, instr(bare, '@') + 1)))) AS changed
+            FROM pubsub_node, (SELECT substr(old.jid, 1, instr(old.jid || '/', '/') - 1) AS bare)
+            WHERE id = old.node AND NOT EXISTS (SELECT 1 FROM pubsub_gone WHERE node = old.node)
+                AND instr(CAST(config AS TEXT), '"access_model":"authorize"'))
+        WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
 -- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.

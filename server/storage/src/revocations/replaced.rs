@@ -23,9 +23,19 @@ const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM accoun
                         UNION ALL SELECT 'groups ' || id || ' ' || created_at FROM account
                             WHERE id IN (SELECT account FROM group_member)
                         UNION ALL SELECT 'room ' || id || ' ' || created_at FROM room WHERE persistent = 1";
-/// The subjects that are found in the newer database: revoked JWTs, and the links that may have been used.
+/// The subjects that are found in the newer database: revoked JWTs, the links that may have been used, blocks and contacts.
 const LATER_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'
-                              UNION ALL SELECT 'link ' || id FROM invitation WHERE id NOT LIKE '%/%'";
+                              UNION ALL SELECT 'link ' || id FROM invitation WHERE id NOT LIKE '%/%'
+                              UNION ALL SELECT 'blocks ' || id || ' ' || created_at FROM account WHERE blocked_version > 0
+                              UNION ALL SELECT 'contacts ' || id || ' ' || created_at FROM account
+                                  WHERE id IN (SELECT account FROM roster UNION SELECT account FROM roster_removed)";
+/// The subjects of the pubsub affiliations, and of the subscriptions that need approval.
+const NODE_SUBJECTS: &str = r#"SELECT 'node ' || n.id || ' ' || n.created_at || ' '
+    || coalesce(a.id || ' ' || a.created_at, m.jid) FROM (SELECT node, jid FROM pubsub_affiliation
+        UNION SELECT node, substr(jid, 1, instr(jid || '/', '/') - 1) FROM pubsub_subscription
+        WHERE node IN (SELECT id FROM pubsub_node WHERE instr(CAST(config AS TEXT), '"access_model":"authorize"'))) m
+    JOIN pubsub_node n ON n.id = m.node LEFT JOIN account a
+    ON a.host = substr(m.jid, instr(m.jid, '@') + 1) AND a.localpart = substr(m.jid, 1, instr(m.jid, '@') - 1)"#;
 /// The subjects of the affiliations in the room `$1` that was created at `$2`.
 const MEMBER_SUBJECTS: &str = "SELECT 'member ' || r.id || ' ' || r.created_at || ' '
     || coalesce(a.id || ' ' || a.created_at, m.jid) FROM room r JOIN room_affiliation m ON m.room = r.id LEFT JOIN account a
@@ -114,6 +124,9 @@ impl File {
         );
         all.extend(backup.texts(SUBJECTS).await?);
         all.extend(self.texts(LATER_SUBJECTS).await?);
+        for file in [backup, self] {
+            all.extend(file.texts(NODE_SUBJECTS).await?);
+        }
 
         let rooms = self
             .select(statement!(

@@ -1,4 +1,4 @@
-//! Revocations in persistent rooms: a member's lower rank, stricter settings, and the room's destruction.
+//! Revocations in persistent rooms: a member's lower rank or mute, stricter settings, and the room's destruction.
 //!
 //! Each member is a subject, so a change in a large room costs as little as one in a small room.
 
@@ -12,6 +12,8 @@ use crate::sql::{Sql, statement};
 /// The affiliations, from the lowest to the highest.
 const RANKS: [&str; 5] = ["outcast", NONE, "member", "admin", "owner"];
 const NONE: &str = "none";
+/// The hat that marks a mute.
+const MUTED: &str = "muted";
 /// The switches of a room's configuration that decide who reads and writes: the key, the stricter value, and the value of a
 /// missing key. A destroyed room comes back with the first [`CLOSING`].
 const LIMITS: [(&str, bool, bool); 8] = [
@@ -36,7 +38,7 @@ pub(super) enum Member<'a> {
 
 impl Member<'_> {
     /// `None` if the account does not exist.
-    async fn address<S: Sql + ?Sized>(self, sql: &S) -> Result<Option<String>, Error> {
+    pub(super) async fn address<S: Sql + ?Sized>(self, sql: &S) -> Result<Option<String>, Error> {
         match self {
             Member::Address(address) => Ok(Some(address.to_owned())),
             Member::Account(account) => account.address(sql).await,
@@ -157,19 +159,22 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
     Ok(())
 }
 
-/// An address's affiliation, and whether it is subscribed.
+/// An address's affiliation, whether it is subscribed, and whether it is muted.
 async fn standing<S: Sql + ?Sized>(
     sql: &S,
     room: Stamp,
     jid: &str,
-) -> Result<(String, bool), Error> {
-    let text = "SELECT a.affiliation, a.nodes IS NOT NULL FROM room_affiliation a JOIN room r ON r.id = a.room
+) -> Result<(String, bool, bool), Error> {
+    let text = "SELECT a.hats, a.affiliation, a.nodes IS NOT NULL FROM room_affiliation a JOIN room r ON r.id = a.room
                 WHERE r.id = $1 AND r.created_at = $2 AND a.jid = $3";
     let rows = sql
         .select(statement!(text, room.id, room.created_at, jid))
         .await?;
-    let found = rows.first(|row| Ok((row.get(0)?, row.get(1)?)))?;
-    Ok(found.unwrap_or((NONE.to_owned(), false)))
+    let found = rows.first(|row| {
+        let is_muted = row.get::<String>(0)?.split(' ').any(|hat| hat == MUTED);
+        Ok((row.get(1)?, row.get(2)?, is_muted))
+    })?;
+    Ok(found.unwrap_or((NONE.to_owned(), false, false)))
 }
 
 /// `None` for a removed account, which comes back disabled and with its rooms.
@@ -181,28 +186,38 @@ pub(super) async fn read_member<S: Sql + ?Sized>(
     let Some(jid) = member.address(sql).await? else {
         return Ok(None);
     };
-    let (affiliation, is_subscribed) = standing(sql, room, &jid).await?;
+    let (affiliation, is_subscribed, is_muted) = standing(sql, room, &jid).await?;
     Ok(Some(Access::Member {
         affiliation,
         is_subscribed,
+        is_muted,
     }))
 }
 
-/// Plans to lower a member to `affiliation`, and to end her subscription unless she still has one. Her nickname and hats stay.
+/// Plans to lower, mute and unsubscribe a member as in `access`. Her nickname and hats stay.
 pub(super) async fn reduce_member<S: Sql + ?Sized>(
     sql: &S,
     (room, member): (Stamp, Member<'_>),
-    (affiliation, is_subscribed): (&str, bool),
+    access: &Access,
     plan: &mut Plan,
 ) -> Result<(), Error> {
+    let Access::Member {
+        affiliation,
+        is_subscribed,
+        is_muted,
+    } = access
+    else {
+        return Ok(());
+    };
     let rank = |name: &str| RANKS.iter().position(|one| *one == name);
     let found = StoredRoom::read(sql, room).await?;
     let (Some(found), Some(jid), Some(_)) = (found, member.address(sql).await?, rank(affiliation))
     else {
         return Ok(());
     };
-    let (before, was_subscribed) = standing(sql, room, &jid).await?;
+    let (before, was_subscribed, was_muted) = standing(sql, room, &jid).await?;
     let is_lower = rank(affiliation) < rank(&before);
+    let is_new_mute = *is_muted && !was_muted;
 
     if was_subscribed && !is_subscribed {
         let text = "UPDATE room_affiliation SET nodes = NULL, subscribed_after = 0 WHERE room = $1 AND jid = $2";
@@ -212,6 +227,17 @@ pub(super) async fn reduce_member<S: Sql + ?Sized>(
         let text = "INSERT INTO room_affiliation (room, jid, affiliation) VALUES ($1, $2, $3)
                     ON CONFLICT (room, jid) DO UPDATE SET affiliation = $3, reason = NULL";
         plan.add(statement!(text, room.id, jid, affiliation));
+    }
+    if is_new_mute {
+        let text = "INSERT INTO room_affiliation (room, jid, affiliation, hats) VALUES ($1, $2, 'none', $3)
+                    ON CONFLICT (room, jid) DO UPDATE SET hats = ltrim(room_affiliation.hats || ' ' || $3)";
+        plan.add(statement!(text, room.id, jid, MUTED));
+        plan.revoked.push(Revoked::Muted {
+            room: found.address.clone(),
+            jid: jid.clone(),
+        });
+    }
+    if is_lower || is_new_mute {
         let text = "DELETE FROM room_occupant WHERE room = $1 AND substr(jid, 1, length($2)) = $2";
         plan.add(statement!(text, room.id, format!("{jid}/")));
     }

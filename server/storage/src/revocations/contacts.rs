@@ -1,0 +1,161 @@
+//! Revocations that a user makes for herself: her block list and privacy lists, and the contacts whom she has removed.
+
+use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use super::{Access, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
+use crate::Error;
+use crate::roster::REMOVALS_MAX;
+use crate::sql::{Sql, statement};
+
+/// Limits the size of a revocation, which a user can cause as often as she likes.
+const LISTS_BYTES_MAX: usize = 256 << 10;
+
+/// The columns `blocked` and `privacy_lists` of an account.
+type Lists = (String, Option<String>);
+
+async fn read_lists<S: Sql + ?Sized>(sql: &S, account: Stamp) -> Result<Option<Lists>, Error> {
+    let text = "SELECT blocked, privacy_lists FROM account WHERE id = $1 AND created_at = $2";
+    let query = statement!(text, account.id, account.created_at);
+    let rows = sql.select(query).await?;
+    rows.first(|row| Ok((row.get(0)?, row.get(1)?)))
+}
+
+/// A block must be added again, so a digest would not do. The lists are encrypted instead, with a secret of the database.
+fn key(secret: &[u8]) -> RandomizedNonceKey {
+    let key = digest(&SHA256, &[&b"block lists"[..], secret].concat());
+    RandomizedNonceKey::new(&AES_256_GCM, key.as_ref()).expect("a key of 32 bytes")
+}
+
+fn encrypt(secret: &[u8], lists: &Lists) -> Option<String> {
+    let mut bytes = serde_json::to_vec(lists).ok()?;
+    if bytes.len() > LISTS_BYTES_MAX {
+        return None;
+    }
+    let nonce = key(secret).seal_in_place_append_tag(Aad::empty(), &mut bytes);
+    Some(STANDARD.encode([&nonce.ok()?.as_ref()[..], &bytes[..]].concat()))
+}
+
+fn decrypt(secret: &[u8], encrypted: &str) -> Option<Lists> {
+    let mut bytes = STANDARD.decode(encrypted).ok()?;
+    let (nonce, bytes) = bytes.split_at_mut_checked(NONCE_LEN)?;
+    let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;
+    let json = key(secret).open_in_place(nonce, Aad::empty(), bytes).ok()?;
+    serde_json::from_slice(json).ok()
+}
+
+/// [`Access::Nothing`] for a removed account, which replaces the copy of its lists.
+pub(super) async fn read_blocks<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+) -> Result<Option<Access>, Error> {
+    let Some(lists) = read_lists(sql, account).await? else {
+        return Ok(Some(Access::Nothing));
+    };
+    let secret = meta(sql, SECRET_SALT_KEY).await?;
+    let encrypted = secret.and_then(|secret| encrypt(&secret, &lists));
+    Ok(encrypted.map(Access::Blocks))
+}
+
+/// Plans to replace the lists with their newest form, so that a block which was lifted does not return.
+pub(super) async fn restore_blocks<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+    encrypted: &str,
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let secret = meta(sql, SECRET_SALT_KEY).await?;
+    let newest = secret.and_then(|secret| decrypt(&secret, encrypted));
+    let (Some(newest), Some(address)) = (newest, account.address(sql).await?) else {
+        return Ok(());
+    };
+    if read_lists(sql, account).await?.as_ref() != Some(&newest) {
+        let text = "UPDATE account SET blocked = $2, privacy_lists = $3, blocked_version = blocked_version + 1 WHERE id = $1";
+        plan.add(statement!(text, account.id, newest.0, newest.1));
+        plan.revoked.push(Revoked::Blocks(address));
+    }
+    Ok(())
+}
+
+fn contact_digest(account: Stamp, jid: &str) -> i64 {
+    digest_of(format!("{} {jid}", account.created_at.0))
+}
+
+/// `None` for a removed account, which comes back disabled and with its contacts.
+pub(super) async fn read_contacts<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+) -> Result<Option<Access>, Error> {
+    if account.address(sql).await?.is_none() {
+        return Ok(None);
+    }
+
+    // The subscriptions that ended with the contact's account come back with it.
+    let find = sql.dialect().find();
+    let host = format!("substr(r.jid, {find}(r.jid, '@') + 1)");
+    let unsubscribed = format!(
+        "SELECT jid FROM roster r WHERE account = $1 AND subscription < 2 AND approved = 0
+         AND (NOT EXISTS (SELECT 1 FROM host_size WHERE host = {host}) OR EXISTS (SELECT 1 FROM account
+             WHERE host = {host} AND localpart = substr(r.jid, 1, {find}(r.jid || '@', '@') - 1)))
+         ORDER BY version DESC LIMIT $2"
+    );
+    let removed =
+        "SELECT jid FROM roster_removed WHERE account = $1 ORDER BY version DESC LIMIT $2";
+    Ok(Some(Access::Contacts(FormerContacts {
+        removed: read_digests(sql, account, removed.to_owned()).await?,
+        unsubscribed: read_digests(sql, account, unsubscribed).await?,
+    })))
+}
+
+async fn read_digests<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+    text: String,
+) -> Result<Vec<i64>, Error> {
+    let query = statement!(text, account.id, REMOVALS_MAX);
+    let rows = sql.select(query).await?;
+    rows.all(|row| Ok(contact_digest(account, &row.get::<String>(0)?)))
+}
+
+/// Plans to remove contacts, and to end the subscriptions of others. Their own rosters follow at their next presence probe.
+pub(super) async fn reduce_contacts<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+    former: &FormerContacts,
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let Some(address) = account.address(sql).await? else {
+        return Ok(());
+    };
+    let text = "SELECT jid, subscription >= 2 OR approved = 1 FROM roster WHERE account = $1";
+    let rows = sql.select(statement!(text, account.id)).await?;
+    let contacts: Vec<(String, bool)> = rows.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
+
+    let mut changes = Vec::new();
+    for (jid, sees_presence) in contacts {
+        let digest = contact_digest(account, &jid);
+        if former.removed.contains(&digest) {
+            let text = "DELETE FROM roster WHERE account = $1 AND jid = $2";
+            changes.push(statement!(text, account.id, jid));
+            // A later revocation must list this removal too.
+            let text = "INSERT INTO roster_removed (account, jid, version)
+                        SELECT id, $2, roster_version FROM account WHERE id = $1 ON CONFLICT DO NOTHING";
+            changes.push(statement!(text, account.id, jid));
+        } else if sees_presence && former.unsubscribed.contains(&digest) {
+            let text = "UPDATE roster SET subscription = subscription & 1, approved = 0,
+                        version = (SELECT roster_version FROM account WHERE id = $1) WHERE account = $1 AND jid = $2";
+            changes.push(statement!(text, account.id, jid));
+        }
+    }
+
+    if !changes.is_empty() {
+        // A client whose version is below the floor gets the whole roster.
+        let text = "UPDATE account SET roster_version = roster_version + 1, roster_floor = roster_version + 1 WHERE id = $1";
+        plan.add(statement!(text, account.id));
+        plan.statements.extend(changes);
+        plan.revoked.push(Revoked::Contacts(address));
+    }
+    Ok(())
+}
