@@ -76,7 +76,7 @@ section! {
         /// Maximum items in all privacy lists of an account (XEP-0016), apart from its block list.
         #[option(counted_per_cluster)]
         pub privacy_list_items: u32 = 1_000,
-        /// Maximum spam and abuse reports kept per host (`eider report list`). The newest are kept.
+        /// Maximum spam and abuse reports kept per host (`eider report list`). Closed ones are deleted first.
         #[option(counted_per_cluster)]
         pub abuse_reports: u32 = 10_000,
         /// Maximum unanswered presence subscription requests per account.

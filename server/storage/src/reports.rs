@@ -63,7 +63,9 @@ pub enum ReportMark {
 
 #[async_trait]
 pub trait Reports: Sql {
-    /// Stores a report, and keeps only the host's newest `reports_max`. Reports from other servers are counted separately.
+    /// Stores a report, and keeps only `reports_max` of the host's. Reports from other servers are counted separately.
+    ///
+    /// Closed reports are deleted first, then the oldest of the reporter with the most open ones, so that a flood displaces itself.
     async fn report_add(
         &self,
         report: &Report,
@@ -106,9 +108,13 @@ pub trait Reports: Sql {
         }
 
         let offset = self.dialect().offset();
+        // The limit is the excess. While that is 0, nothing is ranked or sorted.
         let sql = format!(
             "DELETE FROM abuse_report WHERE id IN
-             (SELECT id FROM abuse_report WHERE host = $1 AND received = $2 ORDER BY at DESC {offset} $3)"
+             (SELECT id FROM abuse_report WHERE host = $1 AND received = $2
+              ORDER BY closed_at IS NULL, CASE WHEN closed_at IS NULL THEN
+                  row_number() OVER (PARTITION BY reporter, closed_at IS NULL ORDER BY at DESC, id DESC) ELSE 0 END DESC, at, id
+              LIMIT (SELECT count(*) FROM (SELECT 1 FROM abuse_report WHERE host = $1 AND received = $2 {offset} $3) excess))"
         );
         statements.push(statement!(sql, report.host, received, reports_max));
         let transaction = Transaction::of(statements).with_events(events);

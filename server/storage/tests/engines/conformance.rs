@@ -250,7 +250,7 @@ macro_rules! conformance {
             accounts::enabled_accounts_that_lack_keys_are_counted,
             captchas::a_captcha_has_one_attempt_until_it_expires,
             erasures::erasures_are_listed_once_and_due_until_finished, erasures::an_erasure_forgets_only_its_own_address,
-            reports::the_newest_reports_stay,
+            reports::the_newest_reports_stay, reports::closed_reports_go_first_and_a_flood_displaces_itself,
             reports::copies_last_until_expiry_erasure_or_the_end_of_their_report,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,

@@ -55,6 +55,40 @@ pub async fn the_newest_reports_stay(bench: &mut Bench) {
     assert_eq!(rest.await.unwrap(), [report(3), report(2)]);
 }
 
+pub async fn closed_reports_go_first_and_a_flood_displaces_itself(bench: &mut Bench) {
+    let s = &bench.storage;
+    for (is_received, base) in [(false, 10), (true, 20)] {
+        let add = async |n: i64, reporter: &str| {
+            let new = Report {
+                reporter: reporter.into(),
+                is_received,
+                ..report(base + n)
+            };
+            s.report_add(&new, &[copy(1)], 4, &[]).await.unwrap();
+        };
+        let expect = async |kept: [i64; 4]| {
+            let found = s.report_list(None, None, true, 4).await.unwrap();
+            let found = Vec::from_iter(found.into_iter().map(|one| one.id));
+            assert_eq!(found, kept.map(|n| report(base + n).id));
+        };
+        add(1, "a.example").await;
+        add(2, "b.example").await;
+        s.report_mark(&report(base + 2).id, ReportMark::Closed, at_second(30))
+            .await
+            .unwrap();
+        for n in 3..=5 {
+            add(n, "flood.example").await;
+        }
+        expect([5, 4, 3, 1]).await;
+
+        add(6, "flood.example").await;
+        add(7, "b.example").await;
+        expect([7, 6, 5, 1]).await;
+        let evidence = s.report_copies(&report(base + 1).id).await.unwrap();
+        assert_eq!(evidence, [copy(1)]);
+    }
+}
+
 pub async fn received_reports_displace_no_others_and_closed_ones_are_hidden(bench: &mut Bench) {
     let s = &bench.storage;
     let received = |n| Report {
