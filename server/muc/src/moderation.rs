@@ -6,7 +6,7 @@
 //! corrections. It commits them together with the announcement for the occupants, and updates the history once they are stored.
 
 use eider_base::errors::storage_error;
-use eider_base::tasks;
+use eider_base::{clock, tasks};
 use eider_core::messages::file_use;
 use eider_core::messages::recent::RecentMessages;
 use eider_core::messages::versions::{self, Version};
@@ -66,6 +66,12 @@ pub(crate) fn tombstone(message: &Stanza, room: &str, retracted: &[Fragment]) ->
     stripped.build()
 }
 
+fn has_occupant_id(message: &Stanza, id: &Fragment) -> bool {
+    message
+        .children()
+        .any(|child| child.bytes == id.as_str().as_bytes())
+}
+
 /// Leaves out existing tombstones, so that the sender cannot overwrite a moderator's reason.
 fn unretracted(versions: Vec<Version>) -> Vec<(Position, Stanza)> {
     versions
@@ -86,6 +92,8 @@ pub struct Redaction {
     retracted: Vec<Fragment>,
     /// The writer of a moderated message, and the ids of the files that may be deleted with it.
     files: Option<(BareJid, Vec<String>)>,
+    /// The room's announcement, if the sender's own would end her anonymity.
+    anonymous_announcement: Option<Box<Stanza>>,
 }
 
 impl Redaction {
@@ -127,6 +135,38 @@ impl Room {
             ids: versions.iter().map(id).collect(),
             retracted: retracted.to_vec(),
             files: None,
+            anonymous_announcement: None,
+        }
+    }
+
+    /// Builds the tombstones for a request that has passed its checks. `named` is the version that it names.
+    ///
+    /// A sender's retraction of a message from before a change of `whois` would tie her address to a message that hides it, or to
+    /// her present pseudonym. So the room moderates that message in its own name, as it does for an operator.
+    fn requested_redaction(
+        &self,
+        retraction: &Retraction,
+        (position, named): &(Position, Stanza),
+        versions: &[(Position, Stanza)],
+    ) -> Redaction {
+        let own = self.occupant_id(&retraction.input.from.bare);
+        let was_anonymous = self.config.shows_jids && position.0 <= self.config.anonymous_up_to;
+        let has_earlier_id = self.config.anonymity_changes > 0 && !has_occupant_id(named, &own);
+        if retraction.is_moderated || !(was_anonymous || has_earlier_id) {
+            return self.redaction_for(versions, &retraction.retracted);
+        }
+
+        let (room, occupant_id) = (self.jid.as_str(), self.occupant_id(&self.jid));
+        let moderated = Moderated {
+            by: room,
+            occupant_id: &occupant_id,
+            reason: None,
+        };
+        let target = self.ids.messages.of(self.id, room, *position, named);
+        let (announcement, retracted) = self.moderation(&moderated, &target, clock::timestamp());
+        Redaction {
+            anonymous_announcement: Some(Box::new(announcement)),
+            ..self.redaction_for(versions, &retracted)
         }
     }
 
@@ -234,7 +274,7 @@ impl Task {
         done: &mut Option<oneshot::Sender<Stored>>,
     ) -> Effects {
         let mut out = Effects::default();
-        let redaction = match self.redaction_for(&retraction).await {
+        let mut redaction = match self.redaction_for(&retraction).await {
             Ok(redaction) if retraction.is_from_muted && redaction.ids.is_empty() => {
                 out.refuse(&retraction.input, &mutes::refusal());
                 return out;
@@ -245,14 +285,24 @@ impl Task {
                 return out;
             }
         };
-        let from = retraction.input.from.full.clone();
+        let mut from = retraction.input.from.full.clone();
+        let (mut message, to_archive) = (retraction.message, retraction.to_archive);
         if retraction.is_moderated {
             // The commit's outcome goes to `answer_moderator`, which replies to the IQ and then notifies the original `done`.
             let (committed, answer) = oneshot::channel();
             let handled = done.replace(committed);
             tasks::spawn(answer_moderator(retraction.input, answer, handled));
+        } else if let Some(announcement) = redaction.anonymous_announcement.take() {
+            // The archive shows and searches the sender of each row, so that is the room as well.
+            from = self.jid.to_jid();
+            let reflection = std::mem::replace(&mut message, *announcement);
+            // An operator's message is addressed to a nickname, and gets no reflection.
+            if retraction.input.stanza.to().is_some_and(|to| to.is_bare()) {
+                let (committed, answer) = oneshot::channel();
+                let handled = done.replace(committed);
+                tasks::spawn(answer_sender(retraction.input, reflection, answer, handled));
+            }
         }
-        let (message, to_archive) = (retraction.message, retraction.to_archive);
         self.commit(message, from, to_archive, redaction, done.take())
             .await;
         out
@@ -309,7 +359,10 @@ impl Task {
             let recent = RecentMessages::archived(storage, room.id(), sender, false);
             let found = versions::by_sender_id(recent, &retraction.id).await;
             let found = found.map_err(|error| storage_error(&error))??;
-            return Ok(room.redaction_for(&unretracted(found), &retraction.retracted));
+            let Some(named) = found.first().map(|one| (one.position, one.stanza.clone())) else {
+                return Ok(Redaction::default());
+            };
+            return Ok(room.requested_redaction(retraction, &named, &unretracted(found)));
         };
 
         let filter = ArchiveFilter {
@@ -331,9 +384,7 @@ impl Task {
         // or stops showing real JIDs. A message without a row can only be recognised by its `occupant-id` element, which `own` is
         // in serialised form.
         let is_own = row.as_ref().is_some_and(|row| row.peer == account.as_str())
-            || message
-                .children()
-                .any(|child| child.bytes == own.as_str().as_bytes());
+            || has_occupant_id(&message, &own);
         if !retraction.is_moderated && !is_own {
             let text = "this is another user's message; only moderators can retract it";
             return Err(refuse(StanzaCondition::Forbidden, text));
@@ -346,9 +397,9 @@ impl Task {
         let versions = match &row {
             Some(row) => self.versions_to_retract(room.id(), row).await?,
             None if message.has("retracted", ns::RETRACTION) => Vec::new(),
-            None => vec![(position, message)],
+            None => vec![(position, message.clone())],
         };
-        let redaction = room.redaction_for(&versions, &retraction.retracted);
+        let redaction = room.requested_redaction(retraction, &(position, message), &versions);
         Ok(match row {
             Some(row) if retraction.is_moderated => redaction.with_files(&row.peer, &versions),
             _ => redaction,
@@ -385,6 +436,24 @@ impl Task {
         found
             .map(|found| found.rows)
             .map_err(|error| storage_error(&error))
+    }
+}
+
+/// Reflects a retraction to its sender alone, once the room has announced it in its own name. Clients wait for that reflection.
+async fn answer_sender(
+    input: Incoming,
+    reflection: Stanza,
+    committed: oneshot::Receiver<Stored>,
+    handled: Option<oneshot::Sender<Stored>>,
+) {
+    let Ok(stored) = committed.await else {
+        return;
+    };
+    if stored.is_ok() {
+        delivery::answer(&input.from, reflection);
+    }
+    if let Some(handled) = handled {
+        let _ = handled.send(stored);
     }
 }
 
