@@ -514,6 +514,7 @@ fn start_paced(
         storage.clone(),
         reloader.watch(),
         pace,
+        core.parts.sessions.peers.clone(),
         stop,
     ));
 }

@@ -200,6 +200,49 @@ async fn maintenance_removes_a_chat_that_is_only_marked() -> Result<()> {
 }
 
 #[tokio::test]
+async fn maintenance_applies_the_retractions_of_an_earlier_release() -> Result<()> {
+    // The server ignores an unknown namespace, which is corrected below.
+    let retract = "<retract xmlns='urn:xmpp:message-retract:X' id='a'/>";
+    for (config, kept) in [("", 0), ("archive.admin_access = true", 4)] {
+        let server = start(config).await?;
+        let edit = "<body>mistake again</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/>";
+        let mut anna = log_in(&server, "anna").await?;
+        exchange(
+            &mut anna,
+            &[chat("a", "<body>mistake</body>"), chat("b", edit)].concat(),
+        )
+        .await?;
+        // Neither the contact's message nor a later one with the same id is meant.
+        let reply = "<message type='chat' to='anna@localhost' id='a'><body>stays</body></message>";
+        exchange(&mut log_in(&server, "bert").await?, reply).await?;
+        let retraction = chat("r", &format!("<body>fallback</body>{retract}"));
+        exchange(
+            &mut anna,
+            &[retraction, chat("a", "<body>stays</body>")].concat(),
+        )
+        .await?;
+
+        server.kill();
+        database(&server)?.execute_batch(
+            "UPDATE message SET bytes = CAST(replace(CAST(bytes AS TEXT), 'retract:X', 'retract:1') AS BLOB);
+             DELETE FROM meta WHERE key = 'old_retractions'",
+        )?;
+        assert_eq!(copies(&server, "mistake")?, 4);
+        server.run()?;
+        let sql = "SELECT count(*) FROM meta WHERE key = 'old_retractions' AND CAST(value AS TEXT) = 'done'";
+        let began = Instant::now();
+        while database(&server)?.query_row(sql, [], |row| row.get::<_, i64>(0))? == 0 {
+            ensure!(began.elapsed() < TIMEOUT * 12, "the work is not done");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        assert_eq!(copies(&server, "<retracted ")?, 4, "{config}");
+        assert_eq!(copies(&server, "mistake")?, kept, "{config}");
+        assert_eq!(copies(&server, ">stays<")?, 4, "{config}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn deleted_conversations_do_not_return_by_export_and_import() -> Result<()> {
     let mut server = start("").await?;
     run(

@@ -12,6 +12,7 @@ mod deleted_chats;
 pub mod files;
 pub mod health;
 pub mod interrupted_uploads;
+mod old_retractions;
 pub mod ownership;
 pub mod pace;
 pub mod retention;
@@ -26,6 +27,7 @@ use eider_base::{clock, retry};
 use eider_config::{Config, ConfigWatch, Host};
 use eider_core::automatic;
 use eider_core::automatic::{CLIENT_DAYS, Pace, PaceWatch};
+use eider_core::peers::Peers;
 use eider_storage::{AccountId, Cause, Error, IndexSize, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -101,6 +103,7 @@ pub fn run(
     storage: Arc<dyn Storage>,
     config: ConfigWatch,
     mut pace: PaceWatch,
+    peers: Peers,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
@@ -124,6 +127,8 @@ pub fn run(
                 forget_words_if_due(&*storage, &mut next_words_run).await;
                 let is_full_run = next_full_run <= Instant::now();
                 empty_deleted_chats(&*storage, &current, is_full_run).await;
+                let applied = old_retractions::apply(&*storage, &current, &peers).await;
+                rows_or_warn("applying earlier retractions", applied.map(|()| 0));
                 if !is_full_run {
                     return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }

@@ -195,6 +195,17 @@ pub trait DeletedMessages: Sql {
             .all(chat)
     }
 
+    /// The id and the host of the first account whose id is at least `first`.
+    async fn account_from_id(
+        &self,
+        first: AccountId,
+    ) -> Result<Option<(AccountId, String)>, Error> {
+        let sql = "SELECT id, host FROM account WHERE id >= $1 ORDER BY id LIMIT 1";
+        let query = statement!(sql, first);
+        let rows = self.select_as(Workload::Maintenance, query).await?;
+        rows.first(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
     /// The accounts above `after` whose private XML in this namespace has an attribute `deleted`, in order.
     async fn deleted_chat_accounts(
         &self,

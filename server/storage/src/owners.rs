@@ -132,6 +132,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("local_authority"),
     MetaKey::of_server("name_salt"),
     MetaKey::of_server("occupant_id_key"),
+    MetaKey::of_server("old_retractions"),
     MetaKey::of_server("owner"),
     MetaKey::of_server("push_tag_key"),
     MetaKey::of_server("push_vapid_key"),

@@ -186,8 +186,11 @@ pub fn empty_next<'a>(
     })
 }
 
-/// Commits tombstones that a revocation covers already.
-async fn commit_recorded(storage: &dyn Storage, tombstones: Vec<Tombstone>) -> Result<(), Error> {
+/// Commits tombstones that need no new revocation.
+pub(super) async fn commit_recorded(
+    storage: &dyn Storage,
+    tombstones: Vec<Tombstone>,
+) -> Result<(), Error> {
     if tombstones.is_empty() {
         return Ok(());
     }

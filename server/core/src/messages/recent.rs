@@ -57,6 +57,7 @@ impl<'a> RecentMessages<'a> {
     /// Starts below `position` instead of at the newest message.
     pub fn before(mut self, position: Position) -> Self {
         self.anchor = Some(position);
+        self.rows.retain(|row| row.pos < position);
         self
     }
 

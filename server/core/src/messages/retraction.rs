@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_config::Config;
-use eider_storage::{AccountId, Error, Storage, Tombstone};
+use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage, Tombstone};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{MessageType, Stanza};
 use futures_util::future::BoxFuture;
 
-use super::deletion::{keep_for_administrators, tombstone};
+use super::deletion::{commit_recorded, keep_for_administrators, tombstone};
 use super::message::{Message, Row};
 use super::pipeline::Sides;
 use super::recent::RecentMessages;
@@ -38,13 +38,12 @@ pub struct Retraction {
     target: String,
     /// The occupant id of its sender, if a room has passed it on as a private message.
     occupant: Option<String>,
-    parties: Vec<Party>,
+    parties: Vec<(BareJid, Party)>,
 }
 
 /// The sender or the recipient, if that is a local account.
 #[derive(Clone)]
 struct Party {
-    account: BareJid,
     /// The bare JID of the other side.
     peer: String,
     is_sender: bool,
@@ -52,6 +51,8 @@ struct Party {
     row: Option<Row>,
     /// Whether the account's host keeps deleted texts for its administrators.
     keeps_text: bool,
+    /// The position of the retraction, if it is stored already. A later message with the same id is another message.
+    stored_at: Option<Position>,
 }
 
 /// The id of the one-to-one message that a stanza retracts. In a room, the senders share a bare JID, and the room decides.
@@ -83,13 +84,14 @@ impl Retraction {
                 && let Some(host) = config.host(own.domain())
             {
                 let mut rows = message.rows.iter();
-                parties.push(Party {
-                    account: own.bare(),
+                let party = Party {
                     peer: peer.bare_str().to_owned(),
                     is_sender,
                     row: rows.find(|row| row.outgoing == is_sender).copied(),
                     keeps_text: config.keeps_deleted_text(host),
-                });
+                    stored_at: None,
+                };
+                parties.push((own.bare(), party));
             }
         }
         (!parties.is_empty()).then(|| Retraction {
@@ -118,8 +120,8 @@ impl Retraction {
                 ));
             }
             let (storage, mut tombstones) = (&*cache.storage, Vec::new());
-            for party in &self.parties {
-                let Some(owner) = cache.load(&party.account).await?.map(|known| known.id) else {
+            for (account, party) in &self.parties {
+                let Some(owner) = cache.load(account).await?.map(|known| known.id) else {
                     continue;
                 };
                 let Ok(found) = self.versions(storage, party, owner).await? else {
@@ -174,9 +176,12 @@ impl Retraction {
     /// occupants have the room's address, and only an occupant id tells their senders apart.
     async fn search<'a>(
         &'a self,
-        recent: RecentMessages<'a>,
+        mut recent: RecentMessages<'a>,
         party: &Party,
     ) -> Result<Result<Vec<Version>, BeyondSearch>, Error> {
+        if let Some(position) = party.stored_at {
+            recent = recent.before(position);
+        }
         let occupant = self.occupant.as_deref().filter(|_| !party.is_sender);
         let mut found = versions::by_sender_id(recent.of_occupant(occupant), &self.target).await?;
         if let Ok(found) = &mut found
@@ -188,6 +193,56 @@ impl Retraction {
         }
         Ok(found)
     }
+}
+
+/// If a row of an account is a retraction, applies it to that account's earlier rows. Returns whether it is one.
+///
+/// No revocation is recorded, because a restore also sets back the progress of the maintenance that calls this.
+pub fn apply_stored<'a>(
+    storage: &'a dyn Storage,
+    owner: AccountId,
+    row: &'a ArchivedRow,
+    keeps_text: bool,
+) -> BoxFuture<'a, Result<bool, Error>> {
+    Box::pin(async move {
+        if !retraction::may_be_in(&row.bytes) {
+            return Ok(false);
+        }
+        let Some(Version { stanza, .. }) = Version::parse(row) else {
+            return Ok(false);
+        };
+        let Some(target) = chat_target(&stanza) else {
+            return Ok(false);
+        };
+
+        let party = Party {
+            peer: row.peer.clone(),
+            is_sender: row.flags.outgoing,
+            row: Some(Row {
+                owner,
+                outgoing: row.flags.outgoing,
+                archived: row.flags.archived,
+                debt: row.flags.debt,
+            }),
+            keeps_text,
+            stored_at: Some(row.pos),
+        };
+        let request = Retraction {
+            id: stanza.id().map(String::from),
+            target,
+            occupant: versions::private_sender(&stanza),
+            parties: Vec::new(),
+        };
+        // Beyond the search, a new retraction would be refused, and so remove nothing either.
+        let found = request.versions(storage, &party, owner).await?;
+        let mut tombstones = Vec::new();
+        for version in found.unwrap_or_default() {
+            if !version.is_retracted() {
+                tombstones.push(tombstone(owner, &version, request.id.as_deref()));
+            }
+        }
+        commit_recorded(storage, tombstones).await.map(|()| true)
+    })
 }
 
 /// Stores the sender's copy of a private message that a local room has passed on, with its tombstones if it is a retraction. The

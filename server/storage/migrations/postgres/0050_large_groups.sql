@@ -4,6 +4,10 @@
 
 INSERT INTO meta (key, value) VALUES ('schema/50/usable_from', '47') ON CONFLICT DO NOTHING;
 
+-- A new database has no retractions that an earlier version has stored without applying them.
+INSERT INTO meta (key, value) SELECT 'old_retractions', 'done'::bytea WHERE NOT EXISTS (SELECT 1 FROM account)
+    ON CONFLICT DO NOTHING;
+
 -- The channels that include everybody on their host. Quotes within a JSON string are escaped, so no name can match.
 CREATE INDEX room_for_everybody ON room (id) WHERE position('"includes_everybody":true'::bytea IN config) > 0;
 

@@ -5,6 +5,7 @@
 pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("account_create", "creates the account"),
     ("account_create_within", "creates the account"),
+    ("account_from_id", "maintenance"),
     ("deleted_chat_accounts", "maintenance"),
     ("deleted_chat_advance", "maintenance"),
     ("deleted_chat_due", "maintenance"),
