@@ -211,7 +211,7 @@ impl Gateway {
         let line = inner.line((from, to, route), &self.all_bytes)?;
         // With a connection, the retracted message is about to leave anyway.
         if target.is_none() {
-            for number in line.queue.withdraw(&outbound.stanza) {
+            for number in line.queue.withdraw(&outbound) {
                 pending_deletes.add(number);
             }
         }

@@ -115,14 +115,21 @@ impl Shared {
         .await;
     }
 
-    /// Loads a page of a line's messages from the outbox: those that did not fit into memory, or were left before a restart. Does
-    /// nothing if the outbox has no more for the line, or if its queue is more than half full.
+    /// Loads a page of a line's messages from the outbox: those that did not fit into memory, or were left before a restart. Loads
+    /// nothing if the outbox has no more for the line, or if its queue is more than half full. Retractions are applied first.
     pub(crate) async fn read_outbox(
         &self,
         config: &Config,
         component: &ExternalComponent,
         line: &Line,
     ) {
+        let (storage, deletes) = (&*self.parts.storage, &self.pending_deletes);
+        let search =
+            outbox::withdraw_retracted(storage, deletes, &line.from, &line.to, &line.queue);
+        if !search.await {
+            return;
+        }
+
         let Some(from) = line.queue.stored_from(QueueLimits::of(&config.federation)) else {
             return;
         };

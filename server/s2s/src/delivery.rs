@@ -267,24 +267,29 @@ impl Pair {
     /// Loads messages that did not fit into memory, or that an earlier run has left. Returns false if the read fails.
     async fn read_outbox(&self, shared: &Shared) -> bool {
         let limits = QueueLimits::of(&shared.config.borrow().federation);
-        while let Some(from) = self.queue.stored_from(limits) {
-            let Some(page) = outbox::read(
-                &*shared.storage,
-                &shared.pending_deletes,
-                self.from.as_str(),
-                self.to.as_str(),
-                from,
-            )
-            .await
+        let (storage, deletes) = (&*shared.storage, &shared.pending_deletes);
+        while self.withdraw_retracted(shared).await {
+            let Some(from) = self.queue.stored_from(limits) else {
+                return true;
+            };
+            let Some(page) = outbox::read(storage, deletes, &self.from, &self.to, from).await
             else {
-                sleep(outbox::RETRY).await;
-                self.wake_stream();
-                return false;
+                break;
             };
             self.queue.refill(page.found, page.next, page.complete);
             self.wake_stream();
         }
-        true
+        sleep(outbox::RETRY).await;
+        self.wake_stream();
+        false
+    }
+
+    /// Applies the retractions that need a search of the outbox. Returns false if that fails.
+    async fn withdraw_retracted(&self, shared: &Shared) -> bool {
+        let (storage, deletes) = (&*shared.storage, &shared.pending_deletes);
+        let search =
+            outbox::withdraw_retracted(storage, deletes, &self.from, &self.to, &self.queue);
+        Box::pin(search).await
     }
 
     /// Bounces stanzas after a failed attempt. Outbox messages stay until they expire, unless the failure is permanent.
@@ -332,6 +337,8 @@ impl Pair {
         let urgent = async {
             while !self.queue.is_urgent() {
                 self.wake.notified().await;
+                // The remote server may open a stream at any time. After a failure, the next attempt searches again.
+                self.withdraw_retracted(shared).await;
             }
             sleep_until(soonest).await;
         };

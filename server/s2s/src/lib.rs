@@ -259,7 +259,7 @@ impl Shared {
         self.with_pair(from.domain(), to.domain(), |pair| {
             // With a stream, the retracted message is about to leave anyway.
             if !pair.has_stream() {
-                for number in pair.queue.withdraw(&stanza) {
+                for number in pair.queue.withdraw(&outbound) {
                     self.pending_deletes.add(number);
                 }
             }

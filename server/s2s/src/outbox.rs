@@ -1,9 +1,11 @@
 //! The outbox: messages that stay in the database until a remote server or a component has confirmed them.
 
+use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::time::Duration;
 
 use eider_base::fault::Point;
 use eider_base::{clock, fault, retry};
+use eider_core::messages::versions::retracted_in_queue;
 use eider_core::sessions::federation::{InboundRoute, Outbound};
 use eider_storage::{Error, OutboxMessage, Storage};
 use eider_xmpp::error::StanzaError;
@@ -14,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-use crate::queue::QueuedStanza;
+use crate::queue::{Chat, Queue, QueuedStanza, chat_of};
 
 /// After this time an outbox that could not be read is tried again.
 pub const RETRY: Duration = Duration::from_secs(2);
@@ -27,6 +29,9 @@ const CONCURRENT_BOUNCES: usize = 64;
 /// The most messages, and the most bytes, in one read.
 const PAGE_MESSAGES: u32 = 500;
 const PAGE_BYTES: u64 = 1024 * 1024;
+/// The most stanzas, and the most bytes, that are searched for a retracted message. Only those of chats with a retraction count.
+const SEARCH_STANZAS: usize = 20_000;
+const SEARCH_BYTES: usize = 16 * 1024 * 1024;
 
 /// A page of outbox messages.
 pub struct Page {
@@ -73,6 +78,63 @@ pub async fn read(
         }
     }
     Some(page)
+}
+
+/// Applies the retractions that an overflowed queue has received, in one pass through the outbox. Returns false if the database
+/// fails. Cancel-safe: each retraction stays in the queue's list until it is applied.
+pub async fn withdraw_retracted(
+    storage: &dyn Storage,
+    pending_deletes: &PendingDeletes,
+    ours: &str,
+    theirs: &str,
+    queue: &Queue,
+) -> bool {
+    let retractions = queue.retractions();
+    let Some(&last) = retractions.keys().next_back() else {
+        return true;
+    };
+    let chats: HashSet<Chat> = retractions.values().cloned().collect();
+    let mut earlier: VecDeque<(i64, Stanza)> = VecDeque::new();
+    let (mut from, mut bytes) = (1, 0);
+    while from <= last {
+        let Some(page) = read(storage, pending_deletes, ours, theirs, from).await else {
+            return false;
+        };
+        if page.complete {
+            break;
+        }
+        from = page.next;
+
+        for queued in page.found {
+            let Outbound { stanza, outbox_seq } = queued.outbound;
+            let is_searched = chat_of(&stanza).is_some_and(|chat| chats.contains(&chat));
+            let (Some(number), true) = (outbox_seq, is_searched) else {
+                continue;
+            };
+            if retractions.contains_key(&number) {
+                let found = retracted_in_queue(&stanza, earlier.iter().map(|(_, one)| one));
+                let versions = BTreeSet::from_iter(found.into_iter().map(|index| earlier[index].0));
+                if queue.finish_retraction(number, &versions) {
+                    versions.iter().for_each(|one| pending_deletes.add(*one));
+                }
+                tokio::task::yield_now().await;
+            }
+
+            bytes += stanza.as_bytes().len();
+            earlier.push_back((number, stanza));
+            while (earlier.len() > SEARCH_STANZAS || bytes > SEARCH_BYTES)
+                && let Some((_, oldest)) = earlier.pop_front()
+            {
+                bytes -= oldest.as_bytes().len();
+            }
+        }
+    }
+
+    // Any that are left have been sent or bounced meanwhile.
+    for number in retractions.keys() {
+        queue.finish_retraction(*number, &BTreeSet::new());
+    }
+    true
 }
 
 /// Returns undeliverable stanzas to their senders with an error.

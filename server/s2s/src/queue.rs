@@ -7,11 +7,14 @@
 //! the queue, it stays only in the outbox, and so do all later ones, to keep their order. When there is room again, the consumer
 //! reads the outbox from `stored_from` on, and passes the messages to `refill`.
 //!
+//! A retraction withdraws the unsent versions of its message. If they may be only in the outbox, the consumer must search that
+//! with `outbox::withdraw_retracted`.
+//!
 //! A stanza may itself be the reason why a stream breaks. The *suspects* are therefore resent one at a time, in one of two ways.
 //! Federation counts the breaks for the whole queue and calls `send_singly`, which makes `take` enforce it. A component's writer
 //! counts them in each stanza's `breaks`, checks `next_is_suspect`, and waits for each confirmation itself.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -21,8 +24,9 @@ use eider_config::Federation;
 use eider_core::messages::versions::retracted_in_queue;
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::{Refused, STANZA_OVERHEAD_BYTES};
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::delay;
+use eider_xmpp::payload::{delay, retraction};
 use eider_xmpp::stanza::{Kind, Stanza};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -32,6 +36,8 @@ use tokio::time::Instant;
 const IDLE_CAPACITY: usize = 64;
 /// Shorter waits, such as for a new connection, get no `<delay/>`, because clients do not ring for a delayed call.
 const LATE_AFTER: Duration = Duration::from_secs(10);
+/// The most retractions that wait for a search of the outbox. Others only search the stanzas in memory.
+const RETRACTIONS_MAX: usize = 1_000;
 
 /// After this many streams have broken at the same stanza, it is returned to its sender, so that it blocks no others.
 pub const BREAKS_MAX: u32 = 3;
@@ -88,6 +94,11 @@ impl QueuedStanza {
         stanza.clone()
     }
 
+    fn is_among(&self, numbers: &BTreeSet<i64>) -> bool {
+        let own = self.outbound.outbox_seq;
+        own.is_some_and(|own| numbers.contains(&own))
+    }
+
     fn bytes(&self) -> usize {
         cost(&self.outbound.stanza)
     }
@@ -95,6 +106,13 @@ impl QueuedStanza {
 
 fn cost(stanza: &Stanza) -> usize {
     stanza.as_bytes().len() + STANZA_OVERHEAD_BYTES
+}
+
+/// A sender and a recipient.
+pub(crate) type Chat = (BareJid, BareJid);
+
+pub(crate) fn chat_of(stanza: &Stanza) -> Option<Chat> {
+    Some((stanza.from()?.bare(), stanza.to()?.bare()))
 }
 
 #[derive(Default)]
@@ -113,6 +131,10 @@ struct Inner {
     read_up_to: i64,
     /// The number of stanzas that must still be sent one at a time. Each stanza that leaves the queue for good lowers it.
     send_singly_count: usize,
+    /// The retractions that wait for a search of the outbox, by sequence number.
+    retractions: BTreeMap<i64, Chat>,
+    /// The withdrawn messages that a read of the outbox may still return, because their deletion is not committed at once.
+    withdrawn: BTreeSet<i64>,
     closed: bool,
 }
 
@@ -199,11 +221,13 @@ impl Queue {
 
     /// Appends messages that were read from the outbox. `next` is the sequence number at which the next read must start, and
     /// `complete` means that this read reached the end of the outbox.
-    pub fn refill(&self, read: Vec<QueuedStanza>, next: i64, complete: bool) {
+    pub fn refill(&self, mut read: Vec<QueuedStanza>, next: i64, complete: bool) {
         let mut inner = self.inner.lock();
         if inner.closed {
             return;
         }
+        read.retain(|one| !one.is_among(&inner.withdrawn));
+        inner.withdrawn.retain(|number| *number >= next);
         inner.read_up_to = inner.read_up_to.max(next - 1);
         // `push` may have left another message in the outbox during the read.
         let is_all = complete && inner.stored_last < next;
@@ -267,19 +291,57 @@ impl Queue {
         given_up
     }
 
-    /// Removes the unsent versions of the message that `stanza` retracts, if it is a retraction. Returns their sequence numbers,
-    /// which the caller deletes from the outbox.
-    pub fn withdraw(&self, stanza: &Stanza) -> Vec<i64> {
+    /// Removes the unsent versions of the message that `outbound` retracts, if it is a retraction. Returns their sequence numbers,
+    /// which the caller deletes from the outbox. If the queue has overflowed, the stored versions are left to a search of the
+    /// outbox, because a message in memory may be an older one with the same id.
+    pub fn withdraw(&self, outbound: &Outbound) -> Vec<i64> {
+        let stanza = &outbound.stanza;
         let mut inner = self.inner.lock();
+        let mut is_scheduled = false;
+        if inner.stored_from.is_some()
+            && inner.retractions.len() < RETRACTIONS_MAX
+            && retraction::target(stanza).is_some()
+            && let Some((number, chat)) = outbound.outbox_seq.zip(chat_of(stanza))
+        {
+            inner.retractions.insert(number, chat);
+            is_scheduled = true;
+        }
+
         let unsent = inner.waiting.iter().map(|one| &one.outbound.stanza);
         let mut numbers = Vec::new();
         for index in retracted_in_queue(stanza, unsent).into_iter().rev() {
+            if is_scheduled && inner.waiting[index].outbound.outbox_seq.is_some() {
+                continue;
+            }
             if let Some(removed) = inner.waiting.remove(index) {
                 self.remove_usage(&mut inner, 1, removed.bytes());
                 numbers.extend(removed.outbound.outbox_seq);
             }
         }
         numbers
+    }
+
+    /// The retractions that wait for a search of the outbox.
+    pub(crate) fn retractions(&self) -> BTreeMap<i64, Chat> {
+        self.inner.lock().retractions.clone()
+    }
+
+    /// Ends the search for a retraction, and removes the `versions` that it has found. Returns false if another search was first:
+    /// a second one could find an older message with the same id.
+    pub(crate) fn finish_retraction(&self, number: i64, versions: &BTreeSet<i64>) -> bool {
+        {
+            let mut inner = self.inner.lock();
+            if inner.retractions.remove(&number).is_none() {
+                return false;
+            }
+            if let Some(from) = inner.stored_from {
+                inner.withdrawn.extend(versions.range(from..));
+            }
+        }
+        if !versions.is_empty() {
+            self.give_up(|one, _| one.is_among(versions));
+        }
+        true
     }
 
     /// Whether anything waits to be sent.
