@@ -174,6 +174,7 @@ impl Inner {
         }
         match (delivery.debt, delivery.origin) {
             (Some(position), Origin::Direct) if self.must_read_storage || !fits => {
+                self.note_unqueued_retraction(&delivery);
                 Err(self.leave_in_storage(position.0))
             }
             _ if fits => {

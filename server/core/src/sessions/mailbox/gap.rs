@@ -16,6 +16,7 @@ use std::sync::atomic::Ordering;
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::sub;
+use eider_xmpp::payload::visible::is_retraction;
 use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza};
 use serde::{Deserialize, Serialize};
 
@@ -117,6 +118,14 @@ impl Inner {
     pub(super) fn note_dropped(&mut self, delivery: &Delivery) {
         if self.gap != Some(Gap::Messages) {
             self.gap = self.gap.max(delivery.gap_if_dropped());
+        }
+        self.note_unqueued_retraction(delivery);
+    }
+
+    /// Records a gap if a stanza that the session does not get now is a retraction. A resumption would resend the retracted text.
+    pub(super) fn note_unqueued_retraction(&mut self, delivery: &Delivery) {
+        if self.gap.is_none() && is_retraction(&delivery.stanza) {
+            self.gap = Some(Gap::State);
         }
     }
 
