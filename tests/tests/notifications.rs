@@ -124,3 +124,47 @@ async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
     ensure!(push["type"] == "badge" && push["badge"] == 2, "{push}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_waiting_notification_shows_no_text_that_its_room_has_lost() -> Result<()> {
+    let mut service = Webhook::start().await?;
+    let config = format!(
+        "[[push.services]]\nkind = 'webhook'\nurl = '{}'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['text']\n",
+        service.url
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let run = async |line: String| {
+        let words = Vec::from_iter(line.split(' ').map(str::to_owned));
+        server.command(&words, "").await
+    };
+    let rooms = ["first", "cleared", "ended", "kept"];
+    for room in rooms {
+        run(format!(
+            "room create {room}@conference.localhost --owner {ANNA}"
+        ))
+        .await?;
+    }
+    let mut phone = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "phone").await?;
+    phone.ask("set", "e", REGISTER).await?;
+
+    // The other notifications wait until the first one is answered.
+    for room in rooms {
+        run(format!("send {room}@conference.localhost text-{room}")).await?;
+    }
+    let first = service.call().await?;
+    run("room clear-history cleared@conference.localhost".to_owned()).await?;
+    run("room destroy ended@conference.localhost".to_owned()).await?;
+    first.answer(200, "");
+
+    loop {
+        let push = accept(&mut service).await?.to_string();
+        ensure!(
+            !push.contains("text-cleared") && !push.contains("text-ended"),
+            "{push}"
+        );
+        if push.contains("text-kept") {
+            return Ok(());
+        }
+    }
+}

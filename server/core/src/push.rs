@@ -13,6 +13,7 @@ mod app_server;
 mod callers;
 mod calls;
 mod counting;
+mod deleted;
 mod departures;
 mod devices;
 mod direct;
@@ -37,6 +38,7 @@ use std::sync::{Arc, OnceLock};
 
 pub use app_server::{DeviceTestResult, Outcome};
 use counting::Counting;
+use deleted::DeletionChecks;
 pub use devices::Devices;
 use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
@@ -103,6 +105,7 @@ pub struct Push {
     silent_lists: Semaphore,
     badge_waiters: Arc<Semaphore>,
     counting: Mutex<Counting>,
+    deletions: DeletionChecks,
     /// The uncached accounts of events from other members, and the turn to load them.
     to_load: Mutex<Vec<BareJid>>,
     load_turn: tokio::sync::Mutex<()>,
@@ -175,6 +178,7 @@ impl Push {
             silent_lists: Semaphore::new(LISTS_MAX),
             badge_waiters: Arc::new(Semaphore::new(BADGE_WAITERS_MAX)),
             counting: Mutex::default(),
+            deletions: DeletionChecks::new(),
             to_load: Mutex::default(),
             load_turn: tokio::sync::Mutex::default(),
             states: StateWriter::new(accounts.clone(), sessions.clone()),

@@ -380,9 +380,7 @@ impl Queue {
         if let Some(waiting) = self.waiting.get(&key) {
             waiting.events.send_modify(|events| {
                 for event in events.chats.iter_mut().filter(|event| event.is_in(chat)) {
-                    let summary = Arc::make_mut(&mut event.summary);
-                    (summary.text, summary.message.has_text) = (None, false);
-                    summary.message.attachment = None;
+                    Arc::make_mut(&mut event.summary).forget_content();
                 }
             });
         }

@@ -271,7 +271,7 @@ impl Sender {
         pending: &PendingEvent,
     ) -> Option<Duration> {
         let summary = tokio::select! {
-            summary = self.push.up_to_date(account, device, pending) => summary,
+            summary = self.push.summary_to_send(account, device, pending) => summary,
             () = interruption(self.events.clone(), pending) => return None,
         };
         let Some(summary) = summary else {

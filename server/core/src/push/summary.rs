@@ -171,6 +171,13 @@ impl Summary {
         answered.is_some_and(|one| one.resource.as_deref() == Some(resource))
     }
 
+    /// Removes all that a notification could show of the message.
+    pub(super) fn forget_content(&mut self) {
+        self.text = None;
+        self.message.has_text = false;
+        self.message.attachment = None;
+    }
+
     /// The summary as JSON.
     pub(super) fn encode(&self) -> String {
         serde_json::to_string(self).expect("texts and numbers")
