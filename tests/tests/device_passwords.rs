@@ -236,6 +236,34 @@ async fn a_device_learns_that_its_user_has_deleted_the_account_or_that_its_host_
 }
 
 #[tokio::test]
+async fn erasing_a_removed_account_tells_its_devices_and_none_of_an_earlier_holder() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let user = async |verb: &str| run(&server, &format!("user {verb} anna@localhost"), "").await;
+    let add = async || server.add_accounts(&["anna".to_owned()], PASSWORD).await;
+    let is_told = async |token: &str| {
+        let (_, refusal) = by_token(&server, token, "").await?;
+        anyhow::Ok(refusal.to_string().contains("<logged-out"))
+    };
+
+    add().await?;
+    let (_, earlier) = with_token(&server, PASSWORD).await?;
+    user("remove").await?;
+    add().await?;
+    // The first erasure finds the next holder, and the second one no account.
+    user("erase").await?;
+    user("erase").await?;
+    ensure!(!is_told(&earlier).await?);
+
+    add().await?;
+    let (_, token) = with_token(&server, PASSWORD).await?;
+    user("remove").await?;
+    ensure!(!is_told(&token).await?);
+    user("erase").await?;
+    ensure!(is_told(&token).await?);
+    Ok(())
+}
+
+#[tokio::test]
 async fn revoking_one_ends_the_push_registration_of_a_device_that_is_offline() -> Result<()> {
     let (server, ticket) = with_anna().await?;
     let browser = create(&server, &ticket, "Browser").await?;

@@ -153,7 +153,7 @@ pub trait Clients: Sql {
                     password_tag)
                    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)
                    ON CONFLICT (id) DO UPDATE SET account = $2, first_seen = $3, keys_fingerprint = $4, token_expiry = $5,
-                   previous_expiry = $6, logged_out_at = $7, refuses_password = $8, password_tag = $9";
+                   previous_expiry = $6, logged_out_at = $7, refuses_password = $8, password_tag = $9, name_hash = NULL";
         let insert = statement!(
             sql,
             client.id,
@@ -181,6 +181,37 @@ pub trait Clients: Sql {
             .map(drop)
     }
 
+    /// Prepares logouts for the clients with a token of an account that is about to be removed. They have no effect before
+    /// [`Clients::client_logouts_activate`]. Those of the name's earlier holder are deleted, so that only its last one is meant.
+    async fn client_logouts_prepare(
+        &self,
+        account: AccountId,
+        name_hash: &str,
+        at: Timestamp,
+    ) -> Result<(), Error> {
+        let forget = statement!("DELETE FROM client_logout WHERE name_hash = $1", name_hash);
+        let sql = "INSERT INTO client_logout
+                   (id, account, first_seen, keys_fingerprint, token_expiry, previous_expiry, logged_out_at, refuses_password,
+                    name_hash)
+                   SELECT id, account, first_seen, keys_fingerprint, token_expiry, previous_expiry, $2, 0, $3
+                   FROM client WHERE account = $1 AND token_expiry IS NOT NULL
+                   ON CONFLICT (id) DO UPDATE SET account = excluded.account, first_seen = excluded.first_seen,
+                   keys_fingerprint = excluded.keys_fingerprint, token_expiry = excluded.token_expiry,
+                   previous_expiry = excluded.previous_expiry, logged_out_at = excluded.logged_out_at, refuses_password = 0,
+                   password_tag = NULL, name_hash = excluded.name_hash";
+        let insert = statement!(sql, account, at, name_hash);
+        self.transact(Transaction::of([forget, insert]))
+            .await
+            .map(drop)
+    }
+
+    /// Logs out the clients of the removed account that last had this name.
+    async fn client_logouts_activate(&self, name_hash: &str, at: Timestamp) -> Result<(), Error> {
+        let sql =
+            "UPDATE client_logout SET name_hash = NULL, logged_out_at = $2 WHERE name_hash = $1";
+        self.execute(statement!(sql, name_hash, at)).await.map(drop)
+    }
+
     /// Deletes at most `limit` logouts from before this time. Returns their number.
     async fn client_logouts_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
         let sql = "DELETE FROM client_logout WHERE logged_out_at < $1
@@ -192,7 +223,7 @@ pub trait Clients: Sql {
     async fn client_logout_get(&self, id: &str) -> Result<Option<ClientLogout>, Error> {
         // The first columns are those of `SELECT`.
         let sql = "SELECT id, '', '', '', first_seen, logged_out_at, keys_fingerprint, token_expiry, previous_expiry,
-                   password_tag, account, refuses_password FROM client_logout WHERE id = $1";
+                   password_tag, account, refuses_password FROM client_logout WHERE id = $1 AND name_hash IS NULL";
         let rows = self.select(statement!(sql, id)).await?;
         rows.first(|row| {
             Ok(ClientLogout {

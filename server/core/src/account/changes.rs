@@ -545,8 +545,13 @@ async fn change_stored(
             storage.account_set_keys(id, &credentials, events).await?
         }
         Change::Remove => {
+            let id = id(storage, account).await?;
+            // The account can still be erased later, and its devices must then delete their data.
+            let name_hash = account.name_hash(storage).await?;
+            let now = eider_base::clock::timestamp();
+            storage.client_logouts_prepare(id, &name_hash, now).await?;
             storage
-                .account_remove(id(storage, account).await?, events, Cause::Consequence)
+                .account_remove(id, events, Cause::Consequence)
                 .await?
         }
         Change::Enable(on) => {

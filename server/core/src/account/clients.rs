@@ -79,7 +79,8 @@ async fn log_out(
     Ok(resource)
 }
 
-/// Logs out the stored clients of an account that is about to be erased, so that they delete their data.
+/// Logs out the stored clients of an account that is about to be erased, so that they delete their data. If no account has the
+/// name, they are the clients of the last one that was removed.
 ///
 /// # Errors
 /// If the database fails.
@@ -87,15 +88,18 @@ pub async fn log_out_for_erasure(
     storage: &dyn Storage,
     account: &changes::Account,
 ) -> Result<(), Error> {
-    if let Some(id) = storage
+    let Some(id) = storage
         .account_id(&account.host, &account.localpart)
         .await?
-    {
-        for client in storage.client_list(id).await? {
-            // The record outlasts the account, and is of use only to a client that can prove a token.
-            if client.token_expiry.is_some() {
-                log_out(storage, id, client, false).await?;
-            }
+    else {
+        let name_hash = account.name_hash(storage).await?;
+        let now = eider_base::clock::timestamp();
+        return storage.client_logouts_activate(&name_hash, now).await;
+    };
+    for client in storage.client_list(id).await? {
+        // The record outlasts the account, and is of use only to a client that can prove a token.
+        if client.token_expiry.is_some() {
+            log_out(storage, id, client, false).await?;
         }
     }
     Ok(())

@@ -39,11 +39,14 @@ CREATE TABLE client_logout (
     previous_expiry bigint,
     logged_out_at bigint NOT NULL,
     refuses_password smallint NOT NULL,
-    password_tag bigint
+    password_tag bigint,
+    -- The salted hash of a removed account's address. The row is not a logout until an erasure of that address clears this.
+    name_hash text COLLATE "C"
 );
 
 CREATE INDEX client_logout_account ON client_logout (account);
 CREATE INDEX client_logout_time ON client_logout (logged_out_at);
+CREATE INDEX client_logout_name ON client_logout (name_hash) WHERE name_hash IS NOT NULL;
 
 -- The text that a row of `archive` had before a user deleted it, on hosts that keep it for administrators.
 CREATE TABLE deleted_text (

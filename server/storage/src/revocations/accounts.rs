@@ -176,7 +176,7 @@ impl Plan {
         self.add(statement!(sql, account, client));
         let sql = "INSERT INTO client_logout (id, account, first_seen, keys_fingerprint, logged_out_at, refuses_password)
                    VALUES ($1, $2, 0, $3, $4, 1) ON CONFLICT (id) DO UPDATE SET account = $2, keys_fingerprint = $3,
-                   token_expiry = NULL, previous_expiry = NULL, logged_out_at = $4, refuses_password = 1";
+                   token_expiry = NULL, previous_expiry = NULL, logged_out_at = $4, refuses_password = 1, name_hash = NULL";
         self.add(statement!(sql, client, account, fingerprint, logout.at));
     }
 }

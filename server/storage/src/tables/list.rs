@@ -376,7 +376,7 @@ pub const TABLES: &[Table] = &[
             ("password_tag", Integer),
         ],
     },
-    // The clients that were logged out, or whose account was erased. `id` is a hash, and the other columns are as in `client`.
+    // The clients that were logged out, or whose account was erased or removed. `id` and `name_hash` are hashes.
     Table {
         name: "client_logout",
         key: 1,
@@ -396,6 +396,7 @@ pub const TABLES: &[Table] = &[
             ("logged_out_at", Integer),
             ("refuses_password", Integer),
             ("password_tag", Integer),
+            ("name_hash", Text),
         ],
     },
     admin::ABUSE_REPORT,

@@ -31,6 +31,11 @@ pub enum Mark<'a> {
     HostErased(&'a str),
 }
 
+fn salted_hash(salt: &[u8], name: &str) -> String {
+    let digest = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, salt), name.as_bytes());
+    hex(&digest.as_ref()[..16])
+}
+
 impl Mark<'_> {
     /// The mark's key in the database. Erasing a host deletes the keys that start with `name/HOST/`.
     fn key(self, salt: &[u8]) -> String {
@@ -44,8 +49,7 @@ impl Mark<'_> {
             Mark::FirstLink(account) => (format!("name/{}/first", account.host), account.jid()),
             Mark::HostErased(host) => ("host_erased".to_owned(), host.to_owned()),
         };
-        let digest = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, salt), name.as_bytes());
-        format!("{prefix}/{}", hex(&digest.as_ref()[..16]))
+        format!("{prefix}/{}", salted_hash(salt, &name))
     }
 
     /// Records that the event happens now.
@@ -102,6 +106,12 @@ impl Mark<'_> {
 }
 
 impl Account {
+    /// Stands for the address in records that outlast the account.
+    pub(crate) async fn name_hash(&self, storage: &dyn Storage) -> Result<String, Error> {
+        let salt = storage.meta_init(SALT_KEY, &random::bytes::<16>()).await?;
+        Ok(salted_hash(&salt, &self.jid()))
+    }
+
     /// Whether the configuration makes this address an administrator, or sends it alerts or a hook's events.
     pub fn is_privileged(&self, config: &Config) -> bool {
         let admins = config.hosts.iter().flat_map(|host| &host.admins);
