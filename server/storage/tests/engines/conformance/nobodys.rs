@@ -19,6 +19,8 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
         "client_logout_get",
         "by the client's id, because the account may be gone",
     ),
+    ("client_logouts_activate", "internal"),
+    ("client_logouts_prepare", "internal"),
     ("erasure_add", "internal"),
     ("erasure_forget", "internal"),
     ("erasure_list", "internal"),
