@@ -149,6 +149,7 @@ pub(crate) async fn run(setup: Setup) -> Result<Option<Instance>, Error> {
     let setup = &member.setup;
     // Reload the hosts, because the other members could not notify this member of changes while it was starting.
     eider_admin::hosts::refresh(&*member.storage, &setup.reloader).await;
+    server::restored_erasures::wait(setup, &*member.storage).await;
     let serving = member.clone();
     let serve = move |authenticated| serving.clone().serve(authenticated);
     let open = watch::Sender::new(true);

@@ -17,6 +17,7 @@ pub(crate) mod keys;
 pub(crate) mod listeners;
 mod measuring;
 mod probes;
+pub(crate) mod restored_erasures;
 pub(crate) mod session_restore;
 pub(crate) mod session_transfer;
 
@@ -227,6 +228,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     listeners.extend(listeners::start_file_proxy(&setup, &core)?);
     let handlers = core.open_outbound().await?;
     restore_sessions(&core, lifecycle).await?;
+    restored_erasures::finish(&setup, &core).await;
     let keys = stream::LoginKeys::in_directory(&config.data_directory, &SystemRandom::new())
         .map_err(Error::system(config.data_directory.display().to_string()))?;
     let registration = core.extensions.registration.clone();
@@ -448,12 +450,7 @@ pub(crate) fn start_maintenance(
         );
         tasks::spawn(stop.clone().run_until_cancelled_owned(publishing));
     }
-    let eraser = erasure::Eraser {
-        storage: storage.clone(),
-        changes: core.extensions.changes.clone(),
-        rooms: Some(core.parts.router.rooms().clone()),
-    };
-    let erasing = eraser.run(reloader.watch());
+    let erasing = restored_erasures::eraser(core).run(reloader.watch());
     tasks::spawn(stop.clone().run_until_cancelled_owned(erasing));
     let groups = core.extensions.groups.clone().run();
     tasks::spawn(stop.clone().run_until_cancelled_owned(groups));

@@ -2,7 +2,7 @@
 //!
 //! Each erasure is an entry in a list, with a hash of the address and the time. The list is in the table `erasure`. A restore
 //! loses its newest entries, so every server also keeps a copy in a file. If that file has entries that the database lacks, the
-//! server disables their accounts as it starts, and erases them again in the background.
+//! server disables their accounts as it starts, and erases them again before it accepts connections.
 //!
 //! `run` runs an `eider` command and returns its output. `refused` expects a command to fail with a text, and `logged` waits for
 //! a text in the server's log.
@@ -99,7 +99,9 @@ async fn an_erased_account_stays_erased_after_a_restore() -> Result<()> {
     let export = format!("export {}", server.directory.join("export").display());
     refused(&server, &export, "erased accounts").await?;
     server.run()?;
-    logged(&server, AGAIN, 1).await?;
+    let log = server.log_of_run();
+    let (starting, _) = log.split_once("ready_ms").context("not ready")?;
+    ensure!(starting.contains(AGAIN), "{log}");
     let left = run(&server, "user list --names", "").await?;
     ensure!(left == "bert@localhost\n", "{left}");
     server.terminate()?;
@@ -208,6 +210,9 @@ async fn every_member_keeps_the_list() -> Result<()> {
     std::fs::remove_file(list(keeper))?;
     run(keeper, &format!("restore {}", backup.display()), "").await?;
     block_in_place(|| cluster.run(&[0, 1]))?;
+    // The member with the list accepts no connections until she is gone.
+    let accounts = "SELECT count(*) FROM account WHERE localpart = 'anna'";
+    ensure!(cluster.database.sql("restored", accounts)? == "0");
     let began = Instant::now();
     // Hers was the only message, so the full-text index (`words` and `message_text`) must become empty too.
     let traces = "SELECT (SELECT count(*) FROM account WHERE localpart = 'anna')

@@ -5,8 +5,8 @@
 //! only the other has. An entry that it adds to the database is due, so that the erasure is applied again. `list::read` with
 //! `true` returns only the due entries.
 //!
-//! After a restore, `disable_restored_accounts` locks the affected accounts before the server accepts connections, and
-//! `Eraser::run` then erases them in the background.
+//! After a restore, `disable_restored_accounts` locks the affected accounts, and `Eraser::apply_due` erases them, before the
+//! server accepts connections. `Eraser::run` repeats an attempt that has failed.
 //!
 //! An entry does not contain the erased address, but only a salt and the *digest* (hash) of the address with that salt. To find
 //! the accounts that entries refer to, the digest of every existing account has to be computed.
@@ -194,7 +194,10 @@ impl Eraser {
     }
 
     /// Erases the restored accounts, and only then clears the entries' due marks, so that a failed attempt is repeated.
-    async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {
+    ///
+    /// # Errors
+    /// If the database fails, or a room cannot be reached.
+    pub async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {
         let due = list::read(&*self.storage, true).await?;
         for (account, _, scope) in restored_accounts(&*self.storage, config, &due).await? {
             self.delete(config, &account, scope).await?;
@@ -276,8 +279,16 @@ pub(crate) async fn has_restored_accounts(
     Ok(!restored_accounts(storage, config, &due).await?.is_empty())
 }
 
-/// Disables the accounts that a restore has brought back. A server calls this before it accepts connections, because erasing them
-/// needs the keeper and the rooms, and can take long.
+/// Whether an erasure has yet to be repeated, or the database does not answer.
+pub async fn may_be_due(storage: &dyn Storage) -> bool {
+    match storage.erasure_list(true, "", 1).await {
+        Ok(due) => !due.is_empty(),
+        Err(error) => error.is_transient(),
+    }
+}
+
+/// Disables the accounts that a restore has brought back. A server calls this first, because erasing them needs the keeper and
+/// the rooms, and can fail.
 ///
 /// # Errors
 /// If the database fails temporarily. Other failures are only logged, because they would stop every start.
