@@ -65,7 +65,7 @@ pub enum ReportMark {
 pub trait Reports: Sql {
     /// Stores a report, and keeps only `reports_max` of the host's. Reports from other servers are counted separately.
     ///
-    /// Closed reports are deleted first, then the oldest of the reporter with the most open ones, so that a flood displaces itself.
+    /// Closed reports are deleted first, then the oldest of the reporter with the most open ones, so a flood displaces itself.
     async fn report_add(
         &self,
         report: &Report,
