@@ -190,3 +190,46 @@ async fn an_imported_group_keeps_its_room_and_still_decides_who_is_in_it() -> Re
     assert_eq!(shown["members"], expected);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn contacts_of_an_imported_group_end_with_it_and_stay_without_it() -> Result<()> {
+    let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
+    let contacts = |server: &Server| {
+        let rows = server.json_rows(&["roster", "list", "anna@localhost"])?;
+        let text = |row: &serde_json::Value| format!("{} {}", row["jid"], row["subscription"]);
+        anyhow::Ok(Vec::from_iter(rows.iter().map(text)).join(", "))
+    };
+    let old = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo", "dora"].map(str::to_owned);
+    old.add_accounts(&users, PASSWORD).await?;
+    eider(&old, "roster set anna@localhost cleo@localhost").await?;
+    let own = contacts(&old)?;
+    let members = "anna@localhost bert@localhost cleo@localhost";
+    eider(&old, &format!("group add Team@localhost {members}")).await?;
+    eider(
+        &old,
+        "group add Club@localhost anna@localhost dora@localhost",
+    )
+    .await?;
+    let merged = contacts(&old)?;
+    let export = old.directory.join("export");
+    eider(&old, &format!("export {}", export.display())).await?;
+
+    // The server refuses a group with such a long name, after it has stored the accounts.
+    let long = format!("name='{}'", "x".repeat(2_000));
+    for file in ["localhost.xml", "localhost/anna.xml", "localhost/dora.xml"] {
+        let text = std::fs::read_to_string(export.join(file))?;
+        std::fs::write(export.join(file), text.replace("name='Club'", &long))?;
+    }
+    let new = Server::start(Kind::Eider, "")?;
+    let outcome = eider(&new, &format!("import {}", export.display())).await;
+    assert!(outcome.is_err(), "no group was skipped");
+    assert_eq!(contacts(&new)?, merged);
+
+    eider(&new, "group set Team@localhost --remove anna@localhost").await?;
+    assert_eq!(
+        contacts(&new)?,
+        format!(r#"{own}, "dora@localhost" "both""#)
+    );
+    Ok(())
+}

@@ -48,6 +48,14 @@ pub enum Record {
     /// Several of these for one account are merged. Without one, the account's other records are skipped.
     Account(Account),
     Contact(Contact),
+    /// A contact to which shared groups contribute, from Eider's own export. It never reaches the server: the staging area
+    /// replaces it with `own` if all of `groups` are imported, and otherwise with `merged`.
+    SharedContact {
+        merged: Contact,
+        /// `None` if only the groups list the contact.
+        own: Option<Contact>,
+        groups: Vec<String>,
+    },
     /// A subscription request that the account has not answered, with the `presence` if it was kept.
     Request {
         from: String,
@@ -372,7 +380,7 @@ impl Record {
     pub fn kind(&self) -> Kind {
         match self {
             Record::Account(_) => Kind::Account,
-            Record::Contact(_) => Kind::Contact,
+            Record::Contact(_) | Record::SharedContact { .. } => Kind::Contact,
             Record::Request { .. } => Kind::Request,
             Record::VCard { .. } => Kind::VCard,
             Record::Private { .. } => Kind::Private,
@@ -408,6 +416,7 @@ impl Record {
             | Record::PrivacyList { name: key, .. }
             | Record::Setting { name: key, .. }
             | Record::Group { name: key, .. } => key.clone(),
+            Record::SharedContact { merged, .. } => merged.jid.clone(),
             Record::Private {
                 name, namespace, ..
             } => format!("{name} {namespace}"),

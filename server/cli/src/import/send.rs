@@ -251,7 +251,7 @@ impl Sender<'_> {
     async fn files_and_groups(&self, staged: &Staged) -> Result<(), Failure> {
         let owner = &staged.owner;
         let mut cursor = Cursor::new(staged, Kind::Upload..=Kind::Group);
-        let (mut names, mut groups) = (HashMap::new(), Vec::new());
+        let (mut names, mut groups, mut rejected) = (HashMap::new(), Vec::new(), Vec::new());
         while !cursor.is_done() {
             let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
             for (record, origin) in records.into_iter().zip(origins) {
@@ -266,7 +266,9 @@ impl Sender<'_> {
                         let outcome = self.send_group(&owner.host, &name, &members, room).await?;
                         if outcome.refused.is_none() {
                             names.insert(viewers.id.clone(), name.clone());
-                            groups.push((format!("{name}@{}", owner.host), viewers));
+                            groups.push((name, viewers));
+                        } else {
+                            rejected.push(name);
                         }
                         outcome
                     }
@@ -275,21 +277,73 @@ impl Sender<'_> {
                 self.record_outcome(owner, &[origin], &outcome)?;
             }
         }
-        for (group, viewers) in groups {
-            self.show_group(group, &viewers, &names).await?;
+        for (name, viewers) in groups {
+            let group = format!("{name}@{}", owner.host);
+            if !self.show_group(group, &viewers, &names).await? {
+                rejected.push(name);
+            }
+        }
+        self.keep_contacts_of(staged, &rejected).await
+    }
+
+    /// Sends the contacts of a host's accounts again if groups were rejected, because they were first sent without what those
+    /// groups give.
+    async fn keep_contacts_of(&self, host: &Staged, rejected: &[String]) -> Result<(), Failure> {
+        if rejected.is_empty() || !self.staging.borrow().has_shared_contacts()? {
+            return Ok(());
+        }
+        for name in rejected {
+            self.staging.borrow().reject_group(host, name)?;
+        }
+
+        let mut page = self.staging.borrow().owners(None, OWNERS_PER_PAGE)?;
+        while !page.is_empty() {
+            for staged in page.iter().filter(|one| one.owner.host == host.owner.host) {
+                self.send_contacts_again(staged).await?;
+            }
+            page = (self.staging.borrow()).owners(page.last(), OWNERS_PER_PAGE)?;
         }
         Ok(())
     }
 
-    /// Shows a group to those who saw it on the old server. `names` has the imported groups by their old ids.
+    /// The report has counted some of these contacts already, so those that the server skips become warnings.
+    async fn send_contacts_again(&self, staged: &Staged) -> Result<(), Failure> {
+        let mut cursor = Cursor::new(staged, Kind::Contact..=Kind::Contact);
+        while !cursor.is_done() {
+            let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
+            if records.is_empty() {
+                break;
+            }
+            let batch = ImportBatch {
+                owner: address(&staged.owner),
+                is_room: false,
+                pass: self.pass,
+                records,
+                last: false,
+                keep: Vec::new(),
+                recreate: self.job.import.recreate,
+            };
+            let outcome = self.ask(&batch).await?;
+            for skip in &outcome.skipped {
+                if let Some(origin) = origins.get(skip.index as usize) {
+                    let text = format!("a contact is left out: {}", skip.reason);
+                    self.staging.borrow().remark(*origin, &text)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Shows a group to those who saw it on the old server. `names` has the imported groups by their old ids. Returns false if
+    /// the server refuses that.
     async fn show_group(
         &self,
         group: String,
         viewers: &Viewers,
         names: &HashMap<String, String>,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         if viewers.groups.is_empty() && !viewers.everybody {
-            return Ok(());
+            return Ok(true);
         }
         let mut shown_to = self
             .ask(&GroupShow {
@@ -313,9 +367,9 @@ impl Sender<'_> {
         match self.ask(&change).await {
             Err(failure) if failure.kind == FailureKind::Usage => {
                 crate::output::warn(format_args!("{}: {}", change.group, failure.what));
-                Ok(())
+                Ok(false)
             }
-            result => result.map(drop),
+            result => result.map(|_| true),
         }
     }
 

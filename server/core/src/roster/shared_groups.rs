@@ -382,6 +382,29 @@ impl View {
         person.flat_map(move |(person, _)| self.circle().sees(&self.host.circles[person.circle]))
     }
 
+    /// The names of the groups on which the subscriptions with `jid` rest: those of either person that the other sees, and those
+    /// to which they are shown.
+    pub fn groups_behind(&self, jid: &str) -> Vec<&str> {
+        let Some((person, _)) = self.find_shared(jid) else {
+            return Vec::new();
+        };
+
+        let (own, other) = (self.circle(), &self.host.circles[person.circle]);
+        let mut names = Vec::new();
+        for (viewer, seen) in [(own, other), (other, own)] {
+            let all = seen.own.indexes().zip(&seen.groups);
+            for (_, group) in all.filter(|(index, _)| viewer.visible.contains(*index)) {
+                names.push(group.name.as_str());
+                let viewing = viewer.groups.iter().map(|one| &one.name);
+                let viewing = viewing.filter(|name| group.shown_to.contains(name));
+                names.extend(viewing.map(String::as_str));
+            }
+        }
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+
     /// A shared contact, with whom the account itself has the subscriptions `own`.
     pub(super) fn contact(&self, jid: &str, own: State) -> Option<&Contact> {
         let (person, shared) = self.find_shared(jid)?;

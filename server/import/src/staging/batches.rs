@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use rusqlite::params;
 
-use super::{FileLine, Staged, Staging};
+use super::{FileLine, Staged, Staging, fingerprint};
 use crate::record::{Kind, Record};
 use crate::sink::Error;
 
@@ -90,8 +90,11 @@ impl Staging {
             if let Record::Group { name, members, .. } = &mut record {
                 *members = self.members(cursor.owner, key, name, (file, line))?;
             }
-            bytes += json.len();
             cursor.after = (kind, at, seq);
+            let Some(record) = self.without_shared_part(cursor.owner, record)? else {
+                continue;
+            };
+            bytes += json.len();
             origins.push(Origin {
                 kind: record.kind(),
                 bytes: json.len(),
@@ -101,6 +104,41 @@ impl Staging {
         }
         cursor.is_done = true;
         Ok((records, origins))
+    }
+
+    /// Leaves to the imported groups what they give an account's contact, so that it ends with a membership. `None` if nothing
+    /// else remains. Other records are returned as they are.
+    fn without_shared_part(&self, account: i64, record: Record) -> Result<Option<Record>, Error> {
+        let Record::SharedContact {
+            merged,
+            own,
+            groups,
+        } = record
+        else {
+            return Ok(Some(record));
+        };
+
+        // A group that gives somebody a contact has members, and their table has an index for this.
+        let sql = "SELECT EXISTS (SELECT 1 FROM member WHERE key = ?2 AND owner = (
+            SELECT id FROM owner WHERE host = (SELECT host FROM owner WHERE id = ?1) AND is_room = 0 AND name = ''))";
+        for group in &groups {
+            if self.number(sql, [account, fingerprint(group)])? == 0 {
+                return Ok(Some(Record::Contact(merged)));
+            }
+        }
+        Ok(own.map(Record::Contact))
+    }
+
+    /// Records that the server has refused a group of `host`, or its viewers. Later batches have the contacts that it gave.
+    pub fn reject_group(&self, host: &Staged, name: &str) -> Result<(), Error> {
+        let sql = "DELETE FROM member WHERE owner = ? AND key = ?";
+        self.run(sql, [host.id, fingerprint(name)])
+    }
+
+    /// Whether any contact in the data owes something to a shared group of Eider's own export.
+    pub fn has_shared_contacts(&self) -> Result<bool, Error> {
+        let sql = r#"SELECT EXISTS (SELECT 1 FROM record WHERE kind = ? AND json GLOB '{"shared_contact":*')"#;
+        Ok(self.number(sql, [Kind::Contact as u8])? > 0)
     }
 
     /// The members of a group, without those whose accounts were skipped.

@@ -173,8 +173,31 @@ fn with_unique_orders(list: &Element) -> Element {
         .with_children(items)
 }
 
-/// §4.4: a roster item.
+/// §4.4: a roster item. In Eider's export, `shared` names the groups that contribute to it, and has the user's own part.
 fn contact(item: Element) -> Result<Record, String> {
+    let groups = item.children().filter(|group| group.name() == "group");
+    let merged = contact_in(&item, groups.map(Element::text).collect())?;
+    let Some(shared) = item.child("shared", ns::EIDER_EXPORT) else {
+        return Ok(Record::Contact(merged));
+    };
+
+    let own = shared.child("own", ns::EIDER_EXPORT);
+    let own = own.map(|own| contact_in(own, names_of(own, "label")));
+    Ok(Record::SharedContact {
+        merged,
+        own: own.transpose()?,
+        groups: names_of(shared, "through"),
+    })
+}
+
+/// The attribute `name` of each child that is called `child`.
+fn names_of(parent: &Element, child: &str) -> Vec<String> {
+    let found = parent.children().filter(|one| one.name() == child);
+    found.filter_map(|one| optional(one, "name")).collect()
+}
+
+/// The contact that the attributes of a roster item describe.
+fn contact_in(item: &Element, groups: Vec<String>) -> Result<Contact, String> {
     let (to, from) = match item.attr("subscription").unwrap_or("none") {
         "none" => (false, false),
         "to" => (true, false),
@@ -182,16 +205,15 @@ fn contact(item: Element) -> Result<Record, String> {
         "both" => (true, true),
         _ => return Err("its subscription is unknown".into()),
     };
-    let groups = item.children().filter(|group| group.name() == "group");
-    Ok(Record::Contact(Contact {
-        jid: required(&item, "jid")?,
-        name: optional(&item, "name"),
-        groups: groups.map(Element::text).collect(),
+    Ok(Contact {
+        jid: required(item, "jid")?,
+        name: optional(item, "name"),
+        groups,
         to,
         from,
         ask: item.attr("ask") == Some("subscribe"),
         approved: boolean::is_true(item.attr("approved")),
-    }))
+    })
 }
 
 /// §4.6: an element of private XML storage.

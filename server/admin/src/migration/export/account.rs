@@ -94,12 +94,15 @@ impl Export {
                 HostGroups::load(&*self.storage, host).await?,
             );
         }
-        let items = merged_roster(
-            self.groups.1.view(jid).as_ref(),
-            items,
-            self.config.limits.roster_items,
-        );
-        let shown = items.iter().map(contact);
+        let (view, items_max) = (self.groups.1.view(jid), self.config.limits.roster_items);
+        let own = merged_roster(None, items.clone(), items_max);
+        let items = merged_roster(view.as_ref(), items, items_max);
+        // A user's download has no groups, and must not name those that she does not see.
+        let view = view.filter(|_| self.reader != Reader::User);
+        let shown = items.iter().map(|item| {
+            let groups = view.as_ref().map(|view| view.groups_behind(&item.jid));
+            contact(item).with_children(shared_part(&item.jid, &own, groups.unwrap_or_default()))
+        });
         out.element(&roster::query(None, shown), ns::PIE);
         let requests = self.storage.pending_list(id).await?;
         for request in requests {
@@ -168,16 +171,45 @@ fn scram(hash: ScramHash, keys: &ScramKeys) -> Element {
         .with_children(more)
 }
 
+fn subscription(item: &RosterItem) -> &'static str {
+    match item.subscription {
+        Subscription::None => "none",
+        Subscription::To => "to",
+        Subscription::From => "from",
+        Subscription::Both => "both",
+    }
+}
+
+/// Names the shared groups that contribute to the contact `jid`, and repeats its item from `own`, the roster without groups in
+/// JID order. No element is called `item` or `group`, because an importer may ignore namespaces.
+fn shared_part(jid: &str, own: &[RosterItem], groups: Vec<&str>) -> Option<Element> {
+    if groups.is_empty() {
+        return None;
+    }
+
+    let named = |element: &'static str, name: &str| {
+        Element::new(element, ns::EIDER_EXPORT).with_attr("name", name)
+    };
+    let found = own.binary_search_by(|item| item.jid.as_str().cmp(jid));
+    let own = found.ok().map(|index| {
+        let item = &own[index];
+        Element::new("own", ns::EIDER_EXPORT)
+            .with_attr("jid", jid)
+            .with_attr_opt("name", item.name.clone())
+            .with_attr("subscription", subscription(item))
+            .with_attr_opt("ask", item.ask.then_some("subscribe"))
+            .with_attr_opt("approved", item.approved.then_some("true"))
+            .with_children(item.groups.iter().map(|name| named("label", name)))
+    });
+    let through = groups.into_iter().map(|name| named("through", name));
+    Some(Element::new("shared", ns::EIDER_EXPORT).with_children(through.chain(own)))
+}
+
 fn contact(item: &RosterItem) -> Element {
     let view = ItemView {
         jid: &item.jid,
         name: item.name.as_deref(),
-        subscription: match item.subscription {
-            Subscription::None => "none",
-            Subscription::To => "to",
-            Subscription::From => "from",
-            Subscription::Both => "both",
-        },
+        subscription: subscription(item),
         ask: item.ask,
         approved: item.approved,
         groups: &item.groups,
