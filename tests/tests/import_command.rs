@@ -430,3 +430,24 @@ async fn openfire_users_log_in_with_their_old_passwords() -> Result<()> {
     ensure!(locked_out.await.is_err());
     Ok(())
 }
+
+#[tokio::test]
+async fn a_mute_on_ejabberd_lasts_until_it_is_lifted_there() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    for (role, is_muted) in [("visitor", true), ("participant", false)] {
+        let dump = format!(
+            r#"INSERT INTO muc_room (name, host, opts) VALUES ('tea', 'conference.localhost', '[{{persistent,true}},
+            {{affiliations,[{{{{<<"anna">>,<<"example.net">>,<<>>}},owner}}]}},
+            {{roles,[{{{{<<"eve">>,<<"example.net">>,<<>>}},{role}}}]}}]');"#
+        );
+        let report = import(&server, &dump, &["--host", "localhost"])?;
+        ensure!(report.code == Some(0), "{report:?}");
+        let rows = server.json_rows(&["room", "affiliations", "tea@conference.localhost"])?;
+        let mut muted = rows.iter().filter(|row| row["muted"] == true);
+        ensure!(
+            muted.any(|row| row["jid"] == "eve@example.net") == is_muted,
+            "{rows:?}"
+        );
+    }
+    Ok(())
+}

@@ -1,6 +1,8 @@
 //! Reads ejabberd's rooms. One Erlang term holds a room's options, affiliations and subject.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use eider_xmpp::jid::BareJid;
 
 use super::{Outcome, Reader, address, field_values, non_empty, parse_xml, standalone};
 use crate::dump::Row;
@@ -92,12 +94,6 @@ impl Reader<'_> {
                 self.warn(&format!("the room option {option} is unknown"))?;
             }
         }
-        let roles = options.property("roles").map(Term::elements);
-        let is_muted =
-            |entry: &Term| entry.elements().last().and_then(Term::text) == Some("visitor");
-        if roles.unwrap_or_default().iter().any(is_muted) {
-            self.warn("the room option roles has visitors, who may no longer be muted")?;
-        }
         let room = Room {
             config: config(&options)?,
             subject: subject(&options),
@@ -113,6 +109,8 @@ impl Reader<'_> {
         for unaffiliated in subscribers.into_values() {
             self.emit(&owner, Record::Affiliation(unaffiliated))?;
         }
+        let outcome = self.mutes(&owner, &options);
+        self.report_outcome(&owner, Kind::Setting, outcome)?;
         let vcard = options.property("vcard").and_then(Term::text);
         let outcome = match vcard
             .and_then(non_empty)
@@ -128,6 +126,23 @@ impl Reader<'_> {
             None => Ok(()),
         };
         Ok(self.report_outcome(&owner, Kind::VCard, outcome)?)
+    }
+
+    /// Reads who has lost their voice. Eider stores a mute as the hat `muted`, so the record is the setting `hats` of its export.
+    fn mutes(&mut self, room: &Owner, options: &Term) -> Outcome {
+        // A repeated import then lifts the last mute too.
+        self.sink.covers(room, &[Kind::Setting])?;
+        let muted = muted(options);
+        if muted.is_empty() {
+            return Ok(());
+        }
+
+        let worn = Vec::from_iter(muted.iter().map(|jid| [jid.as_str(), "muted"]));
+        let record = Record::Setting {
+            name: "hats".to_owned(),
+            value: serde_json::json!([[], worn]).to_string(),
+        };
+        self.emit(room, record)
     }
 
     /// A room's subscribers (MUC/Sub) by address. With SQL storage they are in a table, and with Mnesia in a room option.
@@ -202,6 +217,42 @@ impl Reader<'_> {
         };
         self.emit(room, Record::Affiliation(record))
     }
+}
+
+/// The pairs of an option that lists `{Address, Name}` or `{Address, {Name, Reason}}`.
+fn by_address<'t>(options: &'t Term, option: &str) -> BTreeMap<String, &'t str> {
+    let entries = options.property(option).map(Term::elements);
+    let pairs = entries.unwrap_or_default().iter().filter_map(|entry| {
+        let [jid, value] = entry.elements() else {
+            return None;
+        };
+        let name = value.elements().first().unwrap_or(value).text()?;
+        Some((address(jid).ok()?, name))
+    });
+    pairs.collect()
+}
+
+/// The accounts whose stored role is `visitor`, unless that is the role with which they would join anyway.
+fn muted(options: &Term) -> BTreeSet<String> {
+    let is_off = |option| options.property(option).and_then(Term::text) == Some("false");
+    // In a room that is not moderated, visitors may speak.
+    if is_off("moderated") {
+        return BTreeSet::new();
+    }
+
+    let affiliations = by_address(options, "affiliations");
+    let roles = by_address(options, "roles").into_iter();
+    let visitors = roles.filter(|(_, role)| *role == "visitor");
+    let accounts = visitors.filter_map(|(jid, _)| BareJid::parse(&jid).ok());
+    let muted = accounts.filter(|jid| {
+        let own = affiliations.get(jid.as_str());
+        match own.or_else(|| affiliations.get(jid.domain())).copied() {
+            Some("member") => true,
+            None | Some("none") => !is_off("members_by_default"),
+            Some(_) => false,
+        }
+    });
+    muted.map(|jid| jid.as_str().to_owned()).collect()
 }
 
 fn subscriber(jid: &str, nick: &str, nodes: &Term) -> Affiliation {

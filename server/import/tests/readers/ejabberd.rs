@@ -254,7 +254,7 @@ fn a_node_with_an_unreadable_access_model_is_private() {
 fn rooms_of_old_and_new_versions() {
     let old = r#"{allow_private_messages,false},{subject,<<"Tea">>},{subject_author,<<"Anna">>},
         {affiliations,[{{<<"anna">>,<<"example.org">>,<<>>},owner}]}"#;
-    let new = r#"{allow_query_users,false},{allow_visitor_status,true},{roles,[{{<<"eve">>,<<"x">>,<<>>},visitor}]},{subscribers,[]},
+    let new = r#"{allow_query_users,false},{allow_visitor_status,true},{roles,[]},{subscribers,[]},
         {allowpm,none},{subject,[{text,<<"en">>,<<"Tea">>}]},{subject_author,{<<"Anna">>,{jid,<<"anna">>}}},
         {affiliations,[{{<<"anna">>,<<"example.org">>,<<>>},{owner,<<>>}}]}"#;
     let [old, new] = [old, new].map(|options| collect(&source("rooms", &format!(
@@ -284,10 +284,35 @@ fn rooms_of_old_and_new_versions() {
     assert_eq!(new.skips.len(), 1);
     let warnings = new.warnings.iter();
     let lost = warnings.filter_map(|text| Some(text.split_once("the room option ")?.1));
-    assert!(lost.eq([
-        "allow_query_users is not imported",
-        "roles has visitors, who may no longer be muted"
-    ]));
+    assert!(lost.eq(["allow_query_users is not imported"]));
+}
+
+#[test]
+fn visitors_are_muted_unless_that_is_their_default_role() {
+    let people = r#"{affiliations,[{{<<"a">>,<<"x">>,<<>>},{owner,<<>>}},{{<<"m">>,<<"x">>,<<>>},{member,<<>>}}]},
+        {roles,[{{<<"v">>,<<"x">>,<<>>},visitor},{{<<"a">>,<<"x">>,<<>>},visitor},{{<<"m">>,<<"x">>,<<>>},visitor},
+        {{<<"p">>,<<"x">>,<<>>},participant}]}"#;
+    for (option, expected) in [
+        (
+            "{members_by_default,true}",
+            Some(r#"[[],[["m@x","muted"],["v@x","muted"]]]"#),
+        ),
+        (
+            "{members_by_default,false}",
+            Some(r#"[[],[["m@x","muted"]]]"#),
+        ),
+        ("{moderated,false}", None),
+    ] {
+        let dump = format!(
+            "insert into muc_room(name, host, opts) values ('tea', 'conference.x', '[{option},{people}]');"
+        );
+        let found = collect(&source("mutes", &dump));
+        let hats = found.records.iter().find_map(|(_, record)| match record {
+            Record::Setting { name, value } if name == "hats" => Some(value.as_str()),
+            _ => None,
+        });
+        assert_eq!(hats, expected, "{option}");
+    }
 }
 
 #[test]

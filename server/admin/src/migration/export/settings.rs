@@ -94,11 +94,13 @@ pub async fn get(
     if name == HATS {
         let (_, config, affiliations) = room(storage, owner).await?;
         // With a record for each member, a large room's setting would exceed the size that an import accepts.
-        let worn: Vec<_> = affiliations
+        let mut worn: Vec<_> = affiliations
             .into_iter()
             .map(|one| (one.jid, AddedBy::strip(&one.hats)))
             .filter(|(_, hats)| !hats.is_empty())
             .collect();
+        // An import compares the text, and PostgreSQL returns the rows in any order.
+        worn.sort_unstable();
         return Ok(encode((config.hats, worn)));
     }
     if name == DATA {
