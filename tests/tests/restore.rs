@@ -1,6 +1,7 @@
 //! A restore gives back no access that was taken away after its backup.
 
 mod contacts;
+mod policies;
 mod removals;
 
 use std::path::{Path, PathBuf};

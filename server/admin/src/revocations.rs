@@ -190,6 +190,7 @@ fn can_be_given_back(access: &Access) -> bool {
             | Access::Member { .. }
             | Access::Blocks(_)
             | Access::Contacts(_)
+            | Access::Policy(_)
     )
 }
 

@@ -9,6 +9,10 @@ use crate::codec::decode_strings;
 use crate::sql::{Dialect, Row, Sql, Transaction, Workload, statement};
 use crate::{AccountId, ContactPolicy, Error, RoomSettings};
 
+pub(crate) const PUT_HOST_POLICY: &str =
+    "INSERT INTO host_policy (host, contact_policy) VALUES ($1, $2)
+    ON CONFLICT (host) DO UPDATE SET contact_policy = $2";
+
 /// A group of accounts of one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SharedGroup {
@@ -180,10 +184,8 @@ pub trait Groups: Sql {
     }
 
     async fn host_policy_put(&self, host: &str, policy: &ContactPolicy) -> Result<(), Error> {
-        let put = "INSERT INTO host_policy (host, contact_policy) VALUES ($1, $2)
-                   ON CONFLICT (host) DO UPDATE SET contact_policy = $2";
         let change = match policy.encode() {
-            Some(text) => statement!(put, host, text),
+            Some(text) => statement!(PUT_HOST_POLICY, host, text),
             None => statement!("DELETE FROM host_policy WHERE host = $1", host),
         };
         self.execute(change).await.map(drop)

@@ -15,6 +15,7 @@
 //! | `room ROOM` | A persistent room and its settings |
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
 //! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
+//! | `policy ACCOUNT`, `default HOST`, `default HOST GROUP`, `access NODE` | A contact policy, and a node's access rules |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
 //!
 //! An account, room or node is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
@@ -24,6 +25,7 @@ mod contacts;
 mod lists;
 mod messages;
 mod nodes;
+mod policies;
 mod replaced;
 mod rooms;
 
@@ -36,6 +38,7 @@ use serde::{Deserialize, Serialize};
 use self::lists::List;
 pub use self::messages::{DeletedPeers, LostDeletion};
 pub(crate) use self::messages::{record_chat, record_tombstones};
+use self::policies::{Holder, Policy};
 pub use self::replaced::{Replaced, read_replaced};
 use self::rooms::Member;
 use crate::postgres::NOW_US;
@@ -95,6 +98,7 @@ pub enum Access {
     /// The block list and the privacy lists, encrypted.
     Blocks(String),
     Contacts(FormerContacts),
+    Policy(Policy),
     Retracted {
         /// Whether the text was kept for administrators.
         is_kept: bool,
@@ -192,6 +196,10 @@ pub enum Revoked {
     },
     Blocks(String),
     Contacts(String),
+    /// The arguments of `eider user` that name whose contact policy was made stricter.
+    Policy(String),
+    /// The service and the name of a pubsub node whose access rules were made stricter.
+    Node(String, String),
     Admin {
         account: String,
         host: String,
@@ -212,7 +220,7 @@ pub enum RevocationKind {
 impl RevocationKind {
     pub fn of(subject: &str) -> RevocationKind {
         match subject.split(' ').next() {
-            Some("room" | "member" | "groups" | "node") => RevocationKind::Memberships,
+            Some("room" | "member" | "groups" | "node" | "access") => RevocationKind::Memberships,
             Some("blocks" | "contacts") => RevocationKind::Contacts,
             Some("message" | "chat") => RevocationKind::Messages,
             _ => RevocationKind::Rights,
@@ -256,6 +264,7 @@ enum Subject<'a> {
     Affiliate(Stamp, Member<'a>),
     Blocks(Stamp),
     Contacts(Stamp),
+    Policy(Holder<'a>),
     Message(Stamp, Position),
     Chats(Stamp, Position),
 }
@@ -293,7 +302,7 @@ impl Subject<'_> {
             ["contacts", id, at] => Subject::Contacts(stamp(id, at)?),
             ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
             ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
-            _ => return None,
+            _ => Subject::Policy(Holder::parse(text)?),
         })
     }
 }
@@ -405,6 +414,7 @@ pub trait Revocations: Sql {
             }
             Some(Subject::Blocks(account)) => contacts::read_blocks(self, account).await?,
             Some(Subject::Contacts(account)) => contacts::read_contacts(self, account).await?,
+            Some(Subject::Policy(holder)) => holder.read(self).await?.map(Access::Policy),
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
             }
@@ -469,6 +479,9 @@ pub trait Revocations: Sql {
             }
             (Some(Subject::Contacts(account)), Access::Contacts(former)) => {
                 contacts::reduce_contacts(self, account, former, &mut plan).await?;
+            }
+            (Some(Subject::Policy(holder)), Access::Policy(newest)) => {
+                holder.reduce(self, newest, &mut plan).await?;
             }
             _ => return Ok(Vec::new()),
         }

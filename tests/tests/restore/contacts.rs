@@ -15,7 +15,12 @@ async fn ask(client: &mut Client, kind: &str, payload: &str) -> Result<String> {
 }
 
 /// `suffix` is `#owner` for an owner's request.
-async fn pubsub(client: &mut Client, kind: &str, suffix: &str, action: &str) -> Result<String> {
+pub(super) async fn pubsub(
+    client: &mut Client,
+    kind: &str,
+    suffix: &str,
+    action: &str,
+) -> Result<String> {
     let request = format!(
         "<iq type='{kind}' id='p' to='pubsub.localhost'><pubsub xmlns='{PUBSUB}{suffix}'>{action}</pubsub></iq>"
     );

@@ -9,7 +9,7 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use serde_json::{Value, json};
 
-use super::{PASSWORD, back_up, contacts, file, restore};
+use super::{PASSWORD, back_up, contacts, file, policies, restore};
 use crate::commands::run;
 
 pub(super) const TEAM: &str = "team@conference.localhost";
@@ -154,7 +154,7 @@ async fn take_away(server: &Server, anna: &mut Client, tokens: &[String; 2]) -> 
     run_all(server, &others).await
 }
 
-fn show(server: &Server, what: &str, name: &str) -> Result<Value> {
+pub(super) fn show(server: &Server, what: &str, name: &str) -> Result<Value> {
     Ok(server.json_rows(&[what, "show", name])?.remove(0))
 }
 
@@ -247,9 +247,11 @@ async fn check_texts(server: &Server) -> Result<()> {
 async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Result<()> {
     let (mut anna, tokens) = fill(server).await?;
     contacts::fill(server).await?;
+    policies::fill(server).await?;
     let backup = back_up(server, "backup").await?;
     take_away(server, &mut anna, &tokens).await?;
     contacts::take_away(server).await?;
+    policies::take_away(server).await?;
     drop(anna);
     server.terminate()?;
     empty()?;
@@ -274,6 +276,7 @@ async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Resul
     server.run()?;
     check_texts(server).await?;
     contacts::check(server).await?;
+    policies::check(server, &said).await?;
     check_rights(server, &tokens).await
 }
 

@@ -65,9 +65,23 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::Affiliate { service, node, jid } => format!(
             "{jid} lost rights in the pubsub node {node:?} of {service} after the backup; an owner can give them back"
         ),
+        Revoked::Policy(arguments) => describe_policy(&arguments),
+        Revoked::Node(service, node) => describe_node(&service, &node),
         Revoked::Blocks(account) => format!("{account} keeps its newest block and privacy lists"),
         Revoked::Contacts(account) => format!("former contacts of {account} stay without access"),
     }
+}
+
+fn describe_policy(arguments: &str) -> String {
+    format!(
+        "a contact policy was restricted after the backup, and stays so; `eider user {arguments} --talks-to ...` changes it"
+    )
+}
+
+fn describe_node(service: &str, node: &str) -> String {
+    format!(
+        "the pubsub node {node:?} of {service} was restricted after the backup, and stays so; an owner can open it again"
+    )
 }
 
 fn describe_settings(room: &str, has_new_password: bool) -> String {

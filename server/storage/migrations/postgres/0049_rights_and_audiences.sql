@@ -2,7 +2,8 @@
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room_affiliation, metric_history IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE api_token, client, push_registration, invitation, room, group_member, meta IN SHARE ROW EXCLUSIVE MODE;
--- first: LOCK TABLE roster, pubsub_subscription, pubsub_affiliation IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE shared_group, host_policy IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE roster, pubsub_node, pubsub_subscription, pubsub_affiliation IN SHARE ROW EXCLUSIVE MODE;
 
 INSERT INTO meta (key, value) VALUES ('schema/49/usable_from', '47') ON CONFLICT DO NOTHING;
 
@@ -224,6 +225,50 @@ CREATE TRIGGER revocation_of_subscriber AFTER DELETE ON pubsub_subscription FOR 
     WHEN (old.state = 'subscribed') EXECUTE FUNCTION record_membership();
 CREATE TRIGGER revocation_of_approval AFTER UPDATE OF state ON pubsub_subscription FOR EACH ROW
     WHEN (old.state = 'subscribed' AND new.state <> 'subscribed') EXECUTE FUNCTION record_membership();
+
+-- A looser policy counts too, so that an older record cannot bring a restriction back.
+CREATE FUNCTION record_policy() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    changed text[];
+    now_us bigint := (extract(epoch FROM clock_timestamp()) * 1000000)::bigint;
+BEGIN
+    IF TG_OP = 'INSERT' AND EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') THEN
+        RETURN NULL;
+    ELSIF TG_TABLE_NAME = 'pubsub_node' THEN
+        changed := ARRAY['access ' || old.id || ' ' || old.created_at];
+    ELSIF TG_TABLE_NAME = 'account' THEN
+        changed := ARRAY['policy ' || old.id || ' ' || old.created_at];
+    ELSIF TG_TABLE_NAME = 'host_policy' AND TG_OP = 'DELETE' THEN
+        changed := ARRAY['default ' || old.host];
+    ELSIF TG_TABLE_NAME = 'host_policy' THEN
+        changed := ARRAY['default ' || new.host];
+    ELSIF TG_TABLE_NAME = 'shared_group' THEN
+        changed := ARRAY(SELECT 'policy ' || a.id || ' ' || a.created_at FROM group_member m JOIN account a ON a.id = m.account
+            WHERE m.host = new.host AND m.name = new.name ORDER BY a.id);
+        changed := array_append(changed, 'default ' || new.host || ' ' || new.name);
+    ELSIF TG_OP = 'DELETE' THEN
+        UPDATE revocation SET at = greatest(now_us, at + 1)
+            WHERE subject = (SELECT 'policy ' || a.id || ' ' || a.created_at FROM account a WHERE a.id = old.account);
+        RETURN NULL;
+    ELSE
+        changed := ARRAY(SELECT 'policy ' || a.id || ' ' || a.created_at FROM account a, shared_group g
+            WHERE a.id = new.account AND g.host = new.host AND g.name = new.name AND g.contact_policy IS NOT NULL);
+    END IF;
+    INSERT INTO revocation (subject, at) SELECT unnest(changed), now_us
+        ON CONFLICT (subject) DO UPDATE SET at = greatest(excluded.at, revocation.at + 1);
+    RETURN NULL;
+END $$;
+
+CREATE TRIGGER revocation_of_node AFTER UPDATE OF config ON pubsub_node FOR EACH ROW
+    WHEN (old.config <> new.config) EXECUTE FUNCTION record_policy();
+CREATE TRIGGER revocation_of_policy AFTER UPDATE OF contact_policy, policy_exempt ON account FOR EACH ROW
+    WHEN (old.contact_policy IS DISTINCT FROM new.contact_policy OR old.policy_exempt <> new.policy_exempt)
+    EXECUTE FUNCTION record_policy();
+CREATE TRIGGER revocation_of_group_policy AFTER UPDATE OF contact_policy ON shared_group FOR EACH ROW
+    WHEN (old.contact_policy IS DISTINCT FROM new.contact_policy) EXECUTE FUNCTION record_policy();
+CREATE TRIGGER revocation_of_policy_member AFTER INSERT OR DELETE ON group_member FOR EACH ROW EXECUTE FUNCTION record_policy();
+CREATE TRIGGER revocation_of_host_policy AFTER INSERT OR UPDATE OR DELETE ON host_policy FOR EACH ROW
+    EXECUTE FUNCTION record_policy();
 
 -- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.
 CREATE TABLE upload_withdrawn (

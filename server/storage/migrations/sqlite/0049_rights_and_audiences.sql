@@ -314,6 +314,63 @@ WHEN old.state = 'subscribed' AND new.state <> 'subscribed' BEGIN
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
+CREATE TRIGGER revocation_of_node AFTER UPDATE OF config ON pubsub_node WHEN old.config <> new.config BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'access ' || old.id || ' ' || old.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+-- A looser contact policy counts too, so that an older record cannot bring a restriction back.
+CREATE TRIGGER revocation_of_policy AFTER UPDATE OF contact_policy, policy_exempt ON account
+WHEN old.contact_policy IS NOT new.contact_policy OR old.policy_exempt <> new.policy_exempt BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'policy ' || old.id || ' ' || old.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_group_policy AFTER UPDATE OF contact_policy ON shared_group
+WHEN old.contact_policy IS NOT new.contact_policy BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'default ' || new.host || ' ' || new.name, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+    INSERT INTO revocation (subject, at)
+        SELECT 'policy ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id IN (SELECT account FROM group_member WHERE host = new.host AND name = new.name)
+        ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_policy_member AFTER INSERT ON group_member
+WHEN EXISTS (SELECT 1 FROM shared_group WHERE host = new.host AND name = new.name AND contact_policy IS NOT NULL)
+    AND NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'policy ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = new.account ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_former_policy_member AFTER DELETE ON group_member BEGIN
+    UPDATE revocation SET at = max(CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER), at + 1)
+        WHERE subject = (SELECT 'policy ' || id || ' ' || created_at FROM account WHERE id = old.account);
+END;
+
+CREATE TRIGGER revocation_of_new_host_policy AFTER INSERT ON host_policy
+WHEN NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'default ' || new.host, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_host_policy AFTER UPDATE ON host_policy BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'default ' || new.host, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_former_host_policy AFTER DELETE ON host_policy BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'default ' || old.host, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
 -- The upload slots of the last day whose rows are gone. They tell a late upload from one that a restored database never knew.
 CREATE TABLE upload_withdrawn (
     id TEXT PRIMARY KEY,

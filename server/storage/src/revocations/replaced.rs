@@ -29,6 +29,11 @@ const LATER_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'na
                               UNION ALL SELECT 'blocks ' || id || ' ' || created_at FROM account WHERE blocked_version > 0
                               UNION ALL SELECT 'contacts ' || id || ' ' || created_at FROM account
                                   WHERE id IN (SELECT account FROM roster UNION SELECT account FROM roster_removed)";
+/// The subjects of the contact policies, and of the nodes that were configured after their creation.
+const POLICY_SUBJECTS: &str = "SELECT 'policy ' || id || ' ' || created_at FROM account
+                               UNION ALL SELECT 'default ' || host FROM host_policy
+                               UNION ALL SELECT 'default ' || host || ' ' || name FROM shared_group
+                               UNION ALL SELECT 'access ' || id || ' ' || created_at FROM pubsub_node WHERE version > 1";
 /// The subjects of the pubsub affiliations, and of the subscriptions that need approval.
 const NODE_SUBJECTS: &str = r#"SELECT 'node ' || n.id || ' ' || n.created_at || ' '
     || coalesce(a.id || ' ' || a.created_at, m.jid) FROM (SELECT node, jid FROM pubsub_affiliation
@@ -124,6 +129,10 @@ impl File {
         );
         all.extend(backup.texts(SUBJECTS).await?);
         all.extend(self.texts(LATER_SUBJECTS).await?);
+        let has_policies = "SELECT name FROM sqlite_schema WHERE name = 'host_policy'";
+        if !backup.texts(has_policies).await?.is_empty() {
+            all.extend(self.texts(POLICY_SUBJECTS).await?);
+        }
         for file in [backup, self] {
             all.extend(file.texts(NODE_SUBJECTS).await?);
         }
