@@ -227,6 +227,10 @@ async fn interrupt(bench: &Bench, browser: &Browser, store: FileLocation, url: &
     socket.flush().await?;
     if store == FileLocation::Folder {
         bench.until_files(1).await?;
+    } else {
+        // The bucket could otherwise handle this request after the next attempt. It may answer, or cut the connection.
+        socket.shutdown().await?;
+        let _ended = tokio::time::timeout(TIMEOUT, socket.read(&mut [0])).await?;
     }
     drop(socket);
     bench.until_files(0).await
