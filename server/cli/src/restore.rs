@@ -338,7 +338,8 @@ fn upload_folder(config: &Config) -> Result<Folder, Failure> {
         Some(UploadPlace::Folder(path)) => Ok(Folder::new(path)),
         _ => {
             let what = "the backup contains uploaded files, but this server does not keep uploads in a directory";
-            let hint = "set uploads.directory; or unpack the backup with `tar -xf`, and restore only the file named database";
+            let hint = "set uploads.directory; or unpack the backup with `tar -xf`, copy the directory uploads to the bucket, \
+                        and restore the file named database";
             Err(Failure::new(FailureKind::Configuration, what).hint(hint))
         }
     }
