@@ -85,6 +85,10 @@ await step("her logout also deletes what Converse.js has stored", async () => {
 });
 await step("a logout at /chat/classic ends the login at /chat too", async () => {
   await juliet.logIn(JULIET);
+  // The page creates its keys in the background.
+  await until("the keys are stored", async () =>
+    (await storedData(juliet.page)).includes("usedPreKeys"),
+  );
   await juliet.press("Your profile");
   await juliet.page.goto(
     await (await juliet.sees("a", "classic chat")).evaluate((link) => link.href),
