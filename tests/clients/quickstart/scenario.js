@@ -143,6 +143,15 @@ await step(
   },
 );
 await step("a removed member returns by a new link", async () => {
+  // His browser's stored list still has him in the group when he accepts, because it connects only after that.
+  await bert.page.goto("about:blank");
+  await bert.page.evaluateOnNewDocument(() => {
+    const { send } = WebSocket.prototype;
+    const accepted = new Promise((resolve) => addEventListener("submit", resolve));
+    WebSocket.prototype.send = function (data) {
+      accepted.then(() => send.call(this, data));
+    };
+  });
   await anna.press("Chat options", "Group info");
   const member = await anna.sees(items("Members"), "Bert");
   await member.evaluate((one) => one.querySelector("button").click());
@@ -155,6 +164,7 @@ await step("a removed member returns by a new link", async () => {
   await bert.page.goto(link);
   await follow(bert.page, "a[href*='#invitation=']");
   await bert.sees("form", "you will join the group");
+  await bert.hasList();
   await bert.press("Accept");
   await bert.sees("h2 button", "家人");
   await bert.say("Back again");

@@ -1,5 +1,6 @@
 // Lets somebody who already has an account use an invitation link.
 
+import { until } from '../../client/src/live.js';
 import '../app.js';
 import { isAddress, typedAddress } from '../state/address.js';
 import { useName } from '../state/profiles.js';
@@ -13,7 +14,7 @@ import { html } from '../vendor/preact.js';
 
 /** @typedef {{uri: string, group: string}} Invitation Without a group, `group` is empty. */
 
-const ADMISSION_TIMEOUT_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 
 /** Anybody can make up such a link, so nothing happens before the user agrees. @param {Invitation} invitation */
 export function showReceivedInvitation(invitation) {
@@ -36,21 +37,15 @@ const isAdmitted = (group) =>
 /** The server invites in the background, and not at all if the link was used up meanwhile. @param {string} group */
 async function awaitAdmission(group) {
     const { groups, conversations } = client();
-    /** @type {(() => void)[]} */
-    let stops = [];
-    await new Promise((resolve) => {
-        const check = () => isAdmitted(group) && resolve(true);
-        stops = [groups.invitations.subscribe(check), conversations.subscribe(check)];
-        setTimeout(resolve, ADMISSION_TIMEOUT_MS);
-        check();
-    });
-    stops.forEach((stop) => stop());
+    await until(() => isAdmitted(group), [groups.invitations, conversations], TIMEOUT_MS);
     return isAdmitted(group);
 }
 
 /** @param {Invitation} invitation */
 async function accept({ uri, group }) {
-    const { people, groups } = client();
+    const { people, groups, isListCurrent } = client();
+    // The stored list can be from before the user was removed from the group, or was added.
+    if (group) await until(isListCurrent.get, [isListCurrent], TIMEOUT_MS);
     // A member would only take one of the link's uses away.
     if (isInGroup(group)) return openChat(group);
 
