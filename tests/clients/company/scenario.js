@@ -87,6 +87,8 @@ await step(
       [...list.querySelectorAll("b")].map((one) => one.textContent),
     );
     assert.deepEqual(devices, ["Web chat, Chrome, Linux"]);
+    // The first tab cannot connect again, so it only finds that the second has cleared the store.
+    await carla.page.evaluate(() => (WebSocket.prototype.send = () => {}));
     await follow(account, ".devices button");
     for (const tab of [carla, second]) {
       await tab.page.bringToFront();

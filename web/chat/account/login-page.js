@@ -10,9 +10,9 @@ import { texts } from '../texts/texts.js';
 import { IconButton } from '../ui/basics.js';
 import { Field, Form, NameField } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
-import { html, useState } from '../vendor/preact.js';
+import { html, useMemo, useState } from '../vendor/preact.js';
 import { solveCaptcha } from './captcha.js';
-import { chooseTrust, endedLogin, logIn, wantsTrust } from './login.js';
+import { chooseTrust, endedLogin, logIn, takeLogoutNote, wantsTrust } from './login.js';
 
 /** @import { Explanations } from '../texts/errors.js' */
 
@@ -53,6 +53,7 @@ async function createAccount(address, password) {
 export function LoginPage() {
     const [isNew, setNew] = useState(false);
     const ended = useLive(endedLogin);
+    const wasLoggedOut = useMemo(takeLogoutNote, []);
     const { domain, registration, sign_in: provider } = serverSettings;
 
     /** @param {Record<string, string>} values */
@@ -70,7 +71,7 @@ export function LoginPage() {
             <div class="login-card">
                 <img src="icon.svg" alt="" width="64" height="64" />
                 <h1>${domain ?? texts.title}</h1>
-                ${ended && html`<p class="note" role="status">${texts.loginEnded}</p>`}
+                ${(ended || wasLoggedOut) && html`<p class="note" role="status">${texts.loginEnded}</p>`}
                 ${provider && html`<a class="button primary" href=${provider}>${texts.signIn}</a>`}
                 <${Form}
                     key=${isNew}

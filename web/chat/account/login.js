@@ -20,6 +20,7 @@ import { DATABASE, forgetAccount, forgetLogins } from './stored.js';
 
 const ACCOUNT = 'eiderAccount';
 const UNTRUSTED = 'eiderUntrusted';
+const LOGGED_OUT = 'eiderLoggedOut';
 const JOIN_ATTEMPTS_MAX = 5;
 
 /** The address whose login the server has ended. */
@@ -58,12 +59,22 @@ function enter(chat, isTrusted) {
     chat.status.subscribe(({ state, error }) => {
         const hasEnded = state === 'logged-out' || (state === 'closed' && error);
         if (!hasEnded || isLoggingOut || session.get()?.chat !== chat) return;
-        // Without an error, the user has logged out in another tab.
-        if (!error) return location.replace(location.pathname);
+        // Without an error, another tab has logged out, or was the first to learn of a logout from elsewhere.
+        if (!error) {
+            sessionStorage.setItem(LOGGED_OUT, 'true');
+            return location.replace(location.pathname);
+        }
         if (error.code === 'revoked' && isTrusted) forgetRevoked(chat.address).catch(console.warn);
         endedLogin.set(chat.address);
         session.set(undefined);
     });
+}
+
+/** Whether this tab has just reloaded because another one has ended the login. It is true only once. */
+export function takeLogoutNote() {
+    const wasLoggedOut = sessionStorage.getItem(LOGGED_OUT) !== null;
+    sessionStorage.removeItem(LOGGED_OUT);
+    return wasLoggedOut;
 }
 
 /** Removes what the page has kept beside the store, which the library has cleared. @param {string} address */
