@@ -553,7 +553,7 @@ pub(crate) async fn drain(grace: Duration, setup: &Setup, core: Core, storage: &
     }
     core.stop().await;
     let config = setup.reloader.current();
-    revocations::copy_before_closing(storage, &config.data_directory, None).await;
+    revocations::copy_before_closing(storage, &config.data_directory).await;
     storage.close().await;
     tracing::info!("stopped");
 }

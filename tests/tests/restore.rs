@@ -191,6 +191,25 @@ async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn a_delayed_command_copies_its_own_revocations_and_no_others() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    for user in ["anna", "bert"] {
+        run(&server, &format!("user add {user}@localhost"), PASSWORD).await?;
+    }
+    // To its last query, each command then seems to have paused for five seconds.
+    let delay = "CREATE TRIGGER delay AFTER INSERT ON revocation
+                 BEGIN UPDATE revocation SET at = at - 5000000 WHERE subject = new.subject; END";
+    rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?.execute_batch(delay)?;
+
+    for (user, count) in [("anna", 1), ("bert", 2)] {
+        run(&server, &format!("user disable {user}@localhost"), "").await?;
+        let copied = std::fs::read_to_string(file(&server))?;
+        assert_eq!(copied.matches("\"account ").count(), count, "{copied}");
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_replaced_database_knows_and_without_it_the_command_warns() -> Result<()> {
     let server = Server::start(Kind::Eider, CONFIG)?;

@@ -43,7 +43,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How far each poll looks back beyond the previous one, because a change is dated before its commit.
 const OVERLAP: Duration = Duration::from_secs(60);
 const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
-/// How long a stopping server or a command waits for its last copy.
+/// How long a stopping server waits for its last copy.
 const LAST_COPY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Held while the file is written.
@@ -305,15 +305,43 @@ pub async fn follow(storage: Arc<dyn Storage>, directory: PathBuf) {
     }
 }
 
-/// Copies the latest revocations before a server or a command closes the database.
-pub async fn copy_before_closing(storage: &dyn Storage, directory: &Path, age: Option<Duration>) {
-    let (age, mut copied) = (age.unwrap_or(OVERLAP), HashSet::new());
+/// Copies the latest revocations before a server closes the database.
+pub async fn copy_before_closing(storage: &dyn Storage, directory: &Path) {
+    let mut copied = HashSet::new();
     let copying = timeout(
         LAST_COPY_TIMEOUT,
-        copy(storage, directory, age, &mut copied),
+        copy(storage, directory, OVERLAP, &mut copied),
     );
     if let Ok(Err(error @ Error::File { .. })) = copying.await {
         tracing::warn!(%error, "cannot copy the revocations to the data directory");
+    }
+}
+
+/// The latest revocations from before a command that changes the database of a stopped server. They tell its own apart, which
+/// their age cannot do, because the command may be delayed before it asks.
+pub struct BeforeCommand {
+    known: HashSet<(String, Timestamp)>,
+    read_at: Instant,
+}
+
+impl BeforeCommand {
+    /// If the query fails, some revocations are later copied twice.
+    pub async fn read(storage: &dyn Storage) -> BeforeCommand {
+        let read_at = Instant::now();
+        let times = storage.revocation_times(Some(OVERLAP)).await;
+        BeforeCommand {
+            known: times.unwrap_or_default().into_iter().collect(),
+            read_at,
+        }
+    }
+
+    /// Copies the command's revocations, however long that takes.
+    pub async fn copy_later_ones(mut self, storage: &dyn Storage, directory: &Path) {
+        let age = self.read_at.elapsed() + OVERLAP;
+        let copied = copy(storage, directory, age, &mut self.known).await;
+        if let Err(error @ Error::File { .. }) = copied {
+            tracing::warn!(%error, "cannot copy the revocations to the data directory");
+        }
     }
 }
 

@@ -6,8 +6,9 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use eider_admin::cluster_recovery;
 use eider_admin::commands::{Commands, ConfigSource, not_running};
 use eider_admin::operations::integrity::{BackupPrepare, BackupReport};
 use eider_admin::operations::server::BackupWrite;
@@ -15,8 +16,8 @@ use eider_admin::operations::server::{Reload, ServerStatus};
 use eider_admin::operations::sessions::listing::SILENT_MEMBERS;
 use eider_admin::operations::{Caller, Needs, Operation, Request};
 use eider_admin::protocol::{Failure, FailureKind, Reply, parse_reply};
+use eider_admin::revocations::BeforeCommand;
 use eider_admin::socket::ControlClient;
-use eider_admin::{cluster_recovery, revocations};
 use eider_base::lifecycle::DataDirectory;
 use eider_config::control_socket;
 use eider_maintenance::ownership;
@@ -148,8 +149,8 @@ pub(crate) fn served_directory(global: &Global) -> Option<PathBuf> {
 pub(crate) struct Offline {
     commands: Arc<Commands>,
     data_directory: PathBuf,
-    /// When it was opened, if that was for changes.
-    changing_since: Option<Instant>,
+    /// `None` unless it was opened for changes.
+    revocations: Option<BeforeCommand>,
     _directory: DataDirectory,
 }
 
@@ -180,8 +181,10 @@ impl Offline {
             cluster_recovery::require_alone(&config).await?;
         }
         let storage = eider_storage::open(&config.storage_config()).await?;
+        let mut revocations = None;
         if changes {
             ownership::record(&*storage, &config).await?;
+            revocations = Some(BeforeCommand::read(&*storage).await);
         }
         let config = eider_admin::hosts::offline_config(&*storage, config).await?;
         let data_directory = config.data_directory.clone();
@@ -195,7 +198,7 @@ impl Offline {
         Ok(Self {
             commands,
             data_directory,
-            changing_since: changes.then(Instant::now),
+            revocations,
             _directory: directory,
         })
     }
@@ -231,10 +234,8 @@ impl Offline {
     /// Closes the database, and unlocks the data directory.
     pub(crate) async fn close(self) {
         let storage = &*self.commands.storage;
-        if let Some(since) = self.changing_since {
-            // The database's clock may count in whole milliseconds.
-            let age = since.elapsed() + Duration::from_millis(10);
-            revocations::copy_before_closing(storage, &self.data_directory, Some(age)).await;
+        if let Some(before) = self.revocations {
+            before.copy_later_ones(storage, &self.data_directory).await;
         }
         storage.close().await;
     }
