@@ -5,7 +5,9 @@ import { foldEvents, isLongText } from "../../web/chat/conversation/folding.js";
 import { isTyping } from "../../web/chat/conversation/keyboard.js";
 import { Unread } from "../../web/chat/conversation/unread.js";
 import { mutedMentions, NewReactions, signalFor } from "../../web/chat/notifications/rules.js";
-import { Layers } from "../../web/chat/state/layers.js";
+import { Layers, layers as pageLayers } from "../../web/chat/state/layers.js";
+import { openChat, route, startRouting } from "../../web/chat/state/route.js";
+import { session } from "../../web/chat/state/session.js";
 import { FakeTab } from "./support/fake-history.js";
 
 describe("layers", () => {
@@ -99,6 +101,35 @@ describe("layers", () => {
     const { followed } = await start(tab);
     assert.deepEqual([followed, tab.stepsBack], [["#chat=bert"], 0]);
   });
+});
+
+test("only a trusted browser's history names the open chat", async (t) => {
+  const tab = new FakeTab("https://example.org/chat/");
+  globalThis.history = tab.history;
+  globalThis.addEventListener = (_, listener) => (tab.onPopState = listener);
+  globalThis.navigator ??= {};
+  Object.defineProperty(globalThis, "location", { get: () => tab.location, configurable: true });
+  t.after(() => {
+    session.set(undefined);
+    for (const name of ["history", "location", "addEventListener"]) delete globalThis[name];
+  });
+  startRouting();
+
+  for (const [isTrusted, hash] of [
+    [true, "#chat=bert%40example.org"],
+    [false, ""],
+  ]) {
+    session.set({ isTrusted });
+    openChat("bert@example.org");
+    pageLayers.add({ close() {} });
+    await tab.settle();
+    // Forward to a closed dialog leaves the chat open.
+    await tab.go(-1);
+    await tab.go(1);
+    assert.deepEqual([tab.location.hash, route.get().address], [hash, "bert@example.org"]);
+    await tab.go(-1);
+    assert.deepEqual(route.get(), {});
+  }
 });
 
 describe("unread messages", () => {

@@ -1,9 +1,9 @@
-// The open chat, which the URL names. It is one layer however often it changes, so Back always leads to the list.
+// The open chat, which a trusted browser's URL names. It is one layer however often it changes, so Back always leads to the list.
 
 import { isAddress } from './address.js';
 import { layers } from './layers.js';
 import { liveValue } from './live.js';
-import { client, summaryOf } from './session.js';
+import { client, session, summaryOf } from './session.js';
 
 /** @import { Message } from '../../client/api.js' */
 
@@ -13,6 +13,9 @@ export const route = liveValue(/** @type {{address?: string, around?: Message}} 
 /** @type {(() => void) | undefined} */
 let removeLayer;
 
+/** The next user of a shared computer could read the URLs in the browser's history. */
+const hidesAddress = () => session.get()?.isTrusted === false;
+
 /** @param {string} address */
 export const isInGroup = (address) => summaryOf(address).isGroup && !summaryOf(address).left;
 
@@ -20,7 +23,7 @@ export const isInGroup = (address) => summaryOf(address).isGroup && !summaryOf(a
 export function openChat(address, around) {
     route.set({ address, around });
     removeLayer ??= layers.add({ close: closeChat });
-    layers.setHash(`#${new URLSearchParams({ chat: address })}`);
+    layers.setHash(hidesAddress() ? '' : `#${new URLSearchParams({ chat: address })}`);
 }
 
 /** A group that was just joined has no name until the list has it. @param {string} address */
@@ -49,7 +52,7 @@ function followHistory() {
     const address = parameters.get('chat') ?? parameters.get('room') ?? '';
     // The server's announcements come from its bare domain.
     if (isAddress(address) || /^[\w.-]+$/.test(address)) openChat(address);
-    else closeChat();
+    else if (!hidesAddress()) closeChat();
 }
 
 export function startRouting() {
