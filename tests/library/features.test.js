@@ -393,6 +393,15 @@ describe("the API", { concurrency: 3 }, () => {
     assert.deepEqual(await received("original", { file }, { keepsMetadata: true }), photo);
     const clip = await received("video", { file: new File([video], "a.webm") });
     assert(clip.length === video.length && !clip.includes("Mantua"));
+    for (const [name, content] of [
+      ["damaged.mp4", "\0\0\0\xffftypMantua"],
+      ["unknown.avi", "RIFF....AVI Mantua"],
+    ]) {
+      const risky = { file: new File([bytesOf(content)], name) };
+      const sending = anna.with(bert).send(risky, { waitUntilStored: true });
+      await assert.rejects(sending, { code: "cannot-remove-location" });
+      assert.deepEqual(await received(name, risky, { keepsMetadata: true }), bytesOf(content));
+    }
 
     await anna.chat.people.setProfile({ picture: file });
     assert.match(anna.sent.join(), new RegExp(`<BINVAL>${plain.toString("base64")}<`));

@@ -36,7 +36,7 @@ test(
             });
             globalThis.timeline = chat.conversation(peer).timeline();
           },
-          send: (content) => chat.conversation(peer).send(content),
+          send: (content, options) => chat.conversation(peer).send(content, options),
           file: {
             name: "a.txt",
             arrayBuffer: () => Promise.resolve(new Uint8Array([104, 105]).buffer),
@@ -115,17 +115,31 @@ test(
       assert.equal(await download(url), "picture");
     });
 
-    await t.test("a photo loses its location, and a video is uploaded from its URI", async () => {
-      for (const [name, content, expected] of [
+    await t.test("a photo loses its location, and a video needs keepsMetadata", async () => {
+      for (const [name, content, expected, options = {}] of [
         ["b.webp", "RIFF....WEBPEXIF\x06\0\0\0Mantua", "RIFF....WEBPJUNK\x06\0\0\0\0\0\0\0\0\0"],
-        ["b.mp4", "frames", "frames"],
+        ["b.mp4", "frames", "frames", { keepsMetadata: true }],
       ]) {
         const path = `${scratch()}/${name}`;
         writeFileSync(path, content);
         const attachment = { uri: `file://${path}`, name };
-        await phone.evaluate((content) => app.send(content), { text: name, attachment });
+        await phone.evaluate((...all) => app.send(...all), { text: name, attachment }, options);
         assert.equal(await download((await bert.sees(anna, name)).file.url), expected);
       }
+
+      const path = `${scratch()}/clip`;
+      writeFileSync(path, "frames");
+      const code = await phone.evaluate(
+        (attachment) =>
+          app.send({ attachment }, { waitUntilStored: true }).catch((error) => error.code),
+        { uri: `file://${path}`, name: "clip", type: "video/mp4" },
+      );
+      assert.equal(code, "cannot-remove-location");
+      await equals(async () => (await shown()).at(-1).endsWith("failed"), true);
+      await phone.evaluate(
+        (peer) => chat.conversation(peer).discard(timeline.get().messages.at(-1)),
+        bert.address,
+      );
     });
     assert.deepEqual(phone.errors, []);
 

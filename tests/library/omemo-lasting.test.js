@@ -94,6 +94,10 @@ describe("lasting encryption", { concurrency: 3 }, () => {
     });
     await anna.omemo.setTrust(anna.address, device, "verified");
     await anna.omemo.sendHistory(device);
+    assert.match(
+      anna.sent.join(),
+      /<ephemeral xmlns="urn:xmpp:http:upload:purpose:0" expire-before/,
+    );
     for (const tab of [laptop, secondTab])
       await equals(() => shown(tab, bert), ["first", "second"]);
     await equals(

@@ -248,8 +248,8 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   test("a file above the server's limit fails as too large", async (t) => {
     const options = 'federation.enabled = false\nuploads.file_max_bytes = "1 MiB"';
     const [anna] = await people(t, await new Eider({ number: 3, options }).start(), "anna");
-    const { state, error } = await anna.say(anna, "video", {
-      file: new File([new Uint8Array(2 << 20)], "a.mp4"),
+    const { state, error } = await anna.say(anna, "large", {
+      file: new File([new Uint8Array(2 << 20)], "a.bin"),
     });
     assert.deepEqual([state, error.code], ["failed", "too-large"]);
     assert.match(error.message, /1048576 bytes/);
@@ -266,7 +266,7 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
       (attempts++ ? "" : "/unknown");
     const address = await small.addUser("anna");
     const anna = await deviceOf(t, { server: small, address }, { rewriteUploadUrl });
-    const file = new File([new Uint8Array(600)], "a.mp4");
+    const file = new File([new Uint8Array(600)], "a.bin");
     await anna.with(anna).send({ file }, { waitUntilStored: true });
     assert.equal(attempts, 2);
   });

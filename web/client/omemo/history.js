@@ -21,6 +21,8 @@ const BASE64 = /^[\w+/=]{1,64}$/;
 /** Finished transfers are remembered, because the archive repeats their messages. */
 const TRANSFERS_MAX = 20;
 const DOWNLOAD_ATTEMPTS = 5;
+/** The other device deletes the upload, but may never return. */
+const UPLOAD_LIFETIME_MS = 30 * 86_400_000;
 
 /** @param {unknown} text */
 const isShortBase64 = (text) => typeof text === 'string' && BASE64.test(text);
@@ -113,7 +115,8 @@ export class History {
             );
 
         const file = await encryptFile(await this.export());
-        const link = file.link(await tools.putFile(session, connection, file));
+        const expiresAt = session.clock.now() + UPLOAD_LIFETIME_MS;
+        const link = file.link(await tools.putFile(session, connection, { ...file, expiresAt }));
         const { key, iv, payload } = await encryptText(link);
         const element = xml('history', { xmlns: ns.EIDER_CLIENT }, toBase64(payload));
         if (

@@ -8,6 +8,7 @@ import { PHOTO_BRAND } from './photos.js';
  */
 
 const VIDEO = /\.(3gp|avi|flv|m2ts|m4v|mov|mp4|mpe?g|mts|ogv|wmv)$/i;
+const MATROSKA = /\.(mkv|webm)$/i;
 /** Old QuickTime files have no `ftyp`. The zero of the size tells them from a text. */
 const FIRST_BOX = /^\0.{3}(ftyp|free|mdat|moov|skip|wide)/s;
 /** Cameras invent boxes for their data, so these two levels keep only what a player needs. */
@@ -180,11 +181,16 @@ function overwrite(blob, blanks) {
     return new Blob([...parts, blob.slice(position)], { type: blob.type });
 }
 
+/** Whether a file's name or type says that it is a video. @param {{name?: string, type?: string}} file */
+export const isVideo = ({ name = '', type = '' }) =>
+    !type.startsWith('audio/') &&
+    (type.startsWith('video/') || VIDEO.test(name) || MATROSKA.test(name));
+
 /**
  * Returns the file itself if there is nothing to remove, or it is no video. Fails for a video that it cannot read.
  * @param {Blob & {name?: string}} file
  */
-export async function videoWithoutMetadata(file) {
+export async function videoWithoutMetadata(file, name = file.name ?? '') {
     const header = await viewAt(file, 0, HEADER_BYTES);
     const text = asText(header.buffer);
     /** @type {Blank[]} */
@@ -193,7 +199,7 @@ export async function videoWithoutMetadata(file) {
     if (FIRST_BOX.test(text) && !PHOTO_BRAND.test(text)) blanks = await blanksInBoxes(file);
     else if (text.length > 4 && header.getUint32(0) === EBML_HEADER)
         blanks = await blanksInElements(file);
-    else if (VIDEO.test(file.name ?? '')) throw new Error('The format is unknown.');
+    else if (VIDEO.test(name)) throw new Error('The format is unknown.');
 
     if (blanks.length > PARTS_MAX) throw new Error('The video has too many parts.');
     return blanks.length > 0 ? overwrite(file, blanks) : file;

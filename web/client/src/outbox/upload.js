@@ -5,7 +5,7 @@ import { assertCipher } from '../cipher.js';
 import { ChatError, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
 import { photoWithoutLocation } from '../metadata/photos.js';
-import { videoWithoutMetadata } from '../metadata/videos.js';
+import { isVideo, videoWithoutMetadata } from '../metadata/videos.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -61,7 +61,7 @@ export async function upload(session, connection, outbox, entry) {
         const body = await (entry.isForwarded
             ? copyOf(session, connection, entry)
             : bodyOf(session, entry).then((own) =>
-                  entry.keepsMetadata ? own : withoutLocation(own),
+                  entry.keepsMetadata ? own : withoutLocation(own, entry.file),
               ));
         const uploaded = body
             ? await transfer(session, connection, outbox, entry, body, beat)
@@ -112,7 +112,7 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
  * Uploads a file, and returns its URL.
  * @param {Session} session
  * @param {Connection} connection
- * @param {{name?: string, type?: string, body: Transfer['body']}} file
+ * @param {{name?: string, type?: string, body: Transfer['body'], expiresAt?: number}} file
  * @param {Partial<Pick<Transfer, 'signal' | 'onProgress'>>} options
  */
 export async function putFile(session, connection, file, { signal, onProgress } = {}) {
@@ -120,12 +120,12 @@ export async function putFile(session, connection, file, { signal, onProgress } 
         throw new ChatError('unsupported', 'The server does not accept files.');
     const { name, body } = file;
     const type = file.type || 'application/octet-stream';
-    const request = xml('request', {
-        xmlns: ns.UPLOAD,
-        filename: name,
-        size: sizeOf(body),
-        'content-type': type,
-    });
+    const end = file.expiresAt === undefined ? '' : new Date(file.expiresAt).toISOString();
+    const request = xml(
+        'request',
+        { xmlns: ns.UPLOAD, filename: name, size: sizeOf(body), 'content-type': type },
+        end ? xml('ephemeral', { xmlns: ns.UPLOAD_PURPOSE, 'expire-before': end }) : undefined,
+    );
     const failed = failedSlots.get(session) ?? new Set();
     failedSlots.set(session, failed);
     await giveBack(session, connection, failed);
@@ -282,17 +282,21 @@ async function bodyOf(session, { id, uri, file }) {
     }
 }
 
-/** @param {Transfer['body']} body @returns {Promise<Transfer['body']>} */
-async function withoutLocation(body) {
+/** @param {Transfer['body']} body @param {Entry['file']} file @returns {Promise<Transfer['body']>} */
+async function withoutLocation(body, file) {
     const photo = !('size' in body) && photoWithoutLocation(body);
     if (photo) return photo;
     try {
         const blob = 'size' in body ? body : new Blob([body]);
-        const video = await videoWithoutMetadata(blob);
+        const video = await videoWithoutMetadata(blob, file?.name);
         return video === blob ? body : video;
     } catch {
-        // The video is damaged, or this is React Native, which cannot read or make a Blob.
-        return body;
+        // React Native gets here with every file, because it cannot read or make a Blob.
+        if (!file || !isVideo(file)) return body;
+        throw new ChatError(
+            'cannot-remove-location',
+            'This video may reveal where it was recorded, and that cannot be removed.',
+        );
     }
 }
 

@@ -90,5 +90,6 @@ export const STICKERS = 'urn:xmpp:stickers:0';
 export const STYLING = 'urn:xmpp:styling:0';
 export const TIME = 'urn:xmpp:time';
 export const UPLOAD = 'urn:xmpp:http:upload:0';
+export const UPLOAD_PURPOSE = 'urn:xmpp:http:upload:purpose:0';
 export const VCARD = 'vcard-temp';
 export const VCARD_UPDATE = 'vcard-temp:x:update';
