@@ -202,6 +202,21 @@ async function changes() {
     sentTo(web).every((one) => one.shown.body),
     "a browser got a notification with nothing to show",
   );
+
+  // An offline device must not keep a deleted text, also if an earlier unread message takes its place.
+  for (const text of ["Kept", "Gone"]) {
+    await romeo.send(message(account, text, text));
+    await Promise.all([gets(phone, text), gets(web, text)]);
+  }
+  const retract = xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: "Gone" });
+  await romeo.send(message(account, "m4", "fallback", retract));
+  const replacement = (device) =>
+    until("the earlier message replaces the deleted one", () =>
+      sentTo(device).find((one) => one.data?.type === "edit" && one.shown.body === "Kept"),
+    );
+  assert(Number((await replacement(phone))["apns-expiration"]) > 0);
+  const { topic, data: kept } = await replacement(web);
+  assert.equal(topic, kept.tag);
 }
 
 async function variants() {

@@ -171,7 +171,7 @@ export async function webPush(vapidKey) {
     response.on("finish", () => {
       const accepted = response.statusCode === 201;
       const data = accepted && JSON.parse(model.messages[id].at(-1));
-      record({ token, at, accepted, data, shown: data });
+      record({ token, at, accepted, data, shown: data, topic: request.headers.topic });
     });
     return retryAfter(status) ? response.writeHead(status, retryAfter(status)).end() : next();
   });

@@ -48,6 +48,9 @@ pub(super) struct MessageDetails {
     pub attachment: Option<Attachment>,
     pub is_edit: bool,
     pub is_retraction: bool,
+    /// Whether this unread message is shown instead of a retraction. It is decided for each attempt to notify a device.
+    #[serde(skip)]
+    pub replaces_retracted: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_cancelled_call: bool,
     /// Set in addition if the user's own device has ended the ringing.

@@ -357,7 +357,9 @@ impl Push {
             return Some(summary);
         };
         // After a correction or a retraction, the message only replaces an earlier notification. `is_edit` makes it soundless.
-        Arc::make_mut(&mut newest).message.is_edit = summary.message.is_edit || summary.clears();
+        let message = &mut Arc::make_mut(&mut newest).message;
+        message.is_edit = summary.message.is_edit || summary.clears();
+        message.replaces_retracted = summary.message.is_retraction;
         Some(newest)
     }
 

@@ -104,6 +104,8 @@ pub(super) struct Content {
     pub badge: Option<u64>,
     /// Whether the device's last alert is known to have been about another chat.
     pub follows_other_chat: bool,
+    /// Whether it is an edit that stands for a retraction, because the chat has another unread message.
+    replaces_retracted: bool,
     /// Addresses, ids and the operator's own data.
     details: Map<String, Value>,
 }
@@ -134,7 +136,7 @@ impl Content {
     /// Whether APNs should keep it for an offline device. APNs keeps only one notification, which must remain an alert. Only a
     /// retraction or the answer to a call may replace the alert of its own chat, which must no longer arrive.
     pub fn is_kept_by_apns(&self) -> bool {
-        let withdraws = self.is_quiet() && self.kind != Kind::Edit;
+        let withdraws = self.is_quiet() && (self.kind != Kind::Edit || self.replaces_retracted);
         self.is_alert() || (withdraws && !self.follows_other_chat)
     }
 
@@ -147,11 +149,12 @@ impl Content {
         }
     }
 
-    /// RFC 8030 §5.4: the topic by which it replaces an undelivered notification. An edit or a request to connect has none,
-    /// because the message that it would replace must still alert the user. Calls have their own, because they expire early.
+    /// RFC 8030 §5.4: the topic by which it replaces an undelivered notification. An edit has the chat's topic too, or no
+    /// retraction could take its text back. A request to connect has none, because the message that it would replace must still
+    /// be shown. Calls have their own, because they expire early.
     pub fn topic(&self) -> Option<String> {
         match self.kind {
-            Kind::Edit | Kind::Sync => None,
+            Kind::Sync => None,
             Kind::Call | Kind::MissedCall | Kind::AnsweredCall | Kind::DeclinedCall => {
                 Some(format!("{}call", self.tag))
             }
@@ -271,6 +274,7 @@ impl Push {
             body: kind.placeholder(&settings.texts).cloned(),
             badge: summary.message.badge.map(u64::from),
             follows_other_chat: false,
+            replaces_retracted: summary.message.replaces_retracted,
             details: own_data.collect(),
         };
         if settings.includes(PushDetail::Text) && matches!(kind, Kind::Message | Kind::Edit) {
@@ -379,6 +383,7 @@ mod tests {
             body: kind.placeholder(&PushService::default().texts).cloned(),
             badge: Some(3),
             follows_other_chat: false,
+            replaces_retracted: false,
             details: Map::new(),
         }
     }
