@@ -190,6 +190,14 @@ async fn a_second_list_names_the_accounts_that_it_may_take_over() -> Result<()> 
             "{answer:?}"
         );
     }
+
+    for list in ["Name,Class\nAl Ek,9b", "User,Name,Class\n1,Cy,9b"] {
+        let refused = import(&server, list.as_bytes()).await;
+        ensure!(refused.is_err_and(|error| error.to_string().contains("--confirm-names")));
+    }
+    ensure!(!export(&server).await?.contains("9b"));
+    import_with(&server, b"Name,Class\nAl Ek,9b", "--confirm-names").await?;
+    ensure!(export(&server).await?.contains("al.ek,Al Ek,5a,9b"));
     Ok(())
 }
 
@@ -249,8 +257,9 @@ fn skipped_lines(report: &str) -> Result<Vec<u64>> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_next_import_undoes_no_erasure_and_no_ban() -> Result<()> {
-    let server = Server::start(Kind::Eider, "")?;
-    let list = b"User name,Class\nanna,5a\nerased,5a\nbanned,5a\nexpelled,5a\nremoved,5a\n";
+    let server = Server::start(Kind::Eider, "admin.accounts = ['head@localhost']")?;
+    let list =
+        b"User name,Class\nanna,5a\nerased,5a\nbanned,5a\nexpelled,5a\nremoved,5a\nhead,5a\n";
     import(&server, list).await?;
     let group = || {
         anyhow::Ok(
@@ -267,18 +276,19 @@ async fn the_next_import_undoes_no_erasure_and_no_ban() -> Result<()> {
         "user erase erased@localhost",
         "user remove expelled@localhost",
         "user remove removed@localhost",
+        "user remove head@localhost",
     ] {
         run(&server, command).await?;
     }
 
     let report = import_with(&server, list, "--json").await?;
-    assert_eq!(skipped_lines(&report)?, [3, 4, 5]);
+    assert_eq!(skipped_lines(&report)?, [3, 4, 5, 7]);
     let members = json!(["anna@localhost", "removed@localhost"]);
     assert_eq!(group()?["members"], members);
 
     crate::commands::run(&server, "user add erased@localhost", "long-password\n").await?;
     let report = import_with(&server, list, "--json").await?;
-    assert_eq!(skipped_lines(&report)?, [4, 5]);
+    assert_eq!(skipped_lines(&report)?, [4, 5, 7]);
     Ok(())
 }
 

@@ -254,6 +254,8 @@ await step(
   async () => {
     await preview(workbook(SECOND_YEAR));
     await admin.sees("school-warning", "looks like the list of a new year");
+    await admin.go("Import");
+    await shows(admin.page, ".confirmations", "confirm that you only want to add");
     await click(admin.page, ".columns [name=match_groups]");
     await shows(admin.page, ".confirmations", "changed settings");
     await admin.go("Update preview");

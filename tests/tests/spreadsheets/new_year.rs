@@ -103,6 +103,20 @@ async fn classes_move_up_with_their_rooms_also_after_an_interruption() -> Result
 }
 
 #[tokio::test]
+async fn next_years_list_is_only_added_if_that_is_confirmed() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    import(&server, "User", "5a: a b; 6a: c d", "").await?;
+    let next_year = "6a: a b";
+    let refused = import(&server, "User", next_year, "").await;
+    ensure!(refused.is_err_and(|error| error.to_string().contains("--confirm-adding")));
+    assert_eq!(members(&server, "6a")?, "c d");
+
+    import(&server, "User", next_year, "--confirm-adding").await?;
+    assert_eq!(members(&server, "6a")?, "a b c d");
+    Ok(())
+}
+
+#[tokio::test]
 async fn only_what_is_confirmed_is_changed() -> Result<()> {
     let server = school().await?;
     let before = export(&server).await?;

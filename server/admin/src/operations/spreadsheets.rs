@@ -5,6 +5,7 @@
 //!
 //! An import reads the file, which is called the *list*, and `Plan::new` turns it into requests and a description of their
 //! result. A dry run returns only that description. By default, an import only adds accounts, names and group members.
+//! That would put a new year's pupils in last year's rooms, so a list that looks like one needs `confirm_adding`.
 //!
 //! With `match_groups`, it also makes the existing groups match the list, for example a school's classes in a new year. It then
 //! renames groups, removes members, and disables leavers. Only confirmed changes are made. The plan *proposes* some of them,
@@ -94,6 +95,9 @@ inputs! {
         /// Confirms that the `possible_namesakes` of the dry run are the people in the list.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub confirm_names: bool,
+        /// Confirms that people are only added to groups, although the dry run has `looks_like_new_year`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub confirm_adding: bool,
     }
 
     /// Exports up to 10,000 accounts with their names as CSV. With `groups:read`, their groups are included.
@@ -275,6 +279,12 @@ impl Operation for UserImport {
         if self.dry_run {
             return Ok(plan.result);
         }
+        if plan.result.looks_like_new_year && !self.confirm_adding {
+            let what = "nothing was imported, because this looks like the list of a new year, and adding its people would let \
+                        them read the rooms of last year's groups; make the groups match the list, or confirm that you only \
+                        want to add";
+            return Err(Failure::usage(what).hint("add --match-groups, or else --confirm-adding"));
+        }
         if let Some(account) = plan
             .result
             .possible_namesakes
@@ -282,8 +292,8 @@ impl Operation for UserImport {
             .filter(|_| !self.confirm_names)
         {
             let what = format!(
-                "nothing was imported, because a name alone would put accounts such as {account} in other groups; \
-                 give each newcomer a \"User name\", or confirm that these are the same people"
+                "nothing was imported, because rows that could be other people would put accounts such as {account} in other \
+                 groups; give each newcomer a \"User name\" of their own, or confirm that these are the same people"
             );
             return Err(Failure::usage(what)
                 .hint("--dry-run lists them, and --confirm-names confirms them"));

@@ -60,9 +60,12 @@ pub struct Import {
         requires = "match_groups"
     )]
     confirm_leaver: Vec<String>,
-    /// Confirm that the people without a user name who change their groups are not namesakes
-    #[arg(long, requires = "match_groups")]
+    /// Confirm that the possible namesakes that --dry-run lists are the same people
+    #[arg(long)]
     confirm_names: bool,
+    /// Only add people to groups, although the list looks like that of a new year
+    #[arg(long, conflicts_with = "match_groups")]
+    confirm_adding: bool,
 }
 
 /// The arguments of `eider user export`.
@@ -124,6 +127,7 @@ pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
         confirm_groups: arguments.confirm_group,
         confirm_leavers: arguments.confirm_leaver,
         confirm_names: arguments.confirm_names,
+        confirm_adding: arguments.confirm_adding,
         ..UserImport::default()
     };
     let done = ask(global, input).await?;
@@ -131,6 +135,11 @@ pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
         preview_rows(&done, arguments.match_groups);
         if arguments.match_groups {
             preview_matching(&done);
+        }
+        for account in &done.possible_namesakes {
+            output::warn(format_args!(
+                "{account} could be a namesake's account; if it is the same person, add --confirm-names"
+            ));
         }
     }
     if !done.ignored_columns.is_empty() {
@@ -195,11 +204,6 @@ fn preview_matching(found: &ImportedUsers) {
         &Vec::from_iter(leavers),
         "nobody has left",
     );
-    for account in &found.possible_namesakes {
-        output::warn(format_args!(
-            "{account} could be a namesake's account; if it is the same person, add --confirm-names"
-        ));
-    }
 }
 
 pub async fn export(global: &Global, Export { host }: Export) -> Result<(), Failure> {

@@ -96,6 +96,7 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
             confirm_groups: entered.selected("groups"),
             confirm_leavers: entered.selected("leavers"),
             confirm_names: entered.is_on("names"),
+            confirm_adding: entered.is_on("adding"),
             ..input.clone()
         };
         match visit.call(import).await {
@@ -263,12 +264,18 @@ fn confirmations(result: &ImportedUsers) -> Vec<Field> {
     let mut fields = vec![groups, leavers];
     if !result.possible_namesakes.is_empty() {
         let help = format!(
-            "Only a name links these accounts to a row in another group: {}. If a row is a newcomer, give it a `User name`.",
+            "Rows that could be other people put these accounts in another group: {}. Give a newcomer an unused `User name`.",
             result.possible_namesakes.join(", ")
         );
         fields.push(
             Field::checkbox("names", "These are the same people, not namesakes", false).help(&help),
         );
+    }
+    if result.looks_like_new_year {
+        let help =
+            "People stay in their groups, and can read the history of the rooms that they join.";
+        fields
+            .push(Field::checkbox("adding", "This is not a new year: only add", false).help(help));
     }
     fields
 }

@@ -49,7 +49,7 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
 }
 
 /// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account,
-/// and one that would bring back an erased or banned person.
+/// and one that would bring back an erased or banned person, or a removed administrator.
 pub(super) async fn identify(
     context: &Context,
     sheet: &mut Sheet,
@@ -64,7 +64,8 @@ pub(super) async fn identify(
             None => find(context, &person.account).await?,
         };
         let Some(existing) = existing else {
-            match why_gone(&erased, &person.account, was_banned == Some(true)) {
+            let was_banned = was_banned == Some(true);
+            match why_gone(context, &erased, &person.account, was_banned).await? {
                 Some(reason) => sheet.skip(person.line, reason),
                 None => sheet.people.push(person),
             }
@@ -91,17 +92,28 @@ pub(super) async fn identify(
 }
 
 /// Why an import must not create this account again, if it has existed.
-fn why_gone(erased: &ErasedAccounts, address: &str, was_banned: bool) -> Option<String> {
+async fn why_gone(
+    context: &Context,
+    erased: &ErasedAccounts,
+    address: &str,
+    was_banned: bool,
+) -> Result<Option<String>, Failure> {
+    let account = context.account(address)?;
     let past = if erased.has(address) {
         "erased"
     } else if was_banned {
         "banned from a group's room, and removed"
+    } else if account
+        .would_inherit(context.storage(), &context.config)
+        .await?
+    {
+        "removed, and the configuration still gives it rights"
     } else {
-        return None;
+        return Ok(None);
     };
-    Some(format!(
+    Ok(Some(format!(
         "{address} was {past}; to import this row, first add the account by hand, or give a newcomer another \"User name\""
-    ))
+    )))
 }
 
 /// The addresses of the people who have no account, each with whether a group's room had banned an earlier one. All are on one host.

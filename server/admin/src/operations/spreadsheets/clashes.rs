@@ -1,4 +1,4 @@
-//! Warns of rows that may give an existing account to another person, as when a school imports each class from its own sheet.
+//! Finds the rows that may give an existing account to another person, as when a school imports each class from its own sheet.
 
 use std::collections::HashMap;
 
@@ -51,9 +51,9 @@ impl Clashes {
         )
     }
 
-    /// Names the accounts that join a group because of a name alone, although the row lacks one of their groups, or although
-    /// they are in use without any group.
-    pub fn namesake_warnings(&self, people: &[Person], groups: &[Group]) -> Vec<String> {
+    /// The accounts that join a group although the row lacks one of their groups, or although they are in use without any group,
+    /// and the warnings about them. Only a row without a user name counts, or one that replaces the account's name.
+    pub fn namesakes(&self, people: &[Person], groups: &[Group]) -> (Vec<String>, Vec<String>) {
         let memberships = succession::memberships(groups);
         let warning = |person: &Person| {
             let account = self.existing.get(&person.account)?;
@@ -65,14 +65,18 @@ impl Clashes {
                 None if own.is_empty() && account.has_logged_in => "in use".to_owned(),
                 None => return None,
             };
-            Some(format!(
-                "line {} adds {}, which is already {state}, to {joined}; if that is another person with the same name, \
+            let text = format!(
+                "line {} adds {}, which is already {state}, to {joined}; if that is another person, \
                  give the row a \"User name\" of its own",
                 person.line, person.account
-            ))
+            );
+            Some((person.account.clone(), text))
         };
-        let by_name = people.iter().filter(|person| person.is_found_by_name);
-        shortened(by_name.filter_map(warning).collect(), "possible namesakes")
+        let is_doubtful =
+            |person: &&Person| person.is_found_by_name || self.replaced_name(person).is_some();
+        let doubtful = people.iter().filter(is_doubtful);
+        let (accounts, warnings) = doubtful.filter_map(warning).unzip();
+        (accounts, shortened(warnings, "possible namesakes"))
     }
 }
 

@@ -26,9 +26,12 @@ pub struct ImportedUsers {
     /// With `match_groups`, the enabled accounts that the list lacks or marks as disabled, except administrators.
     #[serde(default)]
     pub leavers: Vec<Leaver>,
-    /// With `match_groups`, the accounts that change their groups because of a name alone. They need `confirm_names`.
+    /// The accounts that change their groups because of a row that could be another person's. They need `confirm_names`.
     #[serde(default)]
     pub possible_namesakes: Vec<String>,
+    /// Without `match_groups`, whether the people of a group are listed in another one. The import then needs `confirm_adding`.
+    #[serde(default)]
+    pub looks_like_new_year: bool,
 }
 
 /// The changes for one row.

@@ -152,15 +152,15 @@ impl Plan {
                         matching::apply(&input, &accounts, &mut sheet, &mut groups, year())?
                 }
                 None => {
-                    // This import only adds members, so warn if the list looks as if a class has moved up a year.
+                    // This import only adds members, which is wrong if a class has moved up a year.
                     if !clashes.replaces_most_names(&sheet.people) {
-                        sheet
-                            .warnings
-                            .extend(succession::new_year_warning(&groups, &sheet.people));
+                        let warning = succession::new_year_warning(&groups, &sheet.people);
+                        plan.result.looks_like_new_year = warning.is_some();
+                        sheet.warnings.extend(warning);
                     }
-                    sheet
-                        .warnings
-                        .extend(clashes.namesake_warnings(&sheet.people, &groups));
+                    let (namesakes, warnings) = clashes.namesakes(&sheet.people, &groups);
+                    sheet.warnings.extend(warnings);
+                    plan.result.possible_namesakes = namesakes;
                 }
             }
             sheet.warnings.extend(clashes.name_warnings(&sheet.people));
