@@ -94,6 +94,9 @@ pub struct RoomConfig {
     /// MUC/Sub: whether users may subscribe, if the host allows it. `Clone::clone` omits the field when it is true.
     #[serde(skip_serializing_if = "Clone::clone")]
     pub open_subscriptions: bool,
+    /// Whether occupants may send requests to each other, for example for a vCard.
+    #[serde(skip_serializing_if = "Clone::clone")]
+    pub open_queries: bool,
     /// The age at which messages are deleted. With 0, only the server's limit applies.
     #[serde(skip_serializing_if = "is_zero")]
     pub retention_days: u32,
@@ -152,6 +155,7 @@ impl Default for RoomConfig {
             open_history: false,
             past: PrivatePast::default(),
             open_subscriptions: true,
+            open_queries: true,
             retention_days: 0,
             announces_members: false,
             admins_write: false,
@@ -212,7 +216,7 @@ const TEXTS: [Text; 4] = [
     }),
 ];
 
-const SWITCHES: [Switch; 16] = [
+const SWITCHES: [Switch; 17] = [
     (
         "muc#roomconfig_enablelogging",
         "Public log: if the room is open, anyone may read its archive without joining",
@@ -285,6 +289,11 @@ const SWITCHES: [Switch; 16] = [
         "x-muc#roomconfig_announcemembers",
         "Record in the history who has joined or left a private group",
         |c| &mut c.announces_members,
+    ),
+    (
+        "x-muc#roomconfig_allowqueries",
+        "Occupants may query each other, for example for a profile or a photo",
+        |c| &mut c.open_queries,
     ),
     (
         ALLOW_SUBSCRIPTION,

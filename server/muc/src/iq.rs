@@ -121,6 +121,9 @@ impl Room {
             out.result(input, None);
             return Ok(());
         }
+        if !self.config.open_queries && target.account != input.from.bare {
+            return Err(refuse(StanzaCondition::NotAllowed));
+        }
         if matches!(query.ns(), ns::VCARD | ns::PUBSUB) {
             out.0.push(Effect::Account(Box::new(AccountRequest {
                 input: input.clone(),
