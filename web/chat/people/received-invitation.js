@@ -41,13 +41,21 @@ async function awaitAdmission(group) {
     return isAdmitted(group);
 }
 
+/** @param {string} group */
+async function isMember(group) {
+    const { groups, isListCurrent } = client();
+    // The stored list can be from before the user was added or removed.
+    await until(isListCurrent.get, [isListCurrent], TIMEOUT_MS);
+    // A removed member's bookmark counts until the group has refused her session. This request waits for that.
+    if (isInGroup(group)) await groups.rights(group).catch(console.warn);
+    return isInGroup(group);
+}
+
 /** @param {Invitation} invitation */
 async function accept({ uri, group }) {
-    const { people, groups, isListCurrent } = client();
-    // The stored list can be from before the user was removed from the group, or was added.
-    if (group) await until(isListCurrent.get, [isListCurrent], TIMEOUT_MS);
+    const { people, groups } = client();
     // A member would only take one of the link's uses away.
-    if (isInGroup(group)) return openChat(group);
+    if (group && (await isMember(group))) return openChat(group);
 
     const inviter = await people.acceptInvitation(uri);
     if (group && (await awaitAdmission(group))) {
