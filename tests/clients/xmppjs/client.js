@@ -6,7 +6,7 @@ import { client, xml } from "@xmpp/client";
 globalThis.crypto ??= webcrypto;
 
 export const env = process.env;
-const PATIENCE_MS = 20_000;
+const PATIENCE_MS = 60_000;
 let passed = 0;
 let failed = 0;
 
@@ -34,7 +34,9 @@ function listenBeforeOpening(one) {
 
 export function make(jid, resource, service = `xmpp://127.0.0.1:${env.EIDER_PORT}`, options = {}) {
   const [username, domain] = jid.split("@");
-  const made = client({ service, domain, username, resource, password: env.EIDER_PASSWORD, ...options });
+  // By default, xmpp.js gives each step of a login only two seconds.
+  const defaults = { password: env.EIDER_PASSWORD, timeout: PATIENCE_MS };
+  const made = client({ service, domain, username, resource, ...defaults, ...options });
   listenBeforeOpening(made);
   made.seen = [];
   made.waiting = [];
