@@ -62,6 +62,8 @@ export async function administrator(account) {
         const found = [...all].find(
           (one) => one.checkVisibility() && one.textContent.trim().startsWith(text),
         );
+        // A live part of the page is not replaced while it has the focus.
+        if (found?.closest("[data-live]")) found.focus();
         return found?.control ?? found;
       },
       {},
