@@ -53,8 +53,12 @@ const mention = (text) =>
       end: 3,
     }),
   );
-async function chatter(word, count) {
-  for (let number = 0; number < count; number++) await bert.say(IDA, `${word} ${number}`);
+async function chatter(word, count, to = IDA) {
+  for (let number = 0; number < count; number++) {
+    await bert.say(to, `${word} ${number}`, to === ROOM ? "groupchat" : "chat");
+    // One wait would have to cover the drawing of all of them.
+    if (number % 10 === 9) await ida.sees(CHATS, `${word} ${number}`);
+  }
 }
 const hasTitle = (title) =>
   until(`the title is "${title}"`, async () => (await page.title()) === title);
@@ -78,19 +82,24 @@ const setHidden = (hidden) =>
     Object.defineProperty(document, "hidden", { value, configurable: true });
     document.dispatchEvent(new Event("visibilitychange"));
   }, hidden);
-/** The page has added or removed its entries once their number is right. */
 async function goBack(depth) {
-  await page.waitForFunction((wanted) => history.state.depth === wanted, { polling: 50 }, depth);
+  await ida.hasLayers(depth);
   await page.evaluate(() => history.back());
 }
 
 await step(
   "a mute and a choice of mentions are silent, a mention is marked, and a second device agrees",
   async () => {
-    await ida.sees(CHATS, "Readers", "Welcome");
-    await ida.open(NAMES.bert);
-    await ida.open(NAMES.carla);
-    await ida.open("Readers");
+    for (const [name, text] of [
+      [NAMES.bert, "Hello"],
+      [NAMES.carla, "Hi"],
+      ["Readers", "Welcome"],
+    ]) {
+      await ida.sees(CHATS, name, text, "1 unread");
+      await ida.open(name);
+      // A chat is read only once its history has loaded.
+      await ida.lacks(CHATS, name, text, "unread");
+    }
     await hasTitle("Chat");
     await page.evaluate(() => {
       const { start } = OscillatorNode.prototype;
@@ -102,8 +111,9 @@ await step(
     });
     const tones = () => page.evaluate(() => window.tones);
 
-    await ida.press("Chat options", "Notify only of mentions");
-    await ida.sees("[role=status]", "only when somebody mentions");
+    await ida.isTold("only when somebody mentions", () =>
+      ida.press("Chat options", "Notify only of mentions"),
+    );
     await ida.press("Chat options", "Mute");
     await ida.control("8 hours");
     await ida.inspect("reading-mute");
@@ -122,8 +132,8 @@ await step(
     await second.lacks(CHATS, "Readers", "Muted");
     await second.press("Options for Readers");
     await second.control("Notify of all messages");
-    await second.page.close();
     await ida.lacks(CHATS, "Readers", "Muted");
+    await second.page.close();
     await bert.say(ROOM, "Nobody?", "groupchat");
     await ida.sees(`${CHATS}.muted`, "Readers", "Nobody?");
 
@@ -135,8 +145,12 @@ await step(
     // Turning them on plays a sample, and a sound that follows at once is left out.
     await ida.press("Menu", "Turn on sounds");
     const afterSample = await tones();
+    let count = 0;
     await until("a mention makes a sound", async () => {
-      await mention("Ida!");
+      const text = `Ida! (${++count})`;
+      await mention(text);
+      // One that is still on its way would stay unread.
+      await ida.sees(CHATS, "Readers", text);
       return (await tones()) > afterSample;
     });
     await ida.open("Readers");
@@ -151,13 +165,8 @@ await step("she sees that somebody has reacted to her message", async () => {
   await ida.say("I have passed");
   const { id } = (await carla.hears("I have passed")).attrs;
   await ida.open("Readers");
-  await send(
-    carla,
-    IDA,
-    "cheer",
-    xml("reactions", { xmlns: "urn:xmpp:reactions:0", id }, xml("reaction", {}, "🎉")),
-  );
-  await ida.sees(".toast", `${NAMES.carla} reacted 🎉`);
+  const cheer = xml("reactions", { xmlns: "urn:xmpp:reactions:0", id }, xml("reaction", {}, "🎉"));
+  await ida.isTold(`${NAMES.carla} reacted 🎉`, () => send(carla, IDA, "cheer", cheer));
   await page.reload();
   await ida.sees(CHATS, `${NAMES.carla} reacted 🎉`);
 });
@@ -245,9 +254,7 @@ await step("Back and Escape close one layer at a time", async () => {
 });
 await step("a voice message plays on in another chat, and Shift+Tab passes over it", async () => {
   await ida.open(NAMES.carla);
-  await ida.press("Record a voice message");
-  await ida.sees("[role=timer]", "Recording");
-  await ida.lacks("[role=timer]", "0:00");
+  await ida.record();
   await ida.lacks("[role=timer]", "0:01");
   await ida.press("Send");
   await page.waitForFunction(() => document.querySelector("[role=log] audio")?.duration > 0, {
@@ -297,7 +304,7 @@ await step(
   },
 );
 await step("a button leads to a mention, and a search result is not folded", async () => {
-  for (let number = 0; number < 30; number++) await bert.say(ROOM, `plan ${number}`, "groupchat");
+  await chatter("plan", 30, ROOM);
   await mention(`Ida, listen. ${"And so on. ".repeat(200)} Farewell`);
   await ida.sees(CHATS, "Readers", "You were mentioned");
   await ida.open("Readers");
@@ -317,7 +324,7 @@ await step(
   "a chat's search keeps its words, and the button leads from an old result to a mention",
   async () => {
     await ida.open(NAMES.carla);
-    for (let number = 0; number < 70; number++) await bert.say(ROOM, `list ${number}`, "groupchat");
+    await chatter("list", 70, ROOM);
     await mention("Ida, the cups");
     await ida.sees(CHATS, "Readers", "the cups", "You were mentioned");
     await ida.open("Readers");

@@ -254,7 +254,11 @@ await step(
     for (const text of ["Cake", "At six", "A secret"]) await romeo.say(JULIET, text);
     await change("At seven", "👎");
     // The later changes are on another page of the archive.
-    for (let number = 0; number < 50; number++) await romeo.say(JULIET, `line ${number}`);
+    for (let number = 0; number < 50; number++) {
+      await romeo.say(JULIET, `line ${number}`);
+      // One wait would have to cover the drawing of all of them.
+      if (number % 10 === 9) await juliet.reads(`line ${number}`);
+    }
     await change("At eight", "🎂");
     await send(
       "retraction",
@@ -361,6 +365,7 @@ await step(
     await romeo.say(ROOM, "Something worse", "groupchat");
     await romeo.hears("Something worse");
     await romeo.client.send(xml("presence", { to: `${ROOM}/${NAME}`, type: "unavailable" }));
+    await juliet.hasLayers(1);
     await page.reload();
     await juliet.reads("Sorry");
     const history = (await juliet.texts(MESSAGES)).join();
@@ -395,7 +400,10 @@ await step("a pin, an archived chat and a declined invitation stay so after a re
   await juliet.open(NAME);
   await juliet.press("Chat options", "Pin");
   await juliet.sees(CHATS, NAME, "Pinned");
+  // The list shows the pin before the store or the server has it.
+  await until("the pin is stored", async () => /pinned\\":true/.test(await storedData(page)));
 
+  await juliet.hasLayers(1);
   await page.reload();
   await juliet.sees(CHATS, NAME, "Pinned");
   await romeo.say(JULIET, "A pity");

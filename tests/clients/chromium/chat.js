@@ -15,6 +15,8 @@ export const CHATS = items("Chats");
 function locate({ selector, texts = [], name, controls, action, value, isAbsent }) {
   const root = [...document.querySelectorAll("dialog[open]")].at(-1) ?? document.body;
   if (!root) return false;
+  // A form that is at work ignores its button. Its dialog is about to close, so "Close" would be meant for the one below.
+  if (action && root.querySelector(".form > .buttons .spinner")) return false;
   const parts = (element) => [element, ...element.querySelectorAll("*")];
   const content = (element) =>
     [element.textContent, ...parts(element).map((part) => part.getAttribute("aria-label"))].join(
@@ -76,6 +78,11 @@ export function user(page) {
     async press(...names) {
       for (const name of names) await wait({ name, action: "press" });
     },
+    /** A toast stays for only a few seconds, so the wait for it starts before its cause. */
+    isTold: (text, cause) => Promise.all([self.sees(".toast", text), cause()]),
+    /** Waits until the browser's history has this many open layers. Going back takes a moment, and can undo a navigation. */
+    hasLayers: (count) =>
+      page.waitForFunction((count) => history.state?.depth === count, { polling: 50 }, count),
     /** Opens the menu of the message with this text, and presses these controls. */
     async onMessage(text, ...names) {
       await wait({ selector: MESSAGES, texts: [text], name: "Message options", action: "press" });
@@ -99,6 +106,22 @@ export function user(page) {
     async say(text) {
       await self.fill("Message", text);
       await self.press("Send");
+    },
+    /** Starts a voice message. On a busy machine, the first sound comes later than the page's timer says. */
+    async record() {
+      await page.evaluate(() => {
+        const { start } = MediaRecorder.prototype;
+        window.hasSound = false;
+        MediaRecorder.prototype.start = function (...options) {
+          MediaRecorder.prototype.start = start;
+          this.addEventListener("start", () => (window.hasSound = true));
+          start.apply(this, options);
+        };
+      });
+      await self.press("Record a voice message");
+      await page.waitForFunction(() => window.hasSound, { polling: 50 });
+      await self.sees("[role=timer]", "Recording");
+      await self.lacks("[role=timer]", "0:00");
     },
     async chooseFile(button, path) {
       const input = await (

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { checkWindows, env, finish, step, watch } from "./browser.js";
+import { checkWindows, env, finish, step, storedData, watch } from "./browser.js";
 import { MESSAGES, items, login, visit } from "./chat.js";
 import { person, xml } from "./people.js";
 import { CONFIG, assertServerLacks, messageKeysOf } from "./search.js";
@@ -244,6 +244,11 @@ await step("she reads everything after a reload, and writes from a second tab", 
   await second.reads("Secret edit");
   await second.say("Secret second tab");
   await app.reads("Secret second tab");
+  // Her next messages would otherwise wait until the first tab has taken this one over.
+  await until(
+    "the outbox is empty",
+    async () => !/attempt\\":/.test(await storedData(second.page)),
+  );
   await second.page.close();
   await anna.open("Bert");
   await anna.reads("Secret second tab");
@@ -312,6 +317,7 @@ await step(
 
     // Another account's logout leaves her keys alone.
     await second.page.evaluate(() => localStorage.removeItem("eiderAccount"));
+    await second.hasLayers(1);
     await visit(second.page);
     await second.logIn(BERT);
     await second.logOut();

@@ -131,7 +131,11 @@ await step(
     await succeed("group", "set", address("Chess"), "--remove", ERIKA);
     const choir = `choir@conference.${env.EIDER_HOST}`;
     await succeed("group", "add", address("Choir"), ERIKA, address("anna.berg"), "--room", choir);
-    for (let number = 1; number <= WAITING; number++) await anna.say(ERIKA, `line ${number}`);
+    for (let number = 1; number <= WAITING; number++) {
+      await anna.say(ERIKA, `line ${number}`);
+      // One wait would have to cover the storing of all of them.
+      if (number % 50 === 0) await anna.client.iqCaller.get(xml("ping", "urn:xmpp:ping"));
+    }
     await anna.join(choir, "Anna Berg");
     await anna.say(choir, "Rehearsal at six", "groupchat");
     await anna.hears("Rehearsal at six");

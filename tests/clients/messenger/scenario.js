@@ -171,7 +171,8 @@ await step("a new group reaches its members without a join", async () => {
   await click(anna, "#group button");
   await lists(bert, "Hiking|1|Welcome to Hiking!");
   await open(bert, "Hiking");
-  await shows(anna, ".chat-message p", "Welcome to Hiking!");
+  // Typing is announced once, so both must be in the group by then.
+  for (const page of [anna, bert]) await shows(page, ".chat-message p", "Welcome to Hiking!");
   await bert.type("textarea", "Where are");
   await shows(anna, ".chat-activity", "Bert is typing");
   await say(bert, " we going?");

@@ -114,8 +114,7 @@ export async function findThings(juliet, url) {
       await check(juliet, "Verse 0");
       await juliet.sees("h2", "3 selected");
       await juliet.inspect("finding-selection");
-      await juliet.press("Delete");
-      await juliet.sees("[role=status]", "only your own messages");
+      await juliet.isTold("only your own messages", () => juliet.press("Delete"));
       await juliet.press("Save");
       assert.match(await downloaded(`${downloadPath}/Romeo.zip`), /Café.*Verse 0.*letter\.pdf/s);
       await juliet.lacks(".select");

@@ -129,7 +129,8 @@ await step("he chooses a name and a photo, and she accepts his contact request",
 });
 await step("photos are attached by button, paste and drop, and are seen", async () => {
   await romeo.chooseFile("Attach a photo or file", picture);
-  await romeo.sees(items("Attachments"));
+  // A file that is still being prepared could be overtaken.
+  await romeo.sees('img[alt="picture.png"]');
   for (const type of ["paste", "drop"]) {
     await (
       await romeo.control("Message")
@@ -182,18 +183,7 @@ await step("she browses the album, and zooms", async () => {
 await step(
   "he listens to his voice message before sending it, and she plays it faster",
   async () => {
-    // On a busy machine, the first sound comes later than the page's timer says.
-    await romeo.page.evaluate(() => {
-      const { start } = MediaRecorder.prototype;
-      MediaRecorder.prototype.start = function (...options) {
-        this.addEventListener("start", () => (window.hasSound = true));
-        start.apply(this, options);
-      };
-    });
-    await romeo.press("Record a voice message");
-    await romeo.page.waitForFunction(() => window.hasSound);
-    await romeo.sees("[role=timer]", "Recording");
-    await romeo.lacks("[role=timer]", "0:00");
+    await romeo.record();
     await romeo.press("Stop and listen");
     await romeo.page.waitForFunction(() => document.querySelector(".composer audio")?.duration > 0);
     await romeo.inspect("sharing-recorded");
@@ -294,11 +284,7 @@ await step("a reply, an edit and a recording wait while he is in another chat", 
   await romeo.press("Save");
   await juliet.reads("From the orchard", "edited");
 
-  await romeo.page.evaluate(() => (window.hasSound = false));
-  await romeo.press("Record a voice message");
-  await romeo.page.waitForFunction(() => window.hasSound);
-  await romeo.sees("[role=timer]", "Recording");
-  await romeo.lacks("[role=timer]", "0:00");
+  await romeo.record();
   await returns();
   await romeo.sees(items("Attachments"), "Voice message");
   await romeo.press("Remove");
@@ -471,8 +457,7 @@ await step(
     assert(!content.includes("Mantua"));
 
     await romeo.press("Your profile");
-    await romeo.chooseFile("Change photo", picture);
-    await romeo.sees("[role=status]", "privacy settings");
+    await romeo.isTold("privacy settings", () => romeo.chooseFile("Change photo", picture));
     await romeo.press("Close");
   },
 );
@@ -495,8 +480,8 @@ await step("another app's share waits in the chat that he chooses", async () => 
   }
 
   // The page is not installed, so the first share finds no service worker.
-  await share();
-  await romeo.sees("[role=status]", "share it again");
+  await romeo.hasLayers(1);
+  await romeo.isTold("share it again", share);
   await romeo.page.waitForFunction(async () => {
     const registration = await navigator.serviceWorker.getRegistration("share");
     return registration?.active?.scriptURL.endsWith("share-worker.js");
@@ -525,6 +510,7 @@ await step("she blocks him, and deletes the chat", async () => {
 let pictureUrl;
 await step("she unblocks him, and their chat is empty", async () => {
   pictureUrl = await romeo.page.$eval(".album img", ({ src }) => src);
+  await juliet.hasLayers(0);
   await juliet.page.evaluate((chat) => (location.hash = `chat=${chat}`), env.EIDER_ROMEO);
   await juliet.press("Unblock");
   await juliet.control("Message");

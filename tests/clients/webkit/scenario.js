@@ -107,6 +107,8 @@ await step("an upright photo keeps its shape, and a reply shows its thumbnail", 
       document.querySelector("[role=log] img[src^=https]") ?? {};
     return Math.abs(offsetWidth / offsetHeight - naturalWidth / naturalHeight) < 0.02;
   });
+  // The menu offers a reply once the group has stored the message.
+  await erika.sees(MESSAGES, "The first attempt", "Sent");
   await erika.press("Message options", "Reply");
   await send("It is better now");
   await erika.sees(`${MESSAGES} .quote img`);
@@ -221,8 +223,10 @@ await step(
         xml("request", "urn:xmpp:receipts"),
       ),
     );
-    const open = (address) =>
-      erika.until("it opens", (address) => (location.hash = `#chat=${address}`), address);
+    // A closed dialog leaves the browser's history in a moment, which would undo this.
+    const navigate = (address) =>
+      history.state?.depth === 1 && (location.hash = `#chat=${address}`);
+    const open = (address) => erika.until("it opens", navigate, address);
     await open(ANNA);
     await erika.sees(MESSAGES, "Voice call");
     await erika.until(
@@ -268,6 +272,7 @@ await step("the group's details list its members", async () => {
   await erika.press("Close", "Back");
 });
 await step("she returns logged in to what she has missed", async () => {
+  await erika.until("the address has no chat", () => !location.hash);
   const [count, address] = [IS_LONG ? 500 : 5, await erika.evaluate(() => location.href)];
   await erika.visit("about:blank");
   for (let number = 1; number <= count; number++) await say(ERIKA, `line ${number}`);
@@ -281,8 +286,11 @@ await step("she returns logged in to what she has missed", async () => {
   await erika.press("Back");
 });
 await step("a busy group opens at its line, keeps her place, and leads to a mention", async () => {
-  for (let number = 10; number < 70; number++)
+  for (let number = 10; number < 70; number++) {
     await say(ROOM, number === 50 ? "Erika Berg, will you come?" : `plan ${number}`);
+    // One wait would have to cover all of them.
+    if (number % 20 === 9) await erika.sees(CHATS, "Family", `plan ${number}`);
+  }
   await say(ROOM, "Once upon a time. ".repeat(200));
   await erika.sees(CHATS, "Family", "You were mentioned", "61 unread");
   await erika.inspect("mention");
