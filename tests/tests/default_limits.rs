@@ -1,8 +1,8 @@
 //! The default limits fit a class that signs up and logs in from one address, and still stop somebody who guesses passwords there.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use eider_tests::harness::{Kind, Server};
-use eider_tests::scripts::client::{Client, Transport};
+use eider_tests::scripts::client::{Client, Received, TIMEOUT, Transport};
 use futures_util::future::try_join_all;
 
 const PASSWORD: &str = "long-enough";
@@ -60,12 +60,16 @@ async fn connect(server: &Server, name: &str) -> Result<Client> {
 }
 
 async fn register(client: &mut Client, name: &str) -> Result<()> {
-    let query = format!(
-        "<query xmlns='jabber:iq:register'><username>{name}</username><password>{PASSWORD}</password></query>"
+    let request = format!(
+        "<iq type='set' id='register'><query xmlns='jabber:iq:register'>\
+         <username>{name}</username><password>{PASSWORD}</password></query></iq>"
     );
-    let answer = client.ask("set", "register", &query).await?;
-    ensure!(answer.summary() == "iq result", "{answer}");
-    Ok(())
+    client.send(request.as_bytes()).await?;
+    // The last of a crowd waits until the keys of all others are derived.
+    match client.read(8 * TIMEOUT).await? {
+        Received::Node(answer) if answer.summary() == "iq result" => Ok(()),
+        other => bail!("{name}: {other:?}"),
+    }
 }
 
 async fn sign_up(server: &Server, name: &str, token: &str) -> Result<()> {
@@ -124,7 +128,7 @@ async fn a_rejected_applicant_gets_no_extra_guesses_for_that_name() -> Result<()
 async fn sign_ups_derive_their_keys_on_one_thread_per_core() -> Result<()> {
     const OTHER_THREADS_MAX: usize = 6;
     let config = "hosts = [{ name = 'localhost', registration = true }]
-        registration.accounts_per_address_per_hour = 0\nlogin.iterations = 50000";
+        registration.accounts_per_address_per_hour = 0\nlogin = { iterations = 50000, deadline_seconds = 120 }";
     let server = Server::start(Kind::Eider, config)?;
     let tasks = format!("/proc/{}/task", server.process_id().context("no process")?);
     let threads = || std::fs::read_dir(&tasks).map(Iterator::count);
