@@ -38,6 +38,9 @@ const IMPLIED: [(&str, &str); 8] = [
 
 const REACTIONS_MAX: usize = 20;
 const EMOJI_BYTES_MAX: usize = 64;
+const EMOJI_STYLE: char = '\u{fe0f}';
+const JOINER: char = '\u{200d}';
+const KEYCAP: char = '\u{20e3}';
 
 /// Whether a field, under its full or short name, is one that a member below `FeatureLevel::V0_7` does not know.
 pub fn is_channel_setting(name: &str) -> bool {
@@ -96,23 +99,57 @@ impl RoomConfig {
     }
 }
 
-/// A rough test, which keeps words out. A few emojis contain one digit or letter.
+/// Whether a character is one of the letters of which two make a country's flag. Any other number of them is shown as letters.
+fn is_flag_letter(one: char) -> bool {
+    ('🇦'..='🇿').contains(&one)
+}
+
+/// Whether a character is in a block of pictographs, or is one of the emojis outside them. No such block has an alphabet.
+fn is_pictograph(one: char) -> bool {
+    matches!(one,
+        '\u{2194}'..='\u{21aa}' | '\u{231a}'..='\u{23fa}' | '\u{25aa}'..='\u{2767}' | '\u{2795}'..='\u{27bf}'
+        | '\u{2b05}'..='\u{2b55}' | '\u{1f191}'..='\u{1f19a}' | '\u{1f232}'..='\u{1f23a}' | '\u{1f300}'..='\u{1faff}')
+        || "©®‼⁉™ℹⓂ⤴⤵〰〽㊗㊙🀄🃏🅰🅱🅾🅿🆎🈁🈂🈚🈯🉐🉑".contains(one)
+}
+
+/// Whether a text has the form of a single emoji (Unicode's UTS #51): a keycap, a flag, or joined pictographs.
 fn is_emoji(text: &str) -> bool {
-    let is_textual = |one: &char| one.is_ascii() || one.is_alphanumeric() || one.is_whitespace();
-    !text.is_ascii()
-        && text.len() <= EMOJI_BYTES_MAX
-        && text.chars().filter(is_textual).count() <= 1
+    if text.len() > EMOJI_BYTES_MAX {
+        return false;
+    }
+    let is_skin_tone = |one: char| ('\u{1f3fb}'..='\u{1f3ff}').contains(&one);
+    let is_tag = |one: &char| ('\u{e0061}'..='\u{e007a}').contains(one);
+    let chars = Vec::from_iter(text.chars().filter(|one| *one != EMOJI_STYLE));
+    match &chars[..] {
+        ['0'..='9' | '#' | '*', KEYCAP] => true,
+        [one, other] if is_flag_letter(*one) => is_flag_letter(*other),
+        // The flag of a region, such as Wales.
+        ['🏴', tags @ .., '\u{e007f}'] => tags.len() == 5 && tags.iter().all(is_tag),
+        all => all.split(|one| *one == JOINER).all(|part| match *part {
+            [base] => is_pictograph(base),
+            [base, tone] => is_pictograph(base) && is_skin_tone(tone),
+            _ => false,
+        }),
+    }
+}
+
+/// Whether a user's reactions to one message cannot spell a text. Some systems show every flag as two letters, so only one is
+/// allowed.
+fn is_wordless(emojis: &[String]) -> bool {
+    let flags = emojis.iter().filter(|one| one.contains(is_flag_letter));
+    emojis.len() <= REACTIONS_MAX && flags.count() <= 1 && emojis.iter().all(|one| is_emoji(one))
 }
 
 /// A message's reactions (XEP-0444), built again so that they carry nothing but emojis.
 fn only_emojis(message: &Stanza) -> Option<Element> {
     let sent = message.child("reactions", ns::REACTIONS)?;
+    let emojis = Vec::from_iter(sent.children().map(|reaction| reaction.text()));
+    if !is_wordless(&emojis) {
+        return None;
+    }
+
     let mut reactions = Element::new("reactions", ns::REACTIONS).with_attr("id", sent.attr("id")?);
-    for (index, reaction) in sent.children().enumerate() {
-        let emoji = reaction.text();
-        if index == REACTIONS_MAX || !is_emoji(&emoji) {
-            return None;
-        }
+    for emoji in emojis {
         reactions.push(Element::new("reaction", ns::REACTIONS).with_text(emoji));
     }
     Some(reactions)
