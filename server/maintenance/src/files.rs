@@ -478,6 +478,7 @@ mod tests {
             made_at,
             stored_at: None,
             expires_at,
+            is_interrupted: false,
         }
     }
 

@@ -43,6 +43,8 @@ pub struct Upload {
     /// `None` if the file has not been uploaded yet, or was deleted.
     pub stored_at: Option<Timestamp>,
     pub expires_at: Timestamp,
+    /// Whether the last attempt to send the file has broken off.
+    pub is_interrupted: bool,
 }
 
 /// The limits on an account's uploads.

@@ -124,6 +124,8 @@ struct PendingUpload {
     size: u64,
     /// The content type that the client sent.
     content_type: Option<String>,
+    /// Whether an earlier attempt has broken off.
+    was_interrupted: bool,
     incoming: Part,
 }
 
@@ -214,6 +216,7 @@ async fn admit(
         account: upload.account,
         size: upload.size,
         content_type: content_type.map(str::to_owned),
+        was_interrupted: upload.is_interrupted,
         incoming: incoming.map_err(|error| write_failed(&error))?,
     })
 }
@@ -247,8 +250,10 @@ async fn receive(
     mut pending: PendingUpload,
     body: &mut BodyDataStream,
 ) -> Result<(), Refusal> {
-    let resumed = state.storage.upload_set_interrupted(&pending.id, false);
-    resumed.await.map_err(lookup_failed)?;
+    if pending.was_interrupted {
+        let resumed = state.storage.upload_set_interrupted(&pending.id, false);
+        resumed.await.map_err(lookup_failed)?;
+    }
     let mut attempt = Attempt {
         storage: state.storage.clone(),
         id: Some(pending.id.clone()),

@@ -246,6 +246,7 @@ pub async fn give(
         made_at: now,
         stored_at: None,
         expires_at: end(config, requested.purpose, now),
+        is_interrupted: false,
     };
     reserve(storage, config, host, &upload, per_day).await?;
     let get = store::url(config, host, &upload);

@@ -28,6 +28,7 @@ fn upload(row: &PgRow) -> Result<Upload, Error> {
         made_at: Timestamp(get(row, 7)?),
         stored_at: get::<Option<i64>>(row, 8)?.map(Timestamp),
         expires_at: Timestamp(get(row, 9)?),
+        is_interrupted: get::<i16>(row, 10)? != 0,
     })
 }
 
@@ -182,7 +183,7 @@ impl Uploads for Postgres {
     }
 
     async fn upload_get(&self, id: &str) -> Result<Option<Upload>, Error> {
-        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at
+        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at, is_interrupted
                    FROM upload WHERE id = $1";
         let row = self.optional(sqlx::query(sql).bind(id)).await?;
         row.as_ref().map(upload).transpose()
@@ -208,8 +209,8 @@ impl Uploads for Postgres {
         now: Timestamp,
         limit: u32,
     ) -> Result<Vec<Upload>, Error> {
-        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at FROM upload
-                   WHERE account = $1 AND id > $2 AND stored_at IS NOT NULL AND expires_at > $3 ORDER BY id LIMIT $4";
+        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at, is_interrupted
+                   FROM upload WHERE account = $1 AND id > $2 AND stored_at IS NOT NULL AND expires_at > $3 ORDER BY id LIMIT $4";
         let statement = sqlx::query(sql)
             .bind(account.0)
             .bind(after.unwrap_or_default())

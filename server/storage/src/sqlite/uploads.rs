@@ -22,6 +22,7 @@ fn upload(row: &Row<'_>) -> rusqlite::Result<Result<Upload, Error>> {
     let (name, content_type, size) = (row.get(3)?, row.get(4)?, row.get::<_, i64>(5)?);
     let (made_at, stored_at) = (Timestamp(row.get(7)?), row.get::<_, Option<i64>>(8)?);
     let expires_at = Timestamp(row.get(9)?);
+    let is_interrupted = row.get(10)?;
     Ok(purpose.map(|purpose| Upload {
         id,
         account,
@@ -33,6 +34,7 @@ fn upload(row: &Row<'_>) -> rusqlite::Result<Result<Upload, Error>> {
         made_at,
         stored_at: stored_at.map(Timestamp),
         expires_at,
+        is_interrupted,
     }))
 }
 
@@ -104,7 +106,7 @@ impl Uploads for Sqlite {
 
     async fn upload_get(&self, id: &str) -> Result<Option<Upload>, Error> {
         let id = id.to_owned();
-        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at
+        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at, is_interrupted
                    FROM upload WHERE id = ?1";
         self.read(move |c| optional(c, sql, [id], upload)?.transpose())
             .await
@@ -146,8 +148,8 @@ impl Uploads for Sqlite {
         limit: u32,
     ) -> Result<Vec<Upload>, Error> {
         let after = after.unwrap_or_default().to_owned();
-        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at FROM upload
-                   WHERE account = ?1 AND id > ?2 AND stored_at IS NOT NULL AND expires_at > ?3 ORDER BY id LIMIT ?4";
+        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at, is_interrupted
+                   FROM upload WHERE account = ?1 AND id > ?2 AND stored_at IS NOT NULL AND expires_at > ?3 ORDER BY id LIMIT ?4";
         self.read(move |c| {
             let rows = all(c, sql, params![account.0, after, now.0, limit], upload)?;
             rows.into_iter().collect()

@@ -92,6 +92,7 @@ async fn build_row(
         made_at,
         stored_at: None,
         expires_at,
+        is_interrupted: false,
     })
 }
 

@@ -34,6 +34,7 @@ pub fn file(account: AccountId, id: &str, size: u64, seconds: i64) -> Upload {
         made_at: at_second(seconds),
         stored_at: None,
         expires_at: Timestamp(i64::MAX),
+        is_interrupted: false,
     }
 }
 
@@ -52,6 +53,12 @@ pub async fn upload_life(bench: &mut Bench) {
     assert_eq!(s.upload_get("a1").await.unwrap(), None);
     s.upload_reserve(&upload, LIMITS).await.unwrap();
     assert_eq!(s.upload_get("a1").await.unwrap(), Some(upload.clone()));
+    for is_interrupted in [true, false] {
+        let set = s.upload_set_interrupted("a1", is_interrupted);
+        set.await.unwrap();
+        let read = s.upload_get("a1").await.unwrap().unwrap();
+        assert_eq!(read.is_interrupted, is_interrupted);
+    }
     let store = |id| s.upload_store(id, Some("image/jpeg"), 100, at_second(1));
     assert!(!store("a2").await.unwrap(), "it was never reserved");
     assert!(store("a1").await.unwrap());
