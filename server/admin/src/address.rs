@@ -55,31 +55,33 @@ pub(crate) fn normalise(request: Request) -> Request {
     let Ok(Value::Object(mut arguments)) = request.0.arguments() else {
         return request;
     };
-    let given = Value::Object(arguments.clone());
+    let mut is_changed = false;
     for (key, value) in &mut arguments {
         match (key.as_str(), value) {
             // A group's name is not a localpart, and keeps its case.
             ("group", Value::String(group)) => {
                 if let Some((label, host)) = group.trim_start().rsplit_once('@') {
-                    *group = format!("{label}@{}", normal_form(host));
+                    let normal = format!("{label}@{}", normal_form(host));
+                    is_changed |= replace(group, normal);
                 }
             }
             ("affiliations", Value::Array(pairs)) => {
-                let holders = pairs.iter_mut().filter_map(|pair| pair.get_mut(0));
-                holders.for_each(normalise_value);
+                for holder in pairs.iter_mut().filter_map(|pair| pair.get_mut(0)) {
+                    is_changed |= normalise_value(holder);
+                }
             }
-            (key, value) if ARGUMENTS.contains(&key) => normalise_value(value),
+            (key, value) if ARGUMENTS.contains(&key) => is_changed |= normalise_value(value),
             _ => {}
         }
     }
     let mut arguments = Value::Object(arguments);
     for (_, pointer) in OTHER_PLACES.iter().filter(|place| place.0 == name) {
         if let Some(value) = arguments.pointer_mut(pointer) {
-            normalise_value(value);
+            is_changed |= normalise_value(value);
         }
     }
     // This also keeps the type of an internal request that has the name of an operation in the table.
-    if arguments == given {
+    if !is_changed {
         return request;
     }
     let entry = table().find(|entry| entry.declaration.name == name);
@@ -87,12 +89,29 @@ pub(crate) fn normalise(request: Request) -> Request {
     parsed.unwrap_or(request)
 }
 
-fn normalise_value(value: &mut Value) {
+/// Returns whether the value has changed.
+fn normalise_value(value: &mut Value) -> bool {
+    let mut is_changed = false;
     match value {
-        Value::String(text) => *text = normal_form(text),
-        Value::Array(values) => values.iter_mut().for_each(normalise_value),
+        Value::String(text) => {
+            let normal = normal_form(text);
+            is_changed = replace(text, normal);
+        }
+        Value::Array(values) => {
+            for value in values {
+                is_changed |= normalise_value(value);
+            }
+        }
         _ => {}
     }
+    is_changed
+}
+
+/// Returns whether the text has changed.
+fn replace(text: &mut String, new: String) -> bool {
+    let is_changed = *text != new;
+    *text = new;
+    is_changed
 }
 
 /// The hosts that a read-only request names. If its result is an empty list, the dispatcher checks that these hosts exist. Returns
