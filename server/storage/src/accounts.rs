@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use async_trait::async_trait;
 
+use crate::sql::{Sql, statement};
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, ArchivePreferences, BlockList, Cause,
     DebtTotals, Error, HookEvent, MissingKeyCount, StatusUpdate, Timestamp, Watermark,
@@ -79,7 +80,7 @@ pub struct AccountSummary {
 
 /// Storage of accounts. If a method takes `events` and makes its change, it queues them for hooks in the same transaction.
 #[async_trait]
-pub trait Accounts: Sync {
+pub trait Accounts: Sql {
     /// Creates an account. Returns `Conflict` if it exists.
     async fn account_create(
         &self,
@@ -119,6 +120,19 @@ pub trait Accounts: Sync {
         host: &str,
         localparts: &[String],
     ) -> Result<Vec<Option<LoginRecord>>, Error>;
+
+    /// Those of these localparts that have an account on the host.
+    async fn account_existing(
+        &self,
+        host: &str,
+        localparts: &[String],
+    ) -> Result<Vec<String>, Error> {
+        let is_listed = self.dialect().is_among("$2");
+        let sql =
+            format!("SELECT localpart FROM account WHERE host = $1 AND localpart {is_listed}");
+        let rows = self.select(statement!(sql, host, localparts)).await?;
+        rows.all(|row| row.get(0))
+    }
 
     /// Totals that are at least as high as these accounts' delivery debts, read together. An account with
     /// [`DEBT_SCAN_ROWS_MAX`](crate::DEBT_SCAN_ROWS_MAX) rows or more after its watermark is left out.

@@ -1,4 +1,4 @@
-//! What applying shared groups and importing a list need to know, read for many accounts in one statement.
+//! What applying shared groups needs to know, read for many accounts in one statement.
 
 use async_trait::async_trait;
 
@@ -101,44 +101,6 @@ pub trait GroupStates: Sql {
             }
         };
         self.transact(Transaction::of(statements)).await.map(drop)
-    }
-
-    /// Whether an account has private XML in this namespace, or one of these PEP nodes. `service` is its bare JID.
-    async fn bookmarks_exist(
-        &self,
-        account: AccountId,
-        namespace: &str,
-        service: &str,
-        nodes: [&str; 2],
-    ) -> Result<bool, Error> {
-        let sql = "SELECT 1 FROM private_xml WHERE account = $1 AND namespace = $2
-                   UNION ALL SELECT 1 FROM pubsub_node WHERE service = $3 AND node IN ($4, $5) LIMIT 1";
-        let query = statement!(sql, account, namespace, service, nodes[0], nodes[1]);
-        Ok(!self.select(query).await?.is_empty())
-    }
-
-    /// Those of these localparts that have an account on the host.
-    async fn account_existing(
-        &self,
-        host: &str,
-        localparts: &[String],
-    ) -> Result<Vec<String>, Error> {
-        let is_listed = self.dialect().is_among("$2");
-        let sql =
-            format!("SELECT localpart FROM account WHERE host = $1 AND localpart {is_listed}");
-        let rows = self.select(statement!(sql, host, localparts)).await?;
-        rows.all(|row| row.get(0))
-    }
-
-    /// Those of these keys that have a value in the table `meta`.
-    async fn meta_existing(&self, keys: &[String]) -> Result<Vec<String>, Error> {
-        let sql = format!(
-            "SELECT key FROM meta WHERE key {}",
-            self.dialect().is_among("$1")
-        );
-        self.select(statement!(sql, keys))
-            .await?
-            .all(|row| row.get(0))
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
+use crate::sql::{Sql, statement};
 use crate::{AccountId, Error, Location, Timestamp};
 
 /// The maximum number of steps in one transaction of a sweep. Each step deletes a batch of a removed account's or room's archive,
@@ -127,9 +128,29 @@ pub type Progress<'a> = &'a (dyn Fn(&str, u64) + Send + Sync);
 
 /// Server-wide values and operations on the whole database.
 #[async_trait]
-pub trait Maintenance {
+pub trait Maintenance: Sql {
     /// Reads a server-wide value from the key-value table `meta`.
     async fn meta_get(&self, key: &str) -> Result<Option<Vec<u8>>, Error>;
+
+    /// Those of these keys that have a value in the table `meta`, with their values.
+    async fn meta_values(&self, keys: &[String]) -> Result<Vec<(String, Vec<u8>)>, Error> {
+        let is_listed = self.dialect().is_among("$1");
+        let sql = format!("SELECT key, value FROM meta WHERE key {is_listed}");
+        let rows = self.select(statement!(sql, keys)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
+    /// The first `limit` keys between `after` and `before`, in order and with their values.
+    async fn meta_between(
+        &self,
+        after: &str,
+        before: &str,
+        limit: u32,
+    ) -> Result<Vec<(String, Vec<u8>)>, Error> {
+        let sql = "SELECT key, value FROM meta WHERE key > $1 AND key < $2 ORDER BY key LIMIT $3";
+        let rows = self.select(statement!(sql, after, before, limit)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
 
     /// Stores `value` unless the key exists, and returns the stored value. So all members agree on a secret that one creates.
     async fn meta_init(&self, key: &str, value: &[u8]) -> Result<Vec<u8>, Error>;

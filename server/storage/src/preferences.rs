@@ -116,6 +116,20 @@ pub trait Preferences: Sql {
         rows.all(|row| row.get(0))
     }
 
+    /// Whether an account has private XML in this namespace, or one of these PEP nodes. `service` is its bare JID.
+    async fn bookmarks_exist(
+        &self,
+        account: AccountId,
+        namespace: &str,
+        service: &str,
+        nodes: [&str; 2],
+    ) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM private_xml WHERE account = $1 AND namespace = $2
+                   UNION ALL SELECT 1 FROM pubsub_node WHERE service = $3 AND node IN ($4, $5) LIMIT 1";
+        let query = statement!(sql, account, namespace, service, nodes[0], nodes[1]);
+        Ok(!self.select(query).await?.is_empty())
+    }
+
     /// Replaces private XML. Returns `Full` if the account's total size, including names, would grow beyond `bytes_max`.
     async fn private_set(
         &self,

@@ -139,12 +139,7 @@ async fn local_accounts(
 
     let mut existing = HashSet::new();
     for page in names.chunks(ACCOUNTS_PER_QUERY) {
-        let records = context.storage().account_logins(&host.name, page).await?;
-        let found = page
-            .iter()
-            .zip(records)
-            .filter(|(_, record)| record.is_some());
-        existing.extend(found.map(|(name, _)| name.clone()));
+        existing.extend(context.storage().account_existing(&host.name, page).await?);
     }
     Ok(existing)
 }
