@@ -153,18 +153,9 @@ async fn hand_over_room(
         // The settings stay as they are, even if somebody has changed them meanwhile.
         complete: |current: &RoomSettings, _, _| current.clone(),
     };
-    let stored = match changes
-        .order_room_change(room, &change, changed.clone())
-        .await
-    {
-        Ok(false) => {
-            changes
-                .store_room_change(config, room, &change, changed)
-                .await
-        }
-        other => other.map(drop),
-    };
-    match stored {
+    let planned = std::future::ready(Ok(changed.clone()));
+    let stored = changes.change_room::<Error>(config, room, &change, changed, planned);
+    match stored.await {
         Ok(()) => {
             tracing::info!(%room, owner, "room has a new owner because its last one's account is removed");
             record_succession(storage, config, room, Some(&owner)).await;

@@ -60,23 +60,18 @@ impl Excerpt {
                 complete: eider_muc::with_private_past,
             })
         };
+        let plan_with_all = || async {
+            let (record, all) = find(storage, room).await?;
+            plan(record, all).await
+        };
 
         let expected = match plan(self.record, self.rows).await {
             Ok(expected) => expected,
             // For example, the excerpt lacks the other owners of a room.
-            Err(_) => {
-                let (record, all) = find(storage, room).await?;
-                plan(record, all).await?
-            }
+            Err(_) => plan_with_all().await?,
         };
-        if accounts.order_room_change(room, &change, expected).await? {
-            return Ok(());
-        }
-
-        let (record, all) = find(storage, room).await?;
-        let planned = plan(record, all).await?;
-        Ok(accounts
-            .store_room_change(config, room, &change, planned)
-            .await?)
+        accounts
+            .change_room(config, room, &change, expected, plan_with_all())
+            .await
     }
 }

@@ -1,7 +1,7 @@
 //! Destroys and changes rooms for administrators, whether or not a server is running.
 //!
-//! Each function first sends a `RoomOrder` to the room service, which does nothing if no server is running. It then reads the
-//! room from the database, and stores the change itself if it is not there yet.
+//! `end_room` and `change_room` first send a `RoomOrder` to the room service, which does nothing if no server is running. They
+//! then read the room from the database, and store the change themselves if it is not there yet.
 
 use std::collections::HashMap;
 
@@ -92,24 +92,28 @@ impl AccountChanges {
         }
     }
 
-    /// Asks the room service to apply a change, and returns whether the room then has the `expected` result. If not, no server is
-    /// running, or the room has refused the change or failed to store it. Continue with [`AccountChanges::store_room_change`].
+    /// Changes a room, with or without a running server. If the room does not then have the `expected` result, no server is
+    /// running, or the room has refused the change or failed to store it. Only then is `planned` awaited and stored, so that any
+    /// failure reaches the caller.
     ///
     /// # Errors
-    /// If the database fails.
-    pub async fn order_room_change(
+    /// If `planned` or the database fails.
+    pub async fn change_room<E: From<eider_storage::Error>>(
         &self,
+        config: &Config,
         room: &BareJid,
         change: &RoomChange,
         mut expected: ChangedRoom,
-    ) -> Result<bool, eider_storage::Error> {
+        planned: impl Future<Output = Result<ChangedRoom, E>>,
+    ) -> Result<(), E> {
         let order = RoomOrder::Set(change.clone());
         self.presence.order_room(room, order).await;
-        let is_stored = self.compare(&mut expected).await?.is_none();
-        if is_stored {
-            self.subscriptions_changed(room, change).await;
+        if self.compare(&mut expected).await?.is_some() {
+            let planned = planned.await?;
+            self.store_room_change(config, room, planned).await?;
         }
-        Ok(is_stored)
+        self.subscriptions_changed(room, change).await;
+        Ok(())
     }
 
     /// Has the running room make these accounts members, unless they have an affiliation or a ban by then. An order reports no
@@ -119,15 +123,18 @@ impl AccountChanges {
         self.presence.order_room(room, order).await;
     }
 
-    /// Stores a change that no running room has applied, and so reports any failure.
-    ///
-    /// # Errors
-    /// If the database fails.
-    pub async fn store_room_change(
+    /// Has the running room make those of `joined` members who have no affiliation, and remove those of `left` who are plain
+    /// members. As for [`AccountChanges::include_in_room`], the caller must check the cluster's level and read the result.
+    pub async fn regroup_room(&self, room: &BareJid, joined: Vec<String>, left: Vec<String>) {
+        let order = RoomOrder::Regroup { joined, left };
+        self.presence.order_room(room, order).await;
+    }
+
+    /// Stores a change that no running room has applied.
+    async fn store_room_change(
         &self,
         config: &Config,
         room: &BareJid,
-        change: &RoomChange,
         mut changed: ChangedRoom,
     ) -> Result<(), eider_storage::Error> {
         let storage = &*self.storage;
@@ -141,7 +148,6 @@ impl AccountChanges {
                 .room_change(id, Some(&settings), &rows, &events)
                 .await?;
         }
-        self.subscriptions_changed(room, change).await;
         Ok(())
     }
 
