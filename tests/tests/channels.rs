@@ -4,6 +4,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use aws_lc_rs::hmac;
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64_URL;
 use eider_tests::harness::{Cluster, Kind, Server, WEBHOOK_SECRET, Webhook, is_long, older_binary};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use eider_tests::scripts::control;
@@ -84,8 +87,20 @@ fn members(server: &Server) -> Result<Vec<String>> {
     Ok(jids.map(|jid| jid.replace("@localhost", "")).collect())
 }
 
+fn is_off(server: &Server, setting: &str) -> Result<bool> {
+    let shown = server.json_rows(&["room", "show", ROOM])?;
+    let mut settings = shown[0]["settings"].as_array().into_iter().flatten();
+    Ok(settings.any(|one| one["name"] == setting && one["values"][0] == "0"))
+}
+
 async fn until_members(server: &Server, wanted: &[&str]) -> Result<()> {
     eventually("the members", async || Ok(members(server)? == wanted)).await
+}
+
+/// Has the keeper finish a round, which it otherwise does every ten seconds.
+async fn finish_round(server: &Server, group: &str) -> Result<()> {
+    let command = format!("group add {group}@localhost");
+    run(server, &command, "").await.map(drop)
 }
 
 /// A server whose room has an earlier message, the member Carl, and a ban of Dora.
@@ -186,14 +201,17 @@ async fn an_import_keeps_a_channel_and_who_it_has_added() -> Result<()> {
     let old = with_room("").await?;
     set(&old, "everybody=1").await?;
     until_bookmarked(&mut log_in(&old, "bert").await?, true).await?;
+    old.add_accounts(&["fred".to_owned()], PASSWORD).await?;
+    until_members(&old, &["bert", "carl", "fred"]).await?;
+    set(&old, "--none fred@localhost").await?;
     let new = Server::start(Kind::Eider, "")?;
     let directory = old.directory.join("export");
     run(&old, &format!("export {}", directory.display()), "").await?;
     run(&new, &format!("import {}", directory.display()), "").await?;
 
-    // This command has the keeper look at once.
+    // Dora stays banned, and Fred removed.
     new.add_accounts(&["emil".to_owned()], PASSWORD).await?;
-    run(&new, "group add Team@localhost", "").await?;
+    finish_round(&new, "Team").await?;
     until_members(&new, &["bert", "carl", "emil"]).await?;
     assert!(
         !archive(&mut log_in(&new, "bert").await?)
@@ -203,6 +221,83 @@ async fn an_import_keeps_a_channel_and_who_it_has_added() -> Result<()> {
 
     set(&new, "everybody=0").await?;
     until_members(&new, &["carl"]).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_brings_back_no_removed_or_erased_member_and_no_destroyed_channel() -> Result<()>
+{
+    let server = with_room("").await?;
+    set(&server, "everybody=1").await?;
+    server.add_accounts(&["emil".to_owned()], PASSWORD).await?;
+    until_members(&server, &["bert", "carl", "emil"]).await?;
+    let backup = server.directory.join("backup");
+    run(&server, &format!("backup {}", backup.display()), "").await?;
+    let restore = async || {
+        block_in_place(|| server.terminate())?;
+        let command = format!("restore {} --replace", backup.display());
+        run(&server, &command, "").await?;
+        block_in_place(|| server.run())
+    };
+
+    set(&server, "--none bert@localhost").await?;
+    run(&server, "user erase emil@localhost", "").await?;
+    assert_eq!(members(&server)?, ["carl"]);
+    restore().await?;
+    server.add_accounts(&["fred".to_owned()], PASSWORD).await?;
+    until_members(&server, &["carl", "fred"]).await?;
+
+    run(&server, &format!("room destroy {ROOM}"), "").await?;
+    restore().await?;
+    assert!(is_off(&server, "everybody")?);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_user_of_an_account_source_is_added_at_her_first_login() -> Result<()> {
+    const SECRET: &str = "0123456789abcdef0123456789abcdef";
+    let config = format!(
+        "[[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'jwt'\ntimeout_ms = 20000\nlocal_accounts = ['anna']\n\
+         [hosts.source.jwt]\nsecret = '{SECRET}'"
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let create = format!("room create {ROOM} everybody=1 --owner anna@localhost");
+    run(&server, &create, "").await?;
+    say(&server, "earlier").await?;
+
+    let parts = [r#"{"alg":"HS256"}"#, r#"{"sub":"bert","exp":9000000000}"#];
+    let text = parts.map(|part| BASE64_URL.encode(part)).join(".");
+    let key = hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes());
+    let signature = BASE64_URL.encode(hmac::sign(&key, text.as_bytes()));
+    let token = format!("{text}.{signature}");
+    let mut bert = Client::log_in(Transport::Direct, &server, ("bert", &token), "app").await?;
+    until_bookmarked(&mut bert, true).await?;
+    say(&server, "later").await?;
+    let read = archive(&mut bert).await?;
+    assert!(
+        read.contains(">later<") && !read.contains(">earlier<"),
+        "{read}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_complete_channel_reads_the_accounts_again_only_after_a_change() -> Result<()> {
+    let server = with_room("").await?;
+    run(&server, "user disable bert@localhost", "").await?;
+    set(&server, "everybody=1").await?;
+    finish_round(&server, "First").await?;
+
+    // Only reading all accounts would reveal this.
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    database.busy_timeout(4 * TIMEOUT)?;
+    database.execute("UPDATE account SET disabled = 0", [])?;
+    finish_round(&server, "Second").await?;
+    assert_eq!(members(&server)?, ["carl"]);
+
+    // This lifts her ban.
+    set(&server, "--none dora@localhost").await?;
+    until_members(&server, &["bert", "carl", "dora"]).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -220,15 +315,16 @@ async fn filling_a_channel_continues_after_a_crash() -> Result<()> {
     )
     .await?;
 
-    // The first members are stored, but none has a bookmark.
+    // The first members are stored, but their grants do not say so yet. One of them is removed in that state.
     server.kill_at("room-changed:1");
     server.begin()?;
     block_in_place(|| server.await_exit())?;
     server.kill_at("");
+    set(&server, "--none m0001@localhost").await?;
     block_in_place(|| server.run())?;
 
     until_bookmarked(&mut log_in(&server, last).await?, true).await?;
-    assert_eq!(members(&server)?, names[1..]);
+    assert_eq!(members(&server)?, names[2..]);
     let findings = server.json_rows(&["check", "--no-dns"])?;
     assert!(findings.iter().all(|one| one["id"] != "channel-incomplete"));
 
@@ -301,17 +397,23 @@ async fn everybody_is_included_in_a_cluster() -> Result<()> {
         let form = "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
             <field var='x-muc#roomconfig_onlyadminswrite'><value>1</value></field></x></query>";
         answers(&mut log_in(server, "anna").await?, "set", ROOM, form).await?;
-        let shown = server.json_rows(&["room", "show", ROOM])?;
-        let mut settings = shown[0]["settings"].as_array().into_iter().flatten();
-        assert!(settings.any(|one| one["name"] == "onlyadminswrite" && one["values"][0] == "0"));
+        assert!(is_off(server, "onlyadminswrite")?);
         return Ok(());
     }
 
     // The members need a moment to learn each other's versions.
-    eventually("the setting", async || {
-        Ok(set(server, "everybody=1").await.is_ok())
-    })
-    .await?;
+    for member in &cluster.members {
+        let is_set = async || Ok(set(member, "everybody=1").await.is_ok());
+        eventually("the setting", is_set).await?;
+    }
     until_members(server, &["bert"]).await?;
-    until_bookmarked(&mut log_in(&cluster.members[1], "bert").await?, true).await
+    until_bookmarked(&mut log_in(&cluster.members[1], "bert").await?, true).await?;
+
+    // Each account is created by its home, which need not be the keeper.
+    let later = ["carl", "dora", "emil"];
+    for (name, count) in later.into_iter().zip(2..) {
+        server.add_accounts(&[name.to_owned()], PASSWORD).await?;
+        eventually(name, async || Ok(members(server)?.len() == count)).await?;
+    }
+    Ok(())
 }

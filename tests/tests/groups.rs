@@ -11,6 +11,7 @@ use tokio::task::block_in_place;
 use crate::commands::{refused, run};
 
 const PASSWORD: &str = "first-password";
+const ROOM: &str = "team@conference.localhost";
 const TEAM: &str = "cn=Team,ou=groups,dc=example,dc=org";
 
 /// The names of the contacts with subscriptions in both directions.
@@ -175,6 +176,51 @@ async fn a_second_directory_group_of_the_same_name_does_not_freeze_the_first() -
 }
 
 #[tokio::test]
+async fn a_directory_over_a_limit_still_removes_members() -> Result<()> {
+    let slapd = Slapd::start("sizelimit unlimited")?;
+    let names = Vec::from_iter((0..2_002).map(|number| format!("m{number}")));
+    let users = names.iter().map(|name| {
+        let dn = Slapd::dn(name);
+        format!("dn: {dn}\nobjectClass: inetOrgPerson\ncn: {name}\nsn: {name}\n\n")
+    });
+    slapd.change(&String::from_iter(users))?;
+    let members = |names: &[String]| {
+        let line = |name: &String| format!("member: {}\n", Slapd::dn(name));
+        String::from_iter(names.iter().map(line))
+    };
+    let replace = |names: &[String]| {
+        let members = members(names);
+        slapd.change(&format!(
+            "dn: {TEAM}\nchangetype: modify\nreplace: member\n{members}"
+        ))
+    };
+    let first = members(&names[..4]);
+    slapd.change(&format!("dn: {TEAM}\nobjectClass: groupOfNames\n{first}"))?;
+    let server = Server::start(Kind::Eider, &with_directory(&slapd))?;
+    until_applied(&server).await?;
+    let stored = || {
+        let shown = server.json_rows(&["group", "show", "Team@localhost"])?;
+        anyhow::Ok(shown[0]["members"].to_string().replace("@localhost", ""))
+    };
+
+    replace(&names[1..])?;
+    run(&server, "group sync localhost", "").await?;
+    assert_eq!(stored()?, r#"["m1","m2","m3"]"#);
+
+    replace(&names[2..5])?;
+    let member = members(&names[..1]);
+    let groups = (0..1_000).map(|number| {
+        format!(
+            "dn: cn=g{number},ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\n{member}\n"
+        )
+    });
+    slapd.change(&String::from_iter(groups))?;
+    refused(&server, "group sync localhost", "more than 1000 groups").await?;
+    assert_eq!(stored()?, r#"["m2","m3"]"#);
+    Ok(())
+}
+
+#[tokio::test]
 async fn bad_changes_are_refused_and_a_full_roster_takes_what_fits() -> Result<()> {
     let config =
         "hosts = [{ name = 'localhost' }, { name = 'other.test' }]\nlimits.roster_items = 2";
@@ -261,6 +307,69 @@ async fn a_change_is_completed_after_a_crash() -> Result<()> {
     let names = interrupt(&server, &server, size()).await?;
     server.run()?;
     check_complete(&server, &names).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_room_keeps_a_removal_that_precedes_the_bookmark() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let (_, add) = prepare_team(&server, 2).await?;
+    block_in_place(|| server.terminate())?;
+    server.kill_at("room-changed:1");
+    block_in_place(|| server.run())?;
+    // The crash interrupts the command.
+    let _ = run(&server, &add, "").await;
+    block_in_place(|| server.await_exit())?;
+    server.kill_at("");
+
+    let remove = format!("room set {ROOM} --none m0000@localhost");
+    run(&server, &remove, "").await?;
+    block_in_place(|| server.run())?;
+    until_applied(&server).await?;
+    let shown = server.json_rows(&["room", "show", ROOM])?;
+    assert_eq!(shown[0]["members"], serde_json::json!(["m0001@localhost"]));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_room_keeps_a_ban_that_is_newer_than_what_a_group_has_read() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let (names, _) = prepare_team(&server, 3).await?;
+    let add = format!("group add Team@localhost m0001@localhost --room {ROOM}");
+    run(&server, &add, "").await?;
+    until_applied(&server).await?;
+    let bans = "--outcast m0001@localhost --outcast m0002@localhost";
+    let set = format!("room set {ROOM} --owner m0000@localhost {bans}");
+    run(&server, &set, "").await?;
+
+    // An occupant keeps the room in memory, while its rows are set back to their state before the bans.
+    let mut owner =
+        Client::log_in(Transport::Direct, &server, (&names[0], PASSWORD), "desk").await?;
+    let join = format!(
+        "<presence to='{ROOM}/owner'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    owner.send(join.as_bytes()).await?;
+    owner.until(|node| node.name == "presence").await?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    database.busy_timeout(4 * TIMEOUT)?;
+    database.execute_batch(
+        "UPDATE room_affiliation SET affiliation = 'member' WHERE jid = 'm0001@localhost';
+         DELETE FROM room_affiliation WHERE jid = 'm0002@localhost'",
+    )?;
+    let change = "group set Team@localhost --remove m0001@localhost --add m0002@localhost";
+    run(&server, change, "").await?;
+
+    let list = format!(
+        "<iq type='get' id='bans' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
+         <item affiliation='outcast'/></query></iq>"
+    );
+    owner.send(list.as_bytes()).await?;
+    let banned = owner.until(|node| node.attr("id") == Some("bans")).await?;
+    let banned = banned.to_string();
+    ensure!(
+        banned.contains("m0001@") && banned.contains("m0002@"),
+        "{banned}"
+    );
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -454,3 +454,48 @@ async fn an_upload_is_served_at_its_old_url() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_channel_adds_everybody_only_after_its_last_batch_on_one_server() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    for name in ["anna", "bert", "carl"] {
+        import(&server, &format!("{name}@localhost"), 1, &[account()]).await?;
+    }
+    let affiliation = |jid: &str, affiliation: &str| {
+        Record::Affiliation(Affiliation {
+            jid: jid.to_owned(),
+            affiliation: affiliation.to_owned(),
+            ..Affiliation::default()
+        })
+    };
+    let everybody = ("x-muc#roomconfig_everybody".to_owned(), vec!["1".into()]);
+    let room = Record::Room(Room {
+        config: [everybody].into(),
+        ..Room::default()
+    });
+    let first = ImportBatch {
+        owner: ROOM.to_owned(),
+        is_room: true,
+        pass: 1,
+        records: vec![room, affiliation(ANNA, "owner")],
+        last: false,
+        keep: Vec::new(),
+        recreate: false,
+    };
+    run_operation(&server, first).await?;
+    let members = || anyhow::Ok(server.json_rows(&["room", "show", ROOM])?[0]["members"].clone());
+
+    // A change of a group waits for the keeper's next round.
+    run(&server, "group add First@localhost", "").await?;
+    assert_eq!(members()?, serde_json::json!([]));
+    import(
+        &server,
+        ROOM,
+        1,
+        &[affiliation("bert@localhost", "outcast")],
+    )
+    .await?;
+    run(&server, "group add Second@localhost", "").await?;
+    let wanted = serde_json::json!(["carl@localhost"]);
+    crate::waiting::until("the members", async || Ok(members()? == wanted)).await
+}

@@ -638,7 +638,7 @@ impl Rosters {
     pub fn forget_all(&self) {
         self.contacts.clear();
         self.overflow.retain(|_| false);
-        self.groups.all_stale.notify_one();
+        self.groups.all_changed();
     }
 
     /// RFC 6121 §3.1.3: the requests that wait for the user's answer, oldest first.

@@ -142,23 +142,33 @@ pub fn change_stored(
 }
 
 impl Room {
-    /// Makes the unaffiliated among `accounts` members. Only the room can decide that without overwriting a concurrent ban.
+    /// Makes the unaffiliated among `accounts` members, unless their domain is banned.
     pub(crate) fn include(&self, mut accounts: Vec<String>, out: &mut Effects) {
         accounts.retain(|account| {
-            self.affiliations.own(account) == Affiliation::None
-                && BareJid::parse(account)
-                    .is_ok_and(|jid| self.affiliations.of(&jid) != Affiliation::Outcast)
+            BareJid::parse(account)
+                .is_ok_and(|jid| self.affiliations.of(&jid) != Affiliation::Outcast)
         });
-        if accounts.is_empty() {
-            return;
-        }
+        self.regroup(accounts, Vec::new(), out);
+    }
 
-        let members = accounts.into_iter().map(|jid| (jid, "member".to_owned()));
-        let change = RoomChange {
-            affiliations: members.collect(),
-            ..RoomChange::default()
-        };
-        self.apply_operator_change(&change, out);
+    /// Makes the unaffiliated among `joined` members, and removes the plain members among `left`. Only the room can decide that
+    /// without overwriting a concurrent ban or promotion.
+    pub(crate) fn regroup(&self, joined: Vec<String>, left: Vec<String>, out: &mut Effects) {
+        let mut change = RoomChange::default();
+        for (accounts, before, after) in [
+            (joined, Affiliation::None, Affiliation::Member),
+            (left, Affiliation::Member, Affiliation::None),
+        ] {
+            for account in accounts {
+                if self.affiliations.own(&account) == before {
+                    let after = after.as_str().to_owned();
+                    change.affiliations.push((account, after));
+                }
+            }
+        }
+        if !change.affiliations.is_empty() {
+            self.apply_operator_change(&change, out);
+        }
     }
 
     /// Applies an operator's change. An invalid one is ignored, because the command has already validated it.

@@ -414,6 +414,9 @@ impl Room {
             Event::Ordered(RoomOrder::Set(change)) => self.apply_operator_change(&change, &mut out),
             Event::Ordered(RoomOrder::Admit(account)) => self.admit_invitee(&account, &mut out),
             Event::Ordered(RoomOrder::Include(accounts)) => self.include(accounts, &mut out),
+            Event::Ordered(RoomOrder::Regroup { joined, left }) => {
+                self.regroup(joined, left, &mut out);
+            }
             Event::Ordered(RoomOrder::End(gone)) => {
                 let destroy = Destroy {
                     jid: gone.address.clone(),

@@ -1,6 +1,8 @@
 //! The database writes of a room's task: committing messages, storing persistent changes, and deleting messages that a room
 //! without an archive no longer needs for its history.
 
+use std::collections::BTreeSet;
+
 use eider_base::errors::storage_error;
 use eider_base::fault::{self, Point};
 use eider_core::account::succession;
@@ -194,6 +196,21 @@ impl Task {
         }
     }
 
+    /// Has a channel for everybody add the accounts whose bans a stored change lifts. `room` must not have applied it yet.
+    fn report_lifted_bans(&self, room: &Room, change: &Change) {
+        if let Change::Set(_, rows) = change
+            && room.config.includes_everybody
+        {
+            let lifted = rows.iter().filter(|new| {
+                !new.is_banned() && room.affiliations.own(&new.jid) == Affiliation::Outcast
+            });
+            let hosts = BTreeSet::from_iter(lifted.filter_map(|new| new.jid.rsplit('@').next()));
+            for host in hosts {
+                self.shared.post.rosters.groups.expect_newcomers(host);
+            }
+        }
+    }
+
     /// Stores a change and then applies it. If the outcome of the write is unknown, the room is reloaded.
     pub(crate) async fn store(&mut self, mut change: Change, mut update: Box<Update>) -> Effects {
         let RoomState::Room(room) = &self.state else {
@@ -221,6 +238,7 @@ impl Task {
         let stored = self.write(room.id(), &change).await;
         let Err(error) = stored else {
             fault::reached(Point::RoomChanged);
+            self.report_lifted_bans(room, &change);
             let accounts = room.changed_entries(&update);
             conversations::report_room(&self.shared.sessions, &self.jid, accounts);
             if let Some(owner) = successor {

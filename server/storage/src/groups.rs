@@ -55,7 +55,8 @@ pub struct GroupProgress {
     pub is_due: bool,
     /// Identifies the name and photo that were last published: the value given to [`crate::Profiles::profile_published`].
     pub published: Option<String>,
-    /// JSON: the affiliations and bookmarks that groups gave the account.
+    /// A JSON array of *grants*: the affiliations and bookmarks that groups gave the account. Queries read only their keys
+    /// `channel`, the id of a channel for everybody, and `is_admitted`.
     pub rooms: String,
 }
 
@@ -258,26 +259,29 @@ pub trait Groups: Sql {
         rows.all(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))
     }
 
-    /// A host's enabled accounts that `room` has not banned, and whose `rooms` do not match the `LIKE` pattern `admitted`. They
-    /// are in the order of their names after `after`.
+    /// A host's enabled accounts that the channel `room` has neither banned nor admitted, in the order of their names after
+    /// `after`. It reads all accounts of the host.
     async fn channel_newcomers(
         &self,
         host: &str,
         room: AccountId,
-        admitted: &str,
         after: &str,
         limit: u32,
     ) -> Result<Vec<ChannelNewcomer>, Error> {
         let affiliation = "coalesce((SELECT affiliation FROM room_affiliation
                            WHERE room = $2 AND jid = a.localpart || '@' || a.host), 'none')";
+        let is_admitted = has_grant(
+            self.dialect(),
+            "CAST(value ->> 'channel' AS bigint) = $2 AND CAST(value ->> 'is_admitted' AS boolean)",
+        );
         let sql = format!(
             "SELECT a.id, a.localpart, {affiliation}, coalesce(g.rooms, '[]')
              FROM account a LEFT JOIN group_account g ON g.account = a.id
-             WHERE a.host = $1 AND a.localpart > $4 AND a.disabled = 0
-                 AND CASE WHEN coalesce(g.rooms, '') NOT LIKE $3 THEN {affiliation} <> 'outcast' ELSE false END
-             ORDER BY a.localpart LIMIT $5"
+             WHERE a.host = $1 AND a.localpart > $3 AND a.disabled = 0
+                 AND CASE WHEN {is_admitted} THEN false ELSE {affiliation} <> 'outcast' END
+             ORDER BY a.localpart LIMIT $4"
         );
-        let query = statement!(sql, host, room, admitted, after, limit);
+        let query = statement!(sql, host, room, after, limit);
         self.select_as(Workload::Maintenance, query)
             .await?
             .all(|row| {
@@ -290,15 +294,17 @@ pub trait Groups: Sql {
             })
     }
 
-    /// The accounts after `after` whose `rooms` match a `LIKE` pattern, each with that text, in the order of their keys.
-    async fn group_progress_matching(
+    /// The accounts after `after` that have a grant of any channel, each with its `rooms`, in the order of their keys.
+    async fn channel_grants(
         &self,
-        pattern: &str,
         after: AccountId,
         limit: u32,
     ) -> Result<Vec<(AccountId, String)>, Error> {
-        let sql = "SELECT account, rooms FROM group_account WHERE account > $2 AND rooms LIKE $1 ORDER BY account LIMIT $3";
-        let query = statement!(sql, pattern, after, limit);
+        let is_in_channel = has_grant(self.dialect(), "(value ->> 'channel') IS NOT NULL");
+        let sql = format!(
+            "SELECT account, rooms FROM group_account g WHERE account > $1 AND {is_in_channel} ORDER BY account LIMIT $2"
+        );
+        let query = statement!(sql, after, limit);
         let rows = self.select_as(Workload::Maintenance, query).await?;
         rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
     }
@@ -324,6 +330,15 @@ pub trait Groups: Sql {
 }
 
 impl<T: Sql> Groups for T {}
+
+/// The condition that one of the objects in `g.rooms`, as `value`, meets `condition`.
+fn has_grant(dialect: Dialect, condition: &str) -> String {
+    let grants = match dialect {
+        Dialect::Sqlite => "json_each(g.rooms)",
+        Dialect::Postgres => "json_array_elements(g.rooms::json)",
+    };
+    format!("EXISTS (SELECT 1 FROM {grants} WHERE {condition})")
+}
 
 /// Makes the account `$1` due.
 pub(crate) const MARK_ACCOUNT: &str =

@@ -29,6 +29,7 @@ mod policies;
 mod replaced;
 mod rooms;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -385,6 +386,27 @@ pub trait Revocations: Sql {
             accounts.extend(page.iter().map(|id| (*id, !enabled.contains(id))));
         }
         Ok(accounts)
+    }
+
+    /// When each account's affiliation, subscription or mute in a room was last changed, or 0 if no change is recorded. Each
+    /// removal raises it, in the same transaction.
+    async fn revocation_member_times(
+        &self,
+        room: AccountId,
+        accounts: &[AccountId],
+    ) -> Result<BTreeMap<AccountId, i64>, Error> {
+        if accounts.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let sql = format!(
+            "SELECT a.id, coalesce((SELECT at FROM revocation
+                 WHERE subject = 'member ' || r.id || ' ' || r.created_at || ' ' || a.id || ' ' || a.created_at), 0)
+             FROM room r CROSS JOIN account a WHERE r.id = $1 AND a.id {}",
+            self.dialect().is_among("$2")
+        );
+        let rows = self.select(statement!(sql, room, accounts)).await?;
+        let times: Vec<(AccountId, i64)> = rows.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
+        Ok(BTreeMap::from_iter(times))
     }
 
     /// The access that a subject gives now. `None` if there is nothing to take away from an older database.

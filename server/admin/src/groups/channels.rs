@@ -1,26 +1,30 @@
 //! Channels for everybody: makes all accounts of a host members of its rooms that have the setting `everybody`.
 //!
 //! To an account, such a channel is like a shared group without contacts: it gets a grant (`rooms.rs`), and with that an
-//! affiliation and a bookmark. No event starts this. The keeper compares the host's accounts with their grants, so it does not
-//! matter how an account was created, or whether an earlier attempt was interrupted.
+//! affiliation and a bookmark. The keeper compares the host's accounts with their grants, so it does not matter how an account
+//! was created, or whether an earlier attempt was interrupted. That reads all accounts, so once a channel is complete, it is
+//! repeated only after `GroupCache::expect_newcomers`, or after `RECHECK_INTERVAL`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use eider_config::Config;
 use eider_core::peers::FeatureLevel;
-use eider_storage::{AccountId, ChannelNewcomer, Error, GroupState, SharedGroup, Storage};
+use eider_storage::{
+    AccountId, ChannelNewcomer, Error, GroupState, ImportMark, NO_OWNER, SharedGroup, Storage,
+};
 use eider_xmpp::jid::BareJid;
 use tokio::time::{Instant, sleep};
 
 use super::rooms::{Grant, IMPORTED, decode, decode_text, encode};
 use super::{COMMAND_TIMEOUT, POLL_INTERVAL, SharedGroups};
+use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
 const ACCOUNTS_PER_CHANGE: u32 = 1_000;
 const COMMAND_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Matches the grants of an account that is in any channel.
-const IN_ANY_CHANNEL: &str = r#"%"channel":%"#;
+/// Limits the delay for an account of which no member has told the keeper, for example one that was added offline.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// A room that includes everybody on `host`.
 struct Channel {
@@ -34,6 +38,8 @@ struct Channel {
 pub(super) struct KnownChannels {
     /// The ids of the channels that accounts may have grants for. `None` until the grants have been read.
     ids: Option<BTreeSet<i64>>,
+    /// When each channel was last found to lack nobody, by its id.
+    complete_at: BTreeMap<i64, Instant>,
     compared_at: Option<Instant>,
 }
 
@@ -51,14 +57,13 @@ impl Channel {
         after: &str,
         limit: u32,
     ) -> Result<Vec<ChannelNewcomer>, Error> {
-        let admitted = format!(r#"%"is_admitted":true,"channel":{}}}%"#, self.id.0);
         storage
-            .channel_newcomers(&self.host, self.id, &admitted, after, limit)
+            .channel_newcomers(&self.host, self.id, after, limit)
             .await
     }
 
-    /// Records the channel among an account's grants. Returns whether the account still has to get its affiliation.
-    fn add_to(&self, grants: &mut Vec<Grant>, has_affiliation: bool) -> bool {
+    /// The channel's grant among an account's, which is added if there is none.
+    fn grant_in<'a>(&self, grants: &'a mut Vec<Grant>, has_affiliation: bool) -> &'a mut Grant {
         let is_for_room = |grant: &Grant| {
             grant.room_id == self.id.0
                 || (grant.room_id == IMPORTED && grant.room == self.room.as_str())
@@ -74,9 +79,34 @@ impl Channel {
         let grant = &mut grants[at];
         grant.room_id = self.id.0;
         grant.channel = Some(self.id.0);
-        grant.is_admitted |= has_affiliation || grant.is_done;
-        !grant.is_admitted
+        grant.is_admitted |= has_affiliation;
+        grant
     }
+}
+
+/// The key of an import mark that exists while a channel's bans and history may still arrive.
+fn importing_key(room: AccountId) -> String {
+    format!("importing {}", room.0)
+}
+
+/// Records whether a channel is being imported. Nobody is added meanwhile: that would override a ban that arrives later, and open
+/// the history that does.
+pub(crate) async fn set_importing(
+    storage: &dyn Storage,
+    room: AccountId,
+    is_importing: bool,
+) -> Result<(), Error> {
+    let mark = ImportMark {
+        key: importing_key(room),
+        // An empty digest deletes the mark.
+        digest: Vec::from_iter(is_importing.then_some(1)),
+    };
+    storage.import_mark(NO_OWNER, 0, &[mark]).await
+}
+
+async fn is_importing(storage: &dyn Storage, room: AccountId) -> Result<bool, Error> {
+    let keys = [importing_key(room)];
+    Ok(!storage.import_marks(NO_OWNER, &keys).await?.is_empty())
 }
 
 /// An account's own affiliation would override the ban of its domain, so such a channel includes nobody.
@@ -132,6 +162,13 @@ impl SharedGroups {
     /// Has the keeper apply a room's changed setting `everybody`, and waits until all accounts are members, for at most
     /// `COMMAND_TIMEOUT`. They cannot read what is written before that.
     pub(crate) async fn wait_for_channel(&self, host: &str, room: &BareJid) {
+        // This ends the wait for an import that was interrupted, and will not be repeated.
+        if let Ok(record) = rooms::record(&*self.storage, room).await
+            && let Err(error) = set_importing(&*self.storage, record.id, false).await
+        {
+            tracing::debug!(%room, %error, "cannot clear a channel's import mark");
+        }
+        self.changes.groups().expect_newcomers(host);
         self.changes.groups().changed(host);
         let (config, deadline) = (
             self.config.borrow().clone(),
@@ -161,7 +198,12 @@ impl SharedGroups {
         let config = self.config.borrow().clone();
         let channels = list(&*self.storage, &config).await?;
         let hosts = channels.iter().map(|channel| channel.host.clone());
-        *self.changes.groups().hosts_with_channels.lock() = hosts.collect();
+        let changed_hosts = self.changes.groups().watch_channel_hosts(hosts);
+        known.complete_at.retain(|id, at| {
+            let is_unchanged =
+                |one: &Channel| one.id.0 == *id && !changed_hosts.contains(&one.host);
+            at.elapsed() < RECHECK_INTERVAL && channels.iter().any(is_unchanged)
+        });
 
         let ids: BTreeSet<i64> = channels.iter().map(|channel| channel.id.0).collect();
         if known
@@ -174,9 +216,16 @@ impl SharedGroups {
         known.ids = Some(ids);
 
         for channel in &channels {
+            if known.complete_at.contains_key(&channel.id.0)
+                || is_importing(&*self.storage, channel.id).await?
+            {
+                continue;
+            }
             if let Err(error) = self.admit_newcomers(channel).await {
                 tracing::warn!(room = %channel.room, %error, "cannot add everybody to a channel yet; will retry");
+                continue;
             }
+            known.complete_at.insert(channel.id.0, Instant::now());
         }
         Ok(())
     }
@@ -186,9 +235,7 @@ impl SharedGroups {
         let has_ended = |grant: &Grant| grant.channel.is_some_and(|id| !current.contains(&id));
         let mut after = AccountId(0);
         loop {
-            let page =
-                self.storage
-                    .group_progress_matching(IN_ANY_CHANNEL, after, ACCOUNTS_PER_CHANGE);
+            let page = self.storage.channel_grants(after, ACCOUNTS_PER_CHANGE);
             let mut page = page.await?;
             let Some((last, _)) = page.last() else {
                 return Ok(());
@@ -214,11 +261,14 @@ impl SharedGroups {
             };
             after.clone_from(&last.localpart);
 
+            let ids = Vec::from_iter(page.iter().map(|account| account.id));
+            let last_changes = storage.revocation_member_times(channel.id, &ids).await?;
             let (mut changed, mut waiting) = (Vec::new(), BTreeMap::new());
             for account in &page {
                 let mut grants = decode_text(&account.rooms);
                 let has_affiliation = !matches!(account.affiliation.as_str(), "none" | "pending");
-                let is_waiting = channel.add_to(&mut grants, has_affiliation);
+                let grant = channel.grant_in(&mut grants, has_affiliation);
+                let is_waiting = grant.awaits_admission(last_changes.get(&account.id));
                 changed.push((account.id, encode(&grants)));
                 if is_waiting {
                     let jid = format!("{}@{}", account.localpart, channel.host);
@@ -233,8 +283,8 @@ impl SharedGroups {
         }
     }
 
-    /// Makes the accounts with these bare JIDs members, and records that in their grants. One that was banned meanwhile remains a
-    /// newcomer, so it is admitted when the ban is lifted.
+    /// Makes the accounts with these bare JIDs members, and records that in their grants. If one is no member afterwards, the
+    /// next round finds out whether the room has failed to store it or an admin has removed it.
     async fn admit(
         &self,
         channel: &Channel,
@@ -252,7 +302,7 @@ impl SharedGroups {
             } else if row.is_member()
                 && let Some((id, mut grants)) = waiting.remove(&row.jid)
             {
-                channel.add_to(&mut grants, true);
+                channel.grant_in(&mut grants, true);
                 admitted.push((id, encode(&grants)));
             }
         }

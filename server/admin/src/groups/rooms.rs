@@ -7,6 +7,9 @@
 //! for a batch of due accounts, which changes their affiliations in bulk and renames rooms. Then the member that serves each
 //! account calls `apply_rooms`, which edits the bookmarks and changes any affiliation that the first step has not.
 //!
+//! A room's admins can act at any time in between, and must prevail. So the room itself checks that an affiliation is still the
+//! expected one (`regroup`), and an account that has lost it since the grant was made is not added again (`awaits_admission`).
+//!
 //! `GroupProgress::changed` is the number of the last change to the account's groups. `group_progress_put` stores the grants
 //! together with the number of the last change that has been applied, and the account stays due while that is lower. This file
 //! stores grants in the middle of an update, so it passes `changed - 1`: an update that is interrupted afterwards is repeated.
@@ -16,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use eider_base::clock;
 use eider_config::Config;
+use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
 use eider_storage::{AccountId, Error, GroupProgress, GroupState, SharedGroup, Storage};
 use eider_xmpp::jid::BareJid;
@@ -46,20 +50,36 @@ pub(super) struct Grant {
     /// The name and the nickname that were last written to the bookmark. They are kept up to date unless the user replaces them.
     pub name: Option<String>,
     pub nick: Option<String>,
-    /// Whether the account has been a member of this channel for everybody. The bookmark can follow minutes later.
+    /// Whether the account is known to have been a member. The bookmark can follow minutes later. Queries read this key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_admitted: bool,
-    /// The room's id again, if it is a channel for everybody. `channels.rs` searches the JSON for `is_admitted` followed by this
-    /// field, so they must come last.
+    /// The room's id again, if it is a channel for everybody. Queries read this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channel: Option<i64>,
+    /// The account's entry in `revocation_member_times` before the first attempt to add it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_change: Option<i64>,
+}
+
+impl Grant {
+    /// Whether an account without an affiliation is still to be added, and has not been removed by an admin. The room can store a
+    /// membership without this grant recording it, for example before a crash, so a removal shows only in `last_change`. Store
+    /// the grant before adding the account.
+    pub fn awaits_admission(&mut self, last_change: Option<&i64>) -> bool {
+        let now = last_change.copied().unwrap_or_default();
+        let is_removed = !self.affiliation || now > *self.last_change.get_or_insert(now);
+        self.is_admitted |= self.is_done || is_removed;
+        !self.is_admitted
+    }
 }
 
 /// The changes that several accounts need in one room.
 #[derive(Default)]
 struct RoomUpdate {
-    /// The bare JIDs of the accounts, each with its new affiliation.
-    affiliations: Vec<(String, String)>,
+    /// The bare JIDs of the accounts to add.
+    joined: Vec<String>,
+    /// The bare JIDs of the accounts to remove.
+    left: Vec<String>,
     /// The old and the new name of the room's group, if the group was renamed.
     renamed: Option<(String, String)>,
 }
@@ -92,6 +112,7 @@ pub async fn export_grants(storage: &dyn Storage, id: AccountId) -> Result<Optio
     for grant in &mut grants {
         grant.room_id = IMPORTED;
         grant.channel = None;
+        grant.last_change = None;
     }
     Ok((!grants.is_empty()).then(|| encode(&grants)))
 }
@@ -103,7 +124,13 @@ pub async fn import_grants(
     text: Option<&str>,
 ) -> Result<(), Error> {
     let imported = serde_json::from_str::<Vec<Grant>>(text.unwrap_or("[]")).ok();
-    let imported = imported.filter(|all| all.len() <= super::GROUPS_MAX);
+    // PostgreSQL cannot query JSON that contains NUL.
+    let has_nul = |one: &Grant| {
+        let mut texts = one.name.iter().chain(&one.nick).chain([&one.room]);
+        texts.any(|text| text.contains('\0'))
+    };
+    let imported =
+        imported.filter(|all| all.len() <= super::GROUPS_MAX && !all.iter().any(has_nul));
     let imported = imported.ok_or(Error::Impossible("the list of group rooms is invalid"))?;
     let progress = storage.group_progress(id).await?;
     let mut grants = progress.as_ref().map(decode).unwrap_or_default();
@@ -113,6 +140,7 @@ pub async fn import_grants(
             grants.push(Grant {
                 room_id: IMPORTED,
                 channel: None,
+                last_change: None,
                 ..grant
             });
         }
@@ -203,31 +231,61 @@ impl SharedGroups {
         &self,
         accounts: &[(AccountId, BareJid)],
     ) -> Result<(), Failure> {
+        let storage = &*self.storage;
         let mut updates = BTreeMap::new();
-        let mut grants = Vec::new();
+        let mut grants = BTreeMap::new();
         let addresses = BTreeMap::from_iter(accounts.iter().map(|(id, jid)| (*id, jid)));
         let ids = Vec::from_iter(addresses.keys().copied());
-        for state in self.storage.group_states(&ids).await? {
+        for state in storage.group_states(&ids).await? {
             let new = self.plan_rooms(addresses[&state.account], &state, &mut updates);
             grants.extend(new.await?.map(|new| (state.account, new)));
         }
-        self.storage.group_rooms_put(&grants).await?;
+        self.store_new_grants(grants).await?;
 
-        let (storage, config) = (&*self.storage, self.config.borrow().clone());
         for (room, update) in updates {
             let room = crate::acting::address(&room)?.bare();
-            let mut change = RoomChange {
-                affiliations: update.affiliations,
-                ..RoomChange::default()
-            };
+            self.regroup(&room, update.joined, update.left).await?;
             if let Some((old, new)) = update.renamed
                 && rooms::show_settings(storage, &room).await?.name == old
             {
-                change.fields.push(("roomname".to_owned(), new));
+                let change = RoomChange {
+                    fields: vec![("roomname".to_owned(), new)],
+                    ..RoomChange::default()
+                };
+                let config = self.config.borrow().clone();
+                rooms::set(storage, &config, &self.changes, &room, change).await?;
             }
-            rooms::set(storage, &config, &self.changes, &room, change).await?;
         }
         Ok(())
+    }
+
+    /// Stores accounts' grants, after filling in `last_change` with one query for each room to which accounts will be added.
+    async fn store_new_grants(
+        &self,
+        mut grants: BTreeMap<AccountId, Vec<Grant>>,
+    ) -> Result<(), Error> {
+        let mut by_room = BTreeMap::<i64, BTreeMap<AccountId, &mut Grant>>::new();
+        for (account, own) in &mut grants {
+            for grant in own {
+                if grant.affiliation && !grant.is_done && grant.last_change.is_none() {
+                    let new = by_room.entry(grant.room_id).or_default();
+                    new.insert(*account, grant);
+                }
+            }
+        }
+        for (room, new) in by_room {
+            let accounts = Vec::from_iter(new.keys().copied());
+            let times = self
+                .storage
+                .revocation_member_times(AccountId(room), &accounts);
+            let times = times.await?;
+            for (account, grant) in new {
+                grant.last_change = times.get(&account).copied();
+            }
+        }
+
+        let encoded = Vec::from_iter(grants.iter().map(|(id, own)| (*id, encode(own))));
+        self.storage.group_rooms_put(&encoded).await
     }
 
     /// Adds the room changes that one account needs to `updates`. Returns its grants if there are new ones, which must be stored
@@ -237,11 +295,10 @@ impl SharedGroups {
         account: &BareJid,
         state: &GroupState,
         updates: &mut BTreeMap<String, RoomUpdate>,
-    ) -> Result<Option<String>, Failure> {
+    ) -> Result<Option<Vec<Grant>>, Failure> {
         let groups = self.groups_of(account, state).await?;
         let mut grants = grants_of(&state.progress, &groups);
         let known = grants.len();
-        let change = |affiliation: &str| (account.as_str().to_owned(), affiliation.to_owned());
         for grant in &grants {
             let Some(affiliation) = self.affiliation_in(state, account, grant.room_id).await?
             else {
@@ -250,11 +307,8 @@ impl SharedGroups {
             match (group_of(grant, &groups), &grant.name) {
                 // The account has left the group, and still has the affiliation that the group gave it.
                 (None, _) if grant.affiliation && affiliation == "member" => {
-                    updates
-                        .entry(grant.room.clone())
-                        .or_default()
-                        .affiliations
-                        .push(change("none"));
+                    let update = updates.entry(grant.room.clone()).or_default();
+                    update.left.push(account.to_string());
                 }
                 // The grant has the name that the group had at the account's last update, so the group was renamed since.
                 (Some(group), Some(old)) if group.name != *old => {
@@ -265,29 +319,52 @@ impl SharedGroups {
             }
         }
         for group in groups {
-            // The account is new to the room, and has no affiliation there yet. A room's id has the type `AccountId` too.
+            // The group's room is new to the account. A room's id has the type `AccountId` too.
             if let Some((room, AccountId(room_id))) = group.room
                 && grants.iter().all(|grant| grant.room_id != room_id)
-                && self
-                    .affiliation_in(state, account, room_id)
-                    .await?
-                    .as_deref()
-                    == Some("none")
+                && let Some(affiliation) = self.affiliation_in(state, account, room_id).await?
+                && affiliation != "outcast"
             {
-                updates
-                    .entry(room.clone())
-                    .or_default()
-                    .affiliations
-                    .push(change("member"));
+                if affiliation == "none" {
+                    let update = updates.entry(room.clone()).or_default();
+                    update.joined.push(account.to_string());
+                }
                 grants.push(Grant {
                     room,
                     room_id,
-                    affiliation: true,
+                    affiliation: affiliation == "none",
                     ..Grant::default()
                 });
             }
         }
-        Ok((grants.len() > known).then(|| encode(&grants)))
+        Ok((grants.len() > known).then_some(grants))
+    }
+
+    /// Has a room add and remove members, by their bare JIDs. It leaves those alone who have been banned or promoted meanwhile.
+    /// Success does not mean that the room has stored the change.
+    async fn regroup(
+        &self,
+        room: &BareJid,
+        joined: Vec<String>,
+        left: Vec<String>,
+    ) -> Result<(), Failure> {
+        if joined.is_empty() && left.is_empty() {
+            return Ok(());
+        }
+        if self.changes.sessions.peers.all_support(FeatureLevel::V0_7) {
+            self.changes.regroup_room(room, joined, left).await;
+            return Ok(());
+        }
+
+        // A room on a member of the previous release can only set affiliations unconditionally.
+        let joined = joined.into_iter().map(|jid| (jid, "member".to_owned()));
+        let left = left.into_iter().map(|jid| (jid, "none".to_owned()));
+        let change = RoomChange {
+            affiliations: joined.chain(left).collect(),
+            ..RoomChange::default()
+        };
+        let config = self.config.borrow().clone();
+        rooms::set(&*self.storage, &config, &self.changes, room, change).await
     }
 
     /// Takes back what the account has in the rooms of its former groups, and admits it to the new ones. Returns the new value of
@@ -317,7 +394,7 @@ impl SharedGroups {
             };
             // Nothing is granted if the room was destroyed, or if the account is banned from it.
             let mut affiliation = self.affiliation_in(state, account, room_id).await?;
-            // Admitting the account must not undo a ban that is newer than `state`.
+            // `state` can be older than a ban.
             if affiliation.as_deref() == Some("none") {
                 affiliation = self.affiliation(account, room_id).await?;
             }
@@ -337,8 +414,10 @@ impl SharedGroups {
                 });
             }
             if !grants[at].is_done {
-                // Only `channels.rs` admits to a channel, and only once.
-                if affiliation == "none" && (grants[at].is_admitted || is_channel(group)) {
+                // Only `channels.rs` admits to a channel.
+                if affiliation == "none"
+                    && (is_channel(group) || !self.awaits_admission(id, &mut grants[at]).await?)
+                {
                     continue;
                 }
                 // This only reads the bookmarks, so that the grant can be stored before the bookmark is added.
@@ -353,13 +432,20 @@ impl SharedGroups {
                     .group_progress_put(id, progress.changed - 1, &encode(&grants))
                     .await?;
                 if affiliation == "none" {
-                    self.affiliate(account, &room, "member").await?;
+                    self.set_member(account, &room, true).await?;
                 }
             }
             self.give_bookmark(account, id, &mut grants[at], &group.name, nick.clone())
                 .await?;
         }
         Ok(encode(&grants))
+    }
+
+    /// [`Grant::awaits_admission`] for one account.
+    async fn awaits_admission(&self, account: AccountId, grant: &mut Grant) -> Result<bool, Error> {
+        let (room, accounts) = (AccountId(grant.room_id), [account]);
+        let times = self.storage.revocation_member_times(room, &accounts);
+        Ok(grant.awaits_admission(times.await?.get(&account)))
     }
 
     /// Adds the bookmark of a new grant, or updates the name and the nickname in that of an earlier one.
@@ -405,7 +491,7 @@ impl SharedGroups {
         match affiliation.as_deref() {
             Some("admin" | "owner") if grant.affiliation => return Ok(()),
             Some("member") if grant.affiliation => {
-                self.affiliate(account, &grant.room, "none").await?
+                self.set_member(account, &grant.room, false).await?
             }
             _ => {}
         }
@@ -443,27 +529,27 @@ impl SharedGroups {
         }
     }
 
-    /// Sets one account's affiliation to `member` or `none`, and checks the stored result.
-    async fn affiliate(
+    /// Adds or removes one member, and checks the stored result. If an admin has intervened, the next attempt sees that.
+    async fn set_member(
         &self,
         account: &BareJid,
         room: &str,
-        affiliation: &str,
+        is_member: bool,
     ) -> Result<(), Failure> {
-        let config = self.config.borrow().clone();
         let room = crate::acting::address(room)?.bare();
-        let change = RoomChange {
-            affiliations: vec![(account.as_str().to_owned(), affiliation.to_owned())],
-            ..RoomChange::default()
-        };
-        rooms::set(&*self.storage, &config, &self.changes, &room, change).await?;
+        let accounts = vec![account.to_string()];
+        if is_member {
+            self.regroup(&room, accounts, Vec::new()).await?;
+        } else {
+            self.regroup(&room, Vec::new(), accounts).await?;
+        }
         // The room's home may have failed before it stored the change.
         let name = room.localpart().unwrap_or_default();
         let row = self
             .storage
             .room_affiliation_of(room.domain(), name, account.as_str())
             .await?;
-        if row.is_some_and(|row| row.affiliation == "member") != (affiliation == "member") {
+        if row.is_some_and(|row| row.affiliation == "member") != is_member {
             let what = format!("{room} has not stored the affiliation");
             return Err(Failure::new(FailureKind::Failed, what));
         }

@@ -13,6 +13,8 @@ mod account;
 mod convert;
 pub mod failure;
 mod files;
+pub mod group_marks;
+mod held_names;
 mod merge;
 mod messages;
 mod owner;
@@ -27,10 +29,13 @@ use eider_import::record::Record;
 use eider_storage::Error;
 
 pub use self::files::file;
+pub use self::held_names::held_names;
 use self::owner::Owner;
+pub use self::owner::imported_owners;
 pub use self::removals::compare;
 use self::unwanted::ImportExclusions;
 use crate::erasure::lookup::ErasedAccounts;
+use crate::groups::channels;
 use crate::operations::Context;
 use crate::operations::import::{ImportBatch, ImportOutcome, ImportSkip};
 use crate::protocol::{Failure, FailureKind};
@@ -140,6 +145,14 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
     Ok(outcome.deduplicated())
 }
 
+fn is_channel(record: &Record) -> bool {
+    let Record::Room(room) = record else {
+        return false;
+    };
+    let mut fields = room.config.iter();
+    fields.any(|(name, values)| eider_muc::is_channel_setting(name) && *values != ["0"])
+}
+
 async fn store(
     owner: &mut Owner<'_>,
     batch: &ImportBatch,
@@ -175,18 +188,23 @@ async fn store(
             },
         }
     }
+    if batch.is_room && batch.records.iter().any(is_channel) {
+        channels::set_importing(owner.storage, owner.id, true).await?;
+    }
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;
     starts::hold(owner, &batch.records).await?;
     messages::store(owner, batch.pass, messages, outcome).await?;
-    // An earlier pass may have stored room messages that have since been retracted on the old server.
     retractions::apply(owner, &batch.records).await?;
     // The pass has sent all of the owner's records, so values that only earlier passes had are removed, except the kinds in
     // `keep`.
     if batch.last {
         removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
         starts::resolve(owner).await?;
+        if batch.is_room {
+            channels::set_importing(owner.storage, owner.id, false).await?;
+        }
     }
     Ok(())
 }

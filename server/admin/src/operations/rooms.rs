@@ -583,7 +583,7 @@ fn no_room(room: &BareJid) -> Failure {
     Failure::new(FailureKind::NotFound, format!("there is no room {room}")).hint("eider room list")
 }
 
-pub(super) async fn record(storage: &dyn Storage, room: &BareJid) -> Result<RoomRecord, Failure> {
+pub(crate) async fn record(storage: &dyn Storage, room: &BareJid) -> Result<RoomRecord, Failure> {
     let name = room.localpart().unwrap_or_default();
     let found = storage.room_record(room.domain(), name).await?;
     found.ok_or_else(|| no_room(room))

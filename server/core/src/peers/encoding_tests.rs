@@ -348,6 +348,13 @@ fn room_orders(lines: &mut Lines) {
         room: bare("r@m"),
         order: Order::Include(vec!["a@h".into()]),
     });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Regroup {
+            joined: vec!["a@h".into()],
+            left: vec!["b@h".into()],
+        },
+    });
     lines.acked(messages::EntryChanged {
         account: bare("a@h"),
         room: bare("r@m"),
@@ -465,6 +472,7 @@ fn federation(lines: &mut Lines) {
     lines.add(messages::ApplyGroups { account }, [()]);
     lines.acked(messages::GroupsChanged { host: "h".into() });
     lines.acked(messages::RefreshGroups { host: "h".into() });
+    lines.acked(messages::NewcomersPossible { host: "h".into() });
     lines.add(messages::HostsChanged { host: "h".into() }, [true]);
     let (host, text) = ("h".to_owned(), "t".to_owned());
     lines.add(messages::Announce { host, text }, [7]);

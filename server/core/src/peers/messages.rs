@@ -423,6 +423,9 @@ protocol::messages! {
     /// Like [`GroupsChanged`], but acknowledged only when the receiving run has applied the change to its sessions.
     75 => RefreshGroups { host: String } -> ();
 
+    /// A host's channels for everybody may lack an account, for example a new one. It needs `FeatureLevel::V0_7`.
+    92 => NewcomersPossible { host: String } -> ();
+
     /// An administrator retracts the message at a position of a room's archive. The reply is as for [`RetractPage`].
     76 => RetractMessage { room: BareJid, position: i64, reason: Option<String> } -> Json<(u32, Option<i64>)>;
 

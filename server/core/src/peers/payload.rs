@@ -77,6 +77,12 @@ pub enum Order {
     },
     /// Makes accounts members, except those that have an affiliation or a ban. It needs `FeatureLevel::V0_7`.
     Include(Vec<String>),
+    /// Makes those of `joined` members who have no affiliation, and removes those of `left` who are plain members. It needs
+    /// `FeatureLevel::V0_7`.
+    Regroup {
+        joined: Vec<String>,
+        left: Vec<String>,
+    },
 }
 
 /// A change to an account.

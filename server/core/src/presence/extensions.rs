@@ -57,6 +57,11 @@ pub enum RoomOrder {
     Admit(String),
     /// Makes accounts members, except those that have an affiliation of their own or whose domain is banned.
     Include(Vec<String>),
+    /// Makes those of `joined` members who have no affiliation of their own, and removes those of `left` who are plain members.
+    Regroup {
+        joined: Vec<String>,
+        left: Vec<String>,
+    },
 }
 
 impl From<RoomOrder> for Order {
@@ -64,6 +69,7 @@ impl From<RoomOrder> for Order {
         match order {
             RoomOrder::Admit(account) => Order::Admit(account),
             RoomOrder::Include(accounts) => Order::Include(accounts),
+            RoomOrder::Regroup { joined, left } => Order::Regroup { joined, left },
             RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
             RoomOrder::Set(change) if !change.invited.is_empty() => Order::Invite {
                 fields: change.fields,
@@ -95,6 +101,7 @@ impl From<Order> for RoomOrder {
         match order {
             Order::Admit(account) => RoomOrder::Admit(account),
             Order::Include(accounts) => RoomOrder::Include(accounts),
+            Order::Regroup { joined, left } => RoomOrder::Regroup { joined, left },
             Order::End(until, address, reason) => RoomOrder::End(RoomGone {
                 until: Timestamp(until),
                 address,

@@ -7,7 +7,7 @@
 //! `some_stale` and `all_stale`. It reads the stale hosts from the database, installs them with `replace`, and sends the
 //! differences to clients. Until then, this cache returns the old groups.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use eider_storage::{AccountId, Error, Storage};
@@ -15,7 +15,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, OnceCell};
 
 use super::shared_groups::{HostGroups, View};
-use crate::peers::{Peers, messages};
+use crate::peers::{FeatureLevel, Peers, messages};
 
 /// The current [`HostGroups`] of each host.
 #[derive(Default)]
@@ -37,8 +37,9 @@ pub struct GroupCache {
     /// Wakes the task in `admin/src/groups.rs` that updates the rooms, bookmarks and nicknames of the accounts that a change has
     /// marked as due in the database. That task runs only on the keeper.
     pub some_due: Notify,
-    /// The hosts that have a channel for everybody, to which that task adds new accounts. Only the keeper knows them.
-    pub hosts_with_channels: Mutex<BTreeSet<String>>,
+    /// The hosts that have a channel for everybody, each with whether that task must look for accounts to add. Only the keeper
+    /// knows them.
+    channel_hosts: Mutex<BTreeMap<String, bool>>,
 }
 
 impl GroupCache {
@@ -105,12 +106,46 @@ impl GroupCache {
         self.some_due.notify_one();
     }
 
+    /// Has the keeper look for accounts that the host's channels for everybody lack.
+    pub fn expect_newcomers(&self, host: &str) {
+        self.expect_newcomers_locally(host);
+        if self.peers.all_support(FeatureLevel::V0_7) {
+            self.peers.notify_all(|| {
+                Some(messages::NewcomersPossible {
+                    host: host.to_owned(),
+                })
+            });
+        }
+    }
+
+    /// The part of [`GroupCache::expect_newcomers`] on this member. It does nothing unless this is the keeper.
+    pub fn expect_newcomers_locally(&self, host: &str) {
+        if let Some(is_expected) = self.channel_hosts.lock().get_mut(host) {
+            *is_expected = true;
+            self.some_due.notify_one();
+        }
+    }
+
+    /// Sets the hosts that have a channel for everybody. Returns those for which newcomers were expected since the last call.
+    pub fn watch_channel_hosts(&self, hosts: impl Iterator<Item = String>) -> BTreeSet<String> {
+        let new = hosts.map(|host| (host, false)).collect();
+        let mut old = std::mem::replace(&mut *self.channel_hosts.lock(), new);
+        old.retain(|_, is_expected| *is_expected);
+        old.into_keys().collect()
+    }
+
+    /// Reads everything again soon, because a notification from another member may have been lost.
+    pub(super) fn all_changed(&self) {
+        self.all_stale.notify_one();
+        for is_expected in self.channel_hosts.lock().values_mut() {
+            *is_expected = true;
+        }
+    }
+
     /// Reports that an account was created, removed, enabled, disabled or imported. Calls [`GroupCache::changed`] if the account
     /// is in a group, or if the host has a group that is shown to everybody, and therefore to this account too.
     pub fn account_changed(&self, host: &str, jid: &str) {
-        if self.hosts_with_channels.lock().contains(host) {
-            self.some_due.notify_one();
-        }
+        self.expect_newcomers(host);
         let groups = self.hosts.lock().get(host).cloned();
         if groups.is_some_and(|all| all.groups_of(jid).is_some() || all.has_group_for_everybody()) {
             self.changed(host);

@@ -23,6 +23,13 @@ impl Handle<Dispatcher> for messages::GroupsChanged {
     }
 }
 
+impl Handle<Dispatcher> for messages::NewcomersPossible {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.rosters.groups.expect_newcomers_locally(&self.host);
+        receipt.done();
+    }
+}
+
 impl Handle<Dispatcher> for messages::RefreshGroups {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let refreshing = home.parts.presence.refresh_groups(&self.host);

@@ -39,7 +39,7 @@ pub fn entry(words: &str) -> SearchEntry {
     }
 }
 
-/// `group_progress_put` also stores JSON about the account's rooms, which the storage does not interpret. `group_list` starts at
+/// `group_progress_put` also stores JSON about the account's rooms, as it is given. `group_list` starts at
 /// the given name, and `group_due` after the given account id.
 pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench) {
     let s = &bench.storage;
@@ -250,6 +250,7 @@ pub async fn a_channel_finds_the_accounts_that_it_lacks(bench: &mut Bench) {
     let room = super::rooms::create_room(s, "news", "alice@example.org").await;
     let mut settings = s.room_get(room).await.unwrap().unwrap().settings;
     settings.config = r#"{"includes_everybody":true}"#.into();
+    settings.persistent = true;
     let ban = eider_storage::RoomAffiliation {
         jid: "carol@example.org".into(),
         affiliation: "outcast".into(),
@@ -262,10 +263,7 @@ pub async fn a_channel_finds_the_accounts_that_it_lacks(bench: &mut Bench) {
     assert_eq!(Vec::from_iter(channels.iter().map(|one| one.0)), [room]);
 
     let newcomers = async |after: &str| {
-        let found = s
-            .channel_newcomers(HOST, room, "%7%", after, 9)
-            .await
-            .unwrap();
+        let found = s.channel_newcomers(HOST, room, after, 9).await.unwrap();
         Vec::from_iter(
             found
                 .iter()
@@ -275,12 +273,37 @@ pub async fn a_channel_finds_the_accounts_that_it_lacks(bench: &mut Bench) {
     assert_eq!(newcomers("").await, ["alice owner", "bob none"]);
     assert_eq!(newcomers("alice").await, ["bob none"]);
 
-    // Once his grant matches, Bob is not reported, although he is due and has no affiliation.
-    let admitted = [(alice, "[7]".to_owned()), (bob, "[7]".to_owned())];
-    s.group_progress_set_all(&admitted).await.unwrap();
-    assert!(newcomers("").await.is_empty());
-    assert_eq!(
-        s.group_progress_matching("%7%", alice, 9).await.unwrap(),
-        admitted[1..]
-    );
+    // Only a grant of this channel that has admitted its account counts, in any order of its keys.
+    let id = room.0;
+    let other = format!(r#"{{"is_admitted":true,"channel":{}}}"#, id + 1);
+    let admitted = format!(r#"{{"channel":{id},"name":"News","is_admitted":true}}"#);
+    let grants = [
+        (
+            alice,
+            format!(r#"[{{"channel":{id}}},{{"is_admitted":true}}]"#),
+        ),
+        (bob, format!("[{other},{admitted}]")),
+    ];
+    s.group_progress_set_all(&grants).await.unwrap();
+    assert_eq!(newcomers("").await, ["alice owner"]);
+    assert_eq!(s.channel_grants(alice, 9).await.unwrap(), grants[1..]);
+    s.group_progress_set_rooms(bob, "[{}]").await.unwrap();
+    assert!(s.channel_grants(alice, 9).await.unwrap().is_empty());
+
+    // Each removal leaves a later time, although no row remains.
+    let mut before = 0;
+    for _ in 0..2 {
+        for affiliation in ["member", "none"] {
+            let row = eider_storage::RoomAffiliation {
+                jid: "bob@example.org".into(),
+                affiliation: affiliation.into(),
+                ..Default::default()
+            };
+            s.room_change(room, None, &[row], &[]).await.unwrap();
+        }
+        let accounts = [alice, bob];
+        let times = s.revocation_member_times(room, &accounts).await.unwrap();
+        assert!(times[&alice] == 0 && times[&bob] > before, "{times:?}");
+        before = times[&bob];
+    }
 }
