@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { backendOf } from "./support/backend.js";
-import { deviceOf, equals, people, withoutTimes } from "./support/devices.js";
+import { deviceOf, equals, people } from "./support/devices.js";
 import { Eider, eventually } from "./support/servers.js";
 
 const isLong = process.env.EIDER_TESTS_LONG === "1";
@@ -91,7 +91,7 @@ async function screensOf(device, addresses) {
   assert.ok(device.chat.isListCurrent.get());
   assert.ok(timelines.every((timeline) => !timeline.get().isLoading));
   return {
-    list: withoutTimes(device.chat.conversations.get()),
+    list: device.chat.conversations.get(),
     timelines: timelines.map((timeline) => timeline.get()),
   };
 }
@@ -129,12 +129,4 @@ test(`seed ${SEED}`, async (t) => {
       }
     }, 3000);
   }
-
-  // A reconnection also corrects the times and the order, which simultaneous messages can leave different.
-  for (const { proxy } of devices) proxy.cut();
-  const fresh = await deviceOf(t, writer);
-  await eventually(() => {
-    for (const { chat } of devices)
-      assert.deepEqual(chat.conversations.get(), fresh.chat.conversations.get());
-  });
 });

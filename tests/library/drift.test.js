@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { library, withoutTimes } from "./support/devices.js";
+import { library } from "./support/devices.js";
 import { FakeClock, replace } from "./support/fake-clock.js";
 import { ACCOUNT, FakeServer, JOINED, ORDER, SUBSCRIBED } from "./support/fake-server.js";
 
@@ -194,17 +194,18 @@ for (const seed of SEED ? [SEED] : Array.from({ length: SEEDS }, (_, index) => i
         await clock.pass(pick([0, 0, 20, 400, 3000]));
       }
       await clock.pass(120_000);
+      // A cleared archive cannot tell whether an interrupted message has arrived, so only its own device shows that.
+      for (const { chat, timelines } of server.hasCleared ? devices : []) {
+        const messages = [...timelines.values()].flatMap((timeline) => timeline.get().messages);
+        for (const message of messages.filter(({ state }) => state === "unconfirmed"))
+          await clock.wait(chat.conversation(message.conversation).discard(message));
+      }
 
       const fresh = openScreens(connect());
       await clock.pass(30_000);
       const isInOrder = Boolean(server.conversation(ORDER).membership);
       const screens = await clock.wait(fresh.read(isInOrder));
       await clock.wait(fresh.chat.close());
-      // What a device has computed itself is right before any comparison, apart from the times.
-      for (const { chat } of devices)
-        assert.deepEqual(withoutTimes(chat.conversations.get()), withoutTimes(screens.list));
-
-      await clock.pass(CHECK_MS);
       for (const { read } of devices) assert.deepEqual(await clock.wait(read(isInOrder)), screens);
       assertModel(server, screens);
     }

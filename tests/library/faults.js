@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { archivedTexts, Device, equals, withoutTimes } from "./support/devices.js";
+import { archivedTexts, Device, equals } from "./support/devices.js";
 import { Tab } from "./support/encrypted.js";
 import { Clock, Eider, eventually, startCluster, toleratesFailure } from "./support/servers.js";
 
@@ -290,7 +290,7 @@ async function screen(device) {
     assert.ok(!timeline.get().isLoading && timeline.get().messages.length > 0);
     timelines.push(timeline.get());
   }
-  return { timelines, list: withoutTimes(device.chat.conversations.get()) };
+  return { timelines, list: device.chat.conversations.get() };
 }
 
 /** Every message from the number `first` on must be readable. */

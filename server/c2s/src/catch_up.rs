@@ -197,6 +197,7 @@ impl OwedMessages {
         let stored = Stored {
             owner,
             position: row.pos,
+            at: None,
             archived: row.flags.archived,
             debt: true,
         };

@@ -22,7 +22,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::user::Destroy;
 use eider_xmpp::payload::muc::{Affiliation, Role};
-use eider_xmpp::payload::{hints, occupant_id};
+use eider_xmpp::payload::{hints, occupant_id, stanza_id};
 use eider_xmpp::stanza::{Fragment, Kind, Stanza, error_reply, iq_result};
 use smallvec::SmallVec;
 
@@ -61,8 +61,8 @@ pub enum Event {
     Received(Incoming, Option<Box<Message>>),
     /// A persistent change has been stored and can be applied.
     Stored(Box<Update>),
-    /// A message has been committed. It has a position if it is archived.
-    Committed(Stanza, Option<Position>),
+    /// A message has been committed. It has a position and a time if it is archived.
+    Committed(Stanza, Option<(Position, Timestamp)>),
     /// A client has missed something that can no longer be sent to it, so it must be removed.
     Lost(Arc<SessionHandle>),
     /// An account was removed, or the host with this domain was erased.
@@ -407,7 +407,7 @@ impl Room {
                 }
             }
             Event::Stored(update) => self.apply_update(*update, &mut out),
-            Event::Committed(stanza, position) => self.committed(&stanza, position, now, &mut out),
+            Event::Committed(stanza, row) => self.committed(&stanza, row, now, &mut out),
             Event::Lost(handle) => self.remove_unreachable(&handle, &mut out),
             Event::AccountGone(account) => self.account_gone(&account, &mut out),
             Event::Banned(hashes, list) => self.remove_banned(&hashes, &list, &mut out),
@@ -454,10 +454,11 @@ impl Room {
     fn committed(
         &mut self,
         stanza: &Stanza,
-        position: Option<Position>,
+        row: Option<(Position, Timestamp)>,
         now: Timestamp,
         out: &mut Effects,
     ) {
+        let position = row.map(|(position, _)| position);
         let stanza = match position {
             Some(position) => self.with_stanza_id(stanza, position),
             None => stanza.clone(),
@@ -468,7 +469,11 @@ impl Room {
             let max = self.history_max();
             self.history.push(&stanza, position, &self.jid, now, max);
         }
-        out.reflect(stanza.clone(), position);
+        let live = match row {
+            Some((_, at)) => stanza_id::with_stored_time(stanza.clone(), at.0),
+            None => stanza.clone(),
+        };
+        out.reflect(live, position);
         if to_archive {
             out.0.push(Effect::NotifyAbsent(stanza, position, now));
         }

@@ -361,11 +361,11 @@ impl Task {
             ..
         } = oldest;
         match answer {
-            Ok(Ok(position)) => {
+            Ok(Ok(row)) => {
                 if let Some(unstored) = unstored {
                     self.unstored.add(unstored);
                 }
-                let work = Work::Event(Event::Committed(stanza, position));
+                let work = Work::Event(Event::Committed(stanza, row));
                 self.handle_job(Job { work, done }).await;
                 self.since_trim += 1;
                 self.last_message_at = Instant::now();

@@ -185,8 +185,8 @@ impl Bench {
                     ..
                 } => {
                     self.position += i64::from(is_archived);
-                    let position = is_archived.then_some(Position(self.position));
-                    queue.extend(self.room.apply(Event::Committed(stanza, position), now).0);
+                    let row = is_archived.then_some((Position(self.position), now));
+                    queue.extend(self.room.apply(Event::Committed(stanza, row), now).0);
                 }
                 Effect::Store(_, update) => {
                     queue.extend(self.room.apply(Event::Stored(update), now).0);

@@ -135,7 +135,7 @@ impl Task {
         });
         let answer = self.shared.post.writer.submit(stub, SERVICE_WEIGHT);
         match answer.await {
-            Ok(Ok(Some(position))) => Ok(position),
+            Ok(Ok(Some((position, _)))) => Ok(position),
             other => Err(other.ok()),
         }
     }

@@ -20,12 +20,6 @@ console.error = (error) => {
 export const equals = (read, expected) =>
   eventually(async () => assert.deepEqual(await read(), expected));
 
-/** A list without what only the server's clock decides. A live message has the time of its arrival until the next comparison. */
-export const withoutTimes = (list) =>
-  new Map(
-    list.map((one) => [one.address, { ...one, latest: one.latest && { ...one.latest, time: 0 } }]),
-  );
-
 export class Device {
   stored = new Map();
   /** The frames that it has sent. */

@@ -48,6 +48,8 @@ export class FakeServer {
   erasesRetracted = false;
   /** Whether a subscriber learns whose affiliation has changed, which Eider 0.6 does not tell her. */
   namesMembers = true;
+  /** Whether any archive has been cleared. */
+  hasCleared = false;
   /** The requests and stanzas of all clients. */
   received = [];
   /** The affiliations in each group, by user name, and who is in the joined one. */
@@ -175,6 +177,7 @@ export class FakeServer {
 
   /** Clears the archive of a group, or else that of the account. */
   clearHistory(group) {
+    this.hasCleared = true;
     for (const [address, conversation] of this.#conversations) {
       if (group ? address === group : !isGroup(address)) conversation.clear();
     }
@@ -208,11 +211,12 @@ export class FakeServer {
     return `<message xmlns='jabber:client' type='groupchat' from='${group}'><history-changed ${LIST}/>${more}</message>`;
   }
 
-  /** Returns the row's `<stanza-id/>`. Each row has a time of its own, as the server's microseconds ensure. */
+  /** Returns the row's `<stanza-id/>` and `<stored/>`. Each row has a time of its own, as the server's microseconds ensure. */
   #store(address, fields) {
     const row = { id: `row${++this.#count}`, time: ++this.#clock.now, ...fields };
     this.conversation(address).add(row, isGroup(address) || this.erasesRetracted);
-    return `<stanza-id xmlns='urn:xmpp:sid:0' by='${isGroup(address) ? address : ACCOUNT}' id='${row.id}'/>`;
+    const by = isGroup(address) ? address : ACCOUNT;
+    return `<stanza-id xmlns='urn:xmpp:sid:0' by='${by}' id='${row.id}'/><stored xmlns='urn:eider:mam:0' at='${row.time}'/>`;
   }
 
   #deliverInOrder(address, user, stanza) {

@@ -4,6 +4,7 @@
 //! - `...` among the children allows additional children and attributes.
 //! - A top-level `to`, `xml:lang` or `<stanza-id/>`, and an IQ's `from`, are compared only if the
 //!   pattern has them.
+//! - So is Eider's `<stored/>`, at any depth.
 //! - `{name}` in an attribute or text matches a known value, or else captures one. `{any}` matches
 //!   anything.
 
@@ -14,6 +15,7 @@ use std::collections::HashMap;
 pub type Values = HashMap<String, String>;
 
 const STANZA_ID: &str = "urn:xmpp:sid:0";
+const EIDER_MAM: &str = "urn:eider:mam:0";
 
 /// Matches an element against a pattern. Adds captured values to `values`, or returns the first
 /// difference.
@@ -55,8 +57,10 @@ fn compare(
     compare_text(tolerance, expected, got, values, has_ellipsis)?;
     let wanted: Vec<&Node> = expected.children().collect();
     let ids_matter = wanted.iter().any(|node| node.is("stanza-id", STANZA_ID));
+    let times_matter = wanted.iter().any(|node| node.is("stored", EIDER_MAM));
     let present: Vec<&Node> = got
         .children()
+        .filter(|node| times_matter || !node.is("stored", EIDER_MAM))
         .filter(|node| !is_root || ids_matter || !node.is("stanza-id", STANZA_ID))
         .collect();
     let mut used = vec![false; present.len()];

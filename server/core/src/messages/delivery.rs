@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use eider_storage::{AccountId, Position, PushDue};
+use eider_storage::{AccountId, Position, PushDue, Timestamp};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::ns;
@@ -95,6 +95,8 @@ pub struct Stored {
     pub owner: AccountId,
     /// The row's position in that account's archive.
     pub position: Position,
+    /// The row's time, unless the message already has it in a `<delay/>`.
+    pub at: Option<Timestamp>,
     /// Whether archive queries see it. Only then does the message get a stanza-id.
     pub archived: bool,
     /// Whether it is a delivery debt, which remains until a client acknowledges it.
@@ -151,6 +153,7 @@ impl LocalDelivery {
                 .map(|(row, position)| Stored {
                     owner: row.owner,
                     position: *position,
+                    at: message.stored_at,
                     archived: row.archived,
                     debt: row.debt,
                 })
@@ -247,14 +250,18 @@ impl LocalDelivery {
         });
     }
 
-    /// Adds the owner's stanza-id (XEP-0359 §3) if the message is archived.
+    /// Adds the owner's stanza-id (XEP-0359 §3) and the row's time if the message is archived.
     pub fn identified(&self, stanza: &Stanza, by: &str, stored: Option<Stored>) -> Stanza {
         let Some(stored) = stored.filter(|stored| stored.archived) else {
             return stanza.clone();
         };
         let id = self.ids.encode(stored.owner, stored.position.0);
         let element = stanza_id::fragment(by, &id);
-        stanza.rewrite().append(&element).build()
+        let identified = stanza.rewrite().append(&element).build();
+        match stored.at {
+            Some(at) => stanza_id::with_stored_time(identified, at.0),
+            None => identified,
+        }
     }
 
     /// Returns an error to the sender of an undeliverable IQ request or message. Headlines and errors are not answered.

@@ -29,6 +29,8 @@ pub struct Message {
     pub carbons: Copies,
     /// The rows to commit, the sender's before the recipient's.
     pub rows: SmallVec<[Row; 2]>,
+    /// The time of those rows, which the writer sets.
+    pub stored_at: Option<Timestamp>,
     /// The text for the full-text index (XEP-0431).
     pub text: Option<String>,
     /// Set if the message counts towards its recipient's offline limit.
@@ -87,6 +89,7 @@ impl Message {
             outward: None,
             carbons: Copies::default(),
             rows: SmallVec::new(),
+            stored_at: None,
             text: None,
             owed: None,
             over_offline_limit: false,

@@ -27,7 +27,8 @@ use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
 use eider_base::retry;
 use eider_storage::{
-    AccountId, Commit, CommitError, NewMessage, OutboxRow, Position, Storage, Unknown, Watermark,
+    AccountId, Commit, CommitError, NewMessage, OutboxRow, Position, Storage, Timestamp, Unknown,
+    Watermark,
 };
 use eider_xmpp::payload::visible::is_only_marker;
 use futures_util::future::BoxFuture;
@@ -68,8 +69,8 @@ pub enum NotStored {
     Fenced,
 }
 
-/// The position of a message's last row if it has one, or the reason why it was not stored.
-pub type Stored = Result<Option<Position>, NotStored>;
+/// The position and time of a message's last row if it has one, or the reason why it was not stored.
+pub type Stored = Result<Option<(Position, Timestamp)>, NotStored>;
 
 /// A queued message and the channel for its result.
 pub struct Submission {
@@ -381,7 +382,11 @@ impl WriterTask {
     /// Commits and delivers a batch. Returns false if the commit failed and some of its messages were queued again.
     async fn write(&mut self, mut batch: Batch) -> bool {
         self.number(&mut batch.messages);
-        let commit = self.commit_of(&batch);
+        let now = eider_base::clock::timestamp();
+        for submission in &mut batch.messages {
+            submission.message.stored_at = Some(now);
+        }
+        let commit = self.commit_of(&batch, now);
         if commit.is_empty() {
             self.deliver_batch(batch.messages, &[]);
             return true;
@@ -449,9 +454,8 @@ impl WriterTask {
     }
 
     /// Collects everything that a batch must store in one transaction.
-    fn commit_of(&self, batch: &Batch) -> Commit {
+    fn commit_of(&self, batch: &Batch, now: Timestamp) -> Commit {
         let mut commit = Commit::default();
-        let now = eider_base::clock::timestamp();
         let stored = batch.messages.iter().map(|submission| &submission.message);
         for message in stored.clone() {
             commit.tombstones.extend(message.tombstones.iter().cloned());
@@ -510,7 +514,8 @@ impl WriterTask {
 
             // The row of a removed owner has position 0.
             let last = own.last().copied().filter(|position| position.0 > 0);
-            let _ = submission.done.send(Ok(last));
+            let row = last.zip(submission.message.stored_at);
+            let _ = submission.done.send(Ok(row));
         }
     }
 

@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use crate::element::write_attr;
 use crate::jid::Jid;
 use crate::ns;
+use crate::payload::mam::EIDER_MAM;
+use crate::payload::visible::{Visible, has_custom_payload, visible};
 use crate::stanza::{Child, Fragment, Stanza};
 
 /// Builds a `<stanza-id/>` for appending to a message. `by` is the bare JID of the account or room that assigned the id.
@@ -15,6 +17,19 @@ pub fn fragment(by: &str, id: &str) -> Fragment {
     write_attr(&mut xml, "by", by);
     xml.push_str("/>");
     Fragment::written("stanza-id", ns::STANZA_ID, xml)
+}
+
+/// Adds the time of its archive row to a live message that ends with its stanza-id. Apps need it to order their conversations
+/// without a request, so receipts and the like go without. A sender cannot forge it, because only this place counts.
+pub fn with_stored_time(message: Stanza, unix_micros: i64) -> Stanza {
+    if visible(&message) != Some(Visible::Message) && !has_custom_payload(&message) {
+        return message;
+    }
+
+    let millis = unix_micros.div_euclid(1000);
+    let xml = format!("<stored xmlns='{EIDER_MAM}' at='{millis}'/>");
+    let stored = Fragment::written("stored", EIDER_MAM, xml);
+    message.rewrite().append(&stored).build()
 }
 
 /// Whether a child is a `<stanza-id/>` attributed to `by`, after normalising the JID. Incoming ids that are attributed to a local

@@ -8,7 +8,7 @@ import { OWN } from '../messages/record.js';
 import { VERIFY_MS } from '../messages/timeline.js';
 import { Job } from '../tasks.js';
 import { inboxPage, PAGE_ENTRIES, readEntries, readInbox } from './inbox.js';
-import { CROSSING_MS, isPredicted, UNREAD_MAX, withMark, withMessage } from './predict.js';
+import { UNREAD_MAX, withMark, withMessage } from './predict.js';
 import { SavedList } from './saved.js';
 import { compare } from './versions.js';
 
@@ -150,18 +150,6 @@ export class Entries {
 
     /** @param {MessageRecord} record A live message for which `isOrdinary` holds. */
     append(record) {
-        // This device knows the server's time only to a second, but a new message must rank above the earlier ones.
-        let { time } = record;
-        for (const address of this.addresses()) {
-            const other = this.#arrived.get(address)?.at(-1) ?? this.get(address)?.latest;
-            if (other && address !== record.conversation) time = Math.max(time, other.time + 1);
-        }
-        if (time - record.time > CROSSING_MS) this.add(record, true);
-        else this.#append({ ...record, time });
-    }
-
-    /** @param {MessageRecord} record */
-    #append(record) {
         const address = record.conversation;
         const recent = this.#recentOf(address);
         // An entry can be read before its latest message arrives. The messages just before that one were then counted twice.
@@ -222,7 +210,7 @@ export class Entries {
         return true;
     }
 
-    /** Nothing announces some changes, such as expired messages, or the new name of somebody who is not a contact. */
+    /** Nothing announces some changes, such as expired messages. */
     #planCheck() {
         if (this.#compareAt === Infinity) this.refreshAll(CHECK_MS * (1 + Math.random()));
     }
@@ -324,11 +312,6 @@ export class Entries {
         const addresses = causes.flatMap(([address, id]) =>
             id && id === this.get(address)?.latest?.ids.stanza ? [] : address,
         );
-        // A time of arrival can be later than the archive's time of a newer message, so these would be ranked too high.
-        for (const [address, entry] of this.all ?? []) {
-            const hasRoom = addresses.length > 0 && addresses.length < PAGE_ENTRIES;
-            if (hasRoom && isPredicted(entry) && !this.#stale.has(address)) addresses.push(address);
-        }
         for (const [address] of causes) this.#stale.delete(address);
         this.#reading = new Set(addresses);
         try {
@@ -355,7 +338,7 @@ export class Entries {
 
             const later = this.arrived(address);
             this.#arrived.delete(address);
-            for (const record of later) this.#append(record);
+            for (const record of later) this.append(record);
         }
         if (hasMark) this.mark(address, mark);
     }

@@ -3,7 +3,7 @@
 
 import { fold } from '../messages/fold.js';
 import { mentionsUser } from '../messages/mentions.js';
-import { OWN } from '../messages/record.js';
+import { OWN, storedTime } from '../messages/record.js';
 import * as ns from '../protocol/ns.js';
 
 /** @import { MessageRecord } from '../messages/record.js' */
@@ -11,7 +11,7 @@ import * as ns from '../protocol/ns.js';
 
 export const UNREAD_MAX = 100;
 /** Messages of both sides of a chat can arrive in another order than the archive has, if they are this close. */
-export const CROSSING_MS = 2000;
+const CROSSING_MS = 2000;
 /** Not zero, which adds nothing to a bucket's sum, and so would hide that the server no longer has the entry. */
 const PREDICTED_HASH = '000000000001';
 
@@ -23,6 +23,9 @@ const PREDICTED_HASH = '000000000001';
 export function isOrdinary({ session, groups, contacts, entries }, { record, stanza, isDelayed }) {
     if (!stanza || isDelayed || record.kind !== 'message') return false;
     const { conversation, content, nickname, sender } = record;
+    // The time of arrival could put conversations into another order than the server's.
+    if (!storedTime(stanza, record.ids.stanza)) return false;
+
     const hasContent = stanza.getChildText('body') || content.encryption || content.data;
     // The archive's copy of an unreadable message may be readable.
     const isUnreadable = content.unsupported && (session.cipher || content.unsupported === 'call');
@@ -54,9 +57,6 @@ function predict(entry, changes) {
     // It is then the same as one from the store.
     return JSON.parse(JSON.stringify({ ...entry, ...changes, version }));
 }
-
-/** @param {Entry} entry */
-export const isPredicted = ({ version }) => version?.slice(2) === PREDICTED_HASH;
 
 /** The entry after an ordinary message, if that is certain. @param {Entry} entry @param {MessageRecord} record */
 export function withMessage(entry, record) {

@@ -120,11 +120,23 @@ export function readRecord(stanza, reader, archived) {
             origin: stanza.getChild('origin-id', ns.STANZA_ID)?.attrs.id,
             stanza: archived?.id ?? stanzaId,
         },
-        time: Date.parse(delay?.attrs.stamp ?? '') || reader.now(),
+        time: Date.parse(delay?.attrs.stamp ?? '') || storedTime(stanza, stanzaId) || reader.now(),
         ...(group && isGroup ? group.authorOf(stanza, Boolean(archived)) : person),
         ...(stanza.getChild('automatic', ns.CONVERSATIONS) && { isAutomatic: true }),
         ...readPayload(stanza),
     };
+}
+
+/**
+ * The archive's time of a live message. Only the server can put it after the stanza-id. Eider 0.6 sends none.
+ * @param {Element} stanza
+ * @param {string | undefined} stanzaId
+ */
+export function storedTime(stanza, stanzaId) {
+    const children = stanza.getChildElements();
+    const place = children.findIndex((one) => one.is('stanza-id') && one.attrs.id === stanzaId);
+    const next = place < 0 ? undefined : children[place + 1];
+    return next?.is('stored', ns.EIDER_MAM) ? Number(next.attrs.at) : undefined;
 }
 
 /** @param {Element} stanza @returns {Payload} */

@@ -39,6 +39,7 @@ fn deliver(delivery: &LocalDelivery, position: i64) -> bool {
         stored: Some(Stored {
             owner: OWNER,
             position: Position(position),
+            at: None,
             archived: true,
             debt: true,
         }),
