@@ -252,6 +252,20 @@ describe("a product", { concurrency: 3 }, () => {
     assert.equal(members.find(({ address }) => address === bert.address).pictureUrl, url);
   });
 
+  test("a stranger's new name and picture are listed with her next message", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const account = await server.addUser(`writer-to-${anna.address.split("@")[0]}`);
+    const picture = "https://example.org/carla.jpg";
+    for (const [name, url] of [["Carla"], ["Carla Berg"], ["Carla Berg", picture]]) {
+      await backend.change("profile-set", { account, name, picture_url: url });
+      await backend.say(account, anna.address, "Hello");
+      await equals(
+        () => ["name", "pictureUrl"].map((key) => anna.summary(account)?.[key]),
+        [name, url],
+      );
+    }
+  });
+
   test("a token without access to the archive reads the unread counts", async (t) => {
     const [anna] = await people(t, server, "anna");
     const room = await order([anna]);
@@ -294,7 +308,7 @@ test("ordinary messages and their marks cause no request for an entry", async (t
   await backend.say(shop, group, "First");
   await bert.with(anna).send({ text: "First" });
   await backend.say(shop, anna.address, "First");
-  /** Whatever is stale is read together with this entry. */
+  /** Whatever is stale is read together with this entry, or before it. */
   async function settle(pinned) {
     await backend.change("conversation-set", { account: anna.address, with: shop, pinned });
     await equals(() => anna.summary(shop)?.pinned, pinned);
@@ -309,7 +323,7 @@ test("ordinary messages and their marks cause no request for an entry", async (t
   await equals(() => anna.chat.unread.get(), 5);
   for (const peer of [group, bert]) anna.with(peer).markRead(anna.summary(peer).latest);
   await equals(() => anna.stored.get(`${anna.address}/marks`)?.length ?? 0, 0);
-  // A stale entry would be requested within this time. Computed ones are only added to the request for another.
+  // A stale entry would be requested within this time.
   await setTimeout(500);
   await settle(true);
   assert.equal(anna.chat.unread.get(), 1);

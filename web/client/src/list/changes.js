@@ -2,6 +2,7 @@
 
 import { logUnexpected } from '../errors.js';
 import { OWN } from '../messages/record.js';
+import { PEOPLE_PER_REQUEST } from '../people/names.js';
 import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { Job } from '../tasks.js';
@@ -11,6 +12,9 @@ import { isOrdinary } from './predict.js';
 
 /** The server can end a mute a little later than this device expects. */
 export const MUTE_CHECK_MS = { least: 5000, most: 3_600_000 };
+
+/** The senders of this time share a request for their names. */
+const NAME_CHECK_MS = 200;
 
 /** @param {Parts} parts */
 export function followChanges(parts) {
@@ -35,7 +39,8 @@ export function followChanges(parts) {
         }
     }
 
-    feed.arrived.on((arrival) => receive(parts, arrival));
+    const checkName = nameChecker(parts);
+    feed.arrived.on((arrival) => receive(parts, arrival, checkName));
     feed.rewritten.on((group) => (group ? entries.refresh(group) : entries.refreshAll()));
     markers.moved.on((one) => isListed(one) && entries.mark(one, markers.positionIn(one)));
     markers.lost.on(refreshListed);
@@ -65,8 +70,12 @@ export function followChanges(parts) {
     followMutes(parts);
 }
 
-/** @param {Parts} parts @param {import('../messages/feed.js').Arrival & {isArchived: boolean}} arrival */
-function receive(parts, arrival) {
+/**
+ * @param {Parts} parts
+ * @param {import('../messages/feed.js').Arrival & {isArchived: boolean}} arrival
+ * @param {(address: string) => void} checkName
+ */
+function receive(parts, arrival, checkName) {
     const { groups, entries, unlisted } = parts;
     const { record, stanza, isDelayed, isArchived } = arrival;
     if (!['message', 'retraction', 'reactions', 'call'].includes(record.kind) || record.isStep)
@@ -88,10 +97,44 @@ function receive(parts, arrival) {
         entries.refresh(address);
     } else if (isOrdinary(parts, arrival)) {
         entries.append(record);
+        if (!group && record.author !== OWN) checkName(address);
     } else {
         // The outbox can find its message in the archive after an answer has arrived.
         entries.add(record, !isDelayed && Boolean(stanza || !entries.get(address)?.unread));
     }
+}
+
+/**
+ * Nothing announces a person's new name or picture, so each of her messages checks them. That takes the server one statement,
+ * which is less than her entry does.
+ * @param {Parts} parts
+ */
+function nameChecker({ session, contacts, profiles, names, entries }) {
+    /** @type {Set<string>} */
+    const senders = new Set();
+    const job = new Job(session, async () => {
+        const addresses = [...senders].slice(0, PEOPLE_PER_REQUEST);
+        for (const address of addresses) senders.delete(address);
+        if (senders.size > 0) job.schedule();
+        if (addresses.length === 0) return;
+
+        // After a lost connection, the comparison finds the changes.
+        const found = await names.read(addresses);
+        for (const address of addresses) {
+            const entry = entries.get(address);
+            const { name, picture } = found.get(address) ?? {};
+            // The result lacks the users of other servers, whose entries have the roster's name.
+            const isRenamed = name
+                ? name !== (entry?.name ?? entry?.profileName ?? name)
+                : entry?.name && entry.name !== contacts.items.get(address)?.attrs.name;
+            if (entry && (isRenamed || picture !== entry.pictureUrl))
+                profiles.changed.emit(address);
+        }
+    });
+    return (/** @type {string} */ address) => {
+        senders.add(address);
+        job.schedule(NAME_CHECK_MS);
+    };
 }
 
 /** Nothing announces the end of a mute. @param {Parts} parts */

@@ -7,7 +7,7 @@ import * as ns from '../protocol/ns.js';
 import { serial } from '../tasks.js';
 import { CACHE_MS } from './profiles.js';
 
-const PEOPLE_PER_REQUEST = 100;
+export const PEOPLE_PER_REQUEST = 100;
 
 export class Names {
     #session;
@@ -64,13 +64,18 @@ export class Names {
         );
     }
 
-    /** @param {string[]} addresses */
-    async #request(addresses) {
+    /** The server's names and pictures, without the cache. @param {string[]} addresses At most `PEOPLE_PER_REQUEST`. */
+    async read(addresses) {
         const items = addresses.map((jid) => xml('item', { jid }));
         const result = await this.#session
             .request('get', xml('names', { xmlns: ns.EIDER_NAMES }, items))
             .catch(ignoreRefusal);
-        const found = new Map(result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs]));
+        return new Map(result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs]));
+    }
+
+    /** @param {string[]} addresses */
+    async #request(addresses) {
+        const found = await this.read(addresses);
         for (const address of addresses) {
             const { name, picture } = found.get(address) ?? {};
             // Another server can take long to answer, and must not learn that the user looks at a stranger.
