@@ -1,5 +1,6 @@
 //! The statements and sequential round trips to PostgreSQL that a login and a first message need, just after a restart.
 
+mod library;
 mod lockstep;
 mod proxy;
 
@@ -78,9 +79,15 @@ async fn measure() -> Result<[Cost; 3]> {
     let server = Arc::new(Server::start(Kind::Eider, &config)?);
     let clients = clients_of(&server)?;
     app::populate(&clients, CIRCLE).await.context("the setup")?;
+
+    play(&clients, restart_in_lockstep(&server, &database).await?).await
+}
+
+/// Starts the server again, with empty caches and with the proxy before its database.
+async fn restart_in_lockstep(server: &Arc<Server>, database: &Postgres) -> Result<Lockstep> {
     server.terminate()?;
 
-    let proxy = Proxy::start(database.port, markers(&database)?).await?;
+    let proxy = Proxy::start(database.port, markers(database)?).await?;
     server.change_config(&format!(
         "storage.dsn = 'postgres://postgres@127.0.0.1:{}/{DATABASE}?sslmode=disable'",
         proxy.port
@@ -89,7 +96,7 @@ async fn measure() -> Result<[Cost; 3]> {
     spawn_blocking(move || starting.run()).await??;
 
     let process = server.process_id().context("no process")?;
-    play(&clients, Lockstep::new(proxy, process)).await
+    Ok(Lockstep::new(proxy, process))
 }
 
 /// The costs of a login, of a first message in a chat, and of one in a room.
