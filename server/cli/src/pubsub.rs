@@ -46,6 +46,9 @@ pub enum Pubsub {
         /// The id of the item, which replaces an item with the same id; by default, a random one
         #[arg(long)]
         id: Option<String>,
+        /// If the node is missing, create it so that anybody can read it, also from other servers
+        #[arg(long)]
+        public: bool,
     },
     /// Subscribe an account to a node
     Subscribe(Subscription),
@@ -88,6 +91,7 @@ pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
             xml,
             from,
             id,
+            public,
         } => {
             let xml = input::text(xml)?;
             let request = PubsubPublish {
@@ -96,6 +100,7 @@ pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
                 node,
                 id,
                 xml,
+                public: public.then_some(true),
             };
             let item = ask(global, request).await?;
             let summary = format!("item {} was published", item.id);

@@ -1,12 +1,14 @@
 //! Operations on the nodes of publish-subscribe services.
 
 use eider_config::Config;
+use eider_pubsub::{AccessModel, NodeConfig};
 use eider_services::pubsub;
 use eider_storage::{Cause, PubsubNode, PubsubRelation, Storage};
 use eider_xep::pep::token;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -84,6 +86,10 @@ inputs! {
         pub id: Option<String>,
         /// The payload, as one XML element.
         pub xml: String,
+        /// If the node is missing, creates it so that anybody can read it, also from other servers. By default, a service's new
+        /// node is only for its owners and members.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub public: Option<bool>,
     }
 }
 
@@ -154,7 +160,7 @@ impl Operation for PubsubPublish {
         .on(Placement::Home)
         .title("Publish item")
         .success("The item was published.");
-    audit!(from, service, node, id);
+    audit!(from, service, node, id, public);
 
     /// The publisher comes first, because the operation runs at the home of the first address.
     fn concerns(&self) -> Vec<&str> {
@@ -185,11 +191,36 @@ impl Operation for PubsubPublish {
         let publish = Element::new("publish", ns::PUBSUB)
             .with_attr("node", node.as_str())
             .with_child(item.with_child(payload));
-        let request = Element::new("pubsub", ns::PUBSUB).with_child(publish);
+        let mut request = Element::new("pubsub", ns::PUBSUB).with_child(publish);
+
+        let new_model = match self.public {
+            Some(true) => Some(AccessModel::Open),
+            _ if is_pep => None,
+            _ => Some(AccessModel::Whitelist),
+        };
+        if let Some(model) = new_model {
+            request.push(publish_options(context.storage(), &service, &node, model).await?);
+        }
         acting::set(context, &publisher, &service, request).await?;
         tracing::info!(%service, node, "item published by command");
         Ok(Published { id })
     }
+}
+
+/// The options (XEP-0060 §7.1.5) that give a missing node the access model `new_model`. They are also a precondition, so an
+/// existing node gets its own model. Without one, a node that is deleted just now would return as an open one.
+async fn publish_options(
+    storage: &dyn Storage,
+    service: &BareJid,
+    node: &str,
+    new_model: AccessModel,
+) -> Result<Element, Failure> {
+    let stored = storage.pubsub_node(service.as_str(), node).await?;
+    let config = stored.and_then(|node| serde_json::from_slice::<NodeConfig>(&node.config).ok());
+    let model = config.map_or(new_model, |config| config.access_model);
+    let field = Field::new("pubsub#access_model", FieldKind::ListSingle).value(model.as_str());
+    let form = Form::typed(FormKind::Submit, ns::PUBSUB_PUBLISH_OPTIONS).with(field);
+    Ok(Element::new("publish-options", ns::PUBSUB).with_child(form.to_element()))
 }
 
 impl Operation for PubsubSubscribe {
