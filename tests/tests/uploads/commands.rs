@@ -1,6 +1,7 @@
 //! `eider upload` lists and deletes the files of an account.
 
 use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
 
 use super::bench::{Bench, FileLocation, slot};
 use crate::commands::{pages, refused, run};
@@ -41,4 +42,36 @@ async fn files_are_listed_and_deleted() -> Result<()> {
         ensure!(browser.get(url, "").await?.status == expected, "{url}");
     }
     bench.until_files(1).await
+}
+
+#[tokio::test]
+async fn only_a_reader_of_archives_learns_the_links() -> Result<()> {
+    let config = "[archive]\nadmin_access = true\n";
+    let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, config).await?;
+    let server = &bench.server;
+    for name in ["a.txt", "b.txt"] {
+        let slot = slot(&mut anna, name, 3, "").await?;
+        browser.exchange(&slot, b"abc").await?;
+    }
+    let ids = pages(server, "upload list anna@localhost", "id", "id")?;
+    let first_after = async |token: &str, after: &str| {
+        let list = format!("upload-list?account=anna@localhost&limit=1&after={after}");
+        let answer = server.api(token, &list, Value::Null).await?;
+        anyhow::Ok(answer.json()["result"][0]["id"].clone())
+    };
+
+    let reader = server.token("reader --scope all,archive:read").await?;
+    assert_eq!(first_after(&reader, "0").await?, ids[0]);
+    let token = server.token("other --scope all").await?;
+    let (first, second) = (&ids[0][..16], &ids[1][..16]);
+    assert_eq!(first_after(&token, "0").await?, first);
+    assert_eq!(first_after(&token, first).await?, second);
+    // Paging does not tell whether a guess is below the id.
+    assert_eq!(first_after(&token, &ids[0][..31]).await?, second);
+
+    let file = json!({ "file": first });
+    let deleted = server.api(&token, "upload-delete", file).await?;
+    ensure!(deleted.status == 200, "{deleted:?}");
+    ensure!(pages(server, "upload list anna@localhost", "id", "id")? == ids[1..]);
+    Ok(())
 }

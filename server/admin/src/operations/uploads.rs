@@ -15,7 +15,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::upload::{Purpose, SlotRequest};
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Paging};
+use super::{ARCHIVE_SCOPE, Context, Declaration, Entry, FrontEnd, Needs, Operation, Paging};
 use crate::accounts::date;
 use crate::acting;
 use crate::paging::Page;
@@ -27,6 +27,9 @@ pub const CONTENT: &str = "eider check\n";
 const LIFETIME_MICROS: i64 = 60_000_000;
 /// How many accounts are tried as the test file's owner.
 const OWNERS_TRIED: u32 = 10;
+/// The length of a *short id*, the first half of a file's id. It identifies the file, but the 64 bits that are missing from a
+/// download link cannot be guessed.
+const SHORT_ID_DIGITS: usize = 16;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UploadSlot>(),
@@ -164,7 +167,20 @@ impl Operation for UploadList {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
         let owner = context.account_id(&account).await?;
-        let mut page = Page::new(Some(&account.host), self.after, Some(self.limit))?;
+        let shows_whole_ids = may_download(context, &account.jid());
+        let after = self.after.map(|mut after| {
+            // A longer key would reveal the rest of an id, digit by digit.
+            if !shows_whole_ids {
+                after = short_id(&after);
+            }
+            // `~` sorts after every id that begins with this one.
+            if is_short_id(&after) {
+                after.push('~');
+            }
+            after
+        });
+
+        let mut page = Page::new(Some(&account.host), after, Some(self.limit))?;
         let (storage, now, mut all) = (context.storage(), clock::timestamp(), Vec::new());
         while let Some(rows) = page.rows() {
             let found = storage
@@ -173,8 +189,29 @@ impl Operation for UploadList {
             page.advance(found.len(), found.last().map(|last| last.id.as_str()));
             all.extend(found.into_iter().map(UploadInfo::from));
         }
+        if !shows_whole_ids {
+            for file in &mut all {
+                file.id = short_id(&file.id);
+            }
+        }
         Ok(all)
     }
+}
+
+/// Whether the caller may learn the download links of an account's files, which are as private as its messages.
+fn may_download(context: &Context, account: &str) -> bool {
+    let (caller, config) = (&context.caller, &context.config);
+    let is_server_admin = config.admin.accounts.iter().any(|admin| admin == account);
+    caller.front_end == FrontEnd::ControlSocket
+        || (config.archive.admin_access && caller.has_scope(ARCHIVE_SCOPE) && !is_server_admin)
+}
+
+fn short_id(id: &str) -> String {
+    id.chars().take(SHORT_ID_DIGITS).collect()
+}
+
+fn is_short_id(text: &str) -> bool {
+    text.len() == SHORT_ID_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 impl Operation for UploadDelete {
@@ -189,18 +226,14 @@ impl Operation for UploadDelete {
     audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let id = file_id(&self.file).ok_or_else(|| {
-            let what = "this is neither the URL nor the id of an uploaded file";
-            Failure::new(FailureKind::Usage, what)
-                .hint(format!("a file's URL contains {}/ID/", store::PATH))
-        })?;
         let missing = || Failure::new(FailureKind::NotFound, "there is no such file");
         let storage = context.storage();
-        let found = storage.upload_get(id).await?;
+        let id = whole_id(storage, &self.file).await?.ok_or_else(missing)?;
+        let found = storage.upload_get(&id).await?;
         let found = found.filter(|file| self.host.as_ref().is_none_or(|host| *host == file.host));
         let file = found.ok_or_else(missing)?;
         if !storage
-            .upload_purge(id, clock::timestamp(), Cause::Request)
+            .upload_purge(&id, clock::timestamp(), Cause::Request)
             .await?
         {
             return Err(missing());
@@ -263,10 +296,28 @@ async fn delete_contents(context: &Context) -> Result<(), Failure> {
     removed.map(drop).map_err(|error| failed(error.to_string()))
 }
 
+/// The id that a URL, an id or a short id stands for. A short id must match exactly one file.
+async fn whole_id(storage: &dyn Storage, text: &str) -> Result<Option<String>, Failure> {
+    let text = text.trim();
+    if is_short_id(text) {
+        let found = storage.upload_ids(text).await?;
+        return Ok(match found.as_slice() {
+            [(id, _)] => Some(id.clone()),
+            _ => None,
+        });
+    }
+    let id = file_id(text).ok_or_else(|| {
+        let what = "this is neither the URL nor the id of an uploaded file";
+        Failure::new(FailureKind::Usage, what)
+            .hint(format!("a file's URL contains {}/ID/", store::PATH))
+    })?;
+    Ok(Some(id.to_owned()))
+}
+
 /// The id in a file's URL, whatever its scheme and host, or the text itself if that is an id.
 fn file_id(text: &str) -> Option<&str> {
     let marker = format!("{}/", store::PATH);
-    let mut candidates = text.trim().split(marker.as_str());
+    let mut candidates = text.split(marker.as_str());
     candidates.find_map(|rest| rest.split('/').next().filter(|id| store::is_id(id)))
 }
 
@@ -293,7 +344,7 @@ pub struct PrunedFiles {
 /// One uploaded file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct UploadInfo {
-    /// Its id.
+    /// Its id. A caller who may not read the account's archive gets only the first half, which is not enough for a download.
     pub id: String,
     /// Its name, as the client sent it.
     pub name: String,
