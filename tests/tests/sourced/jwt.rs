@@ -126,7 +126,7 @@ async fn a_backend_welcomes_a_user_who_then_logs_in_with_its_token() -> Result<(
 }
 
 #[tokio::test]
-async fn a_revocation_or_an_erasure_ends_only_the_older_tokens_of_that_user() -> Result<()> {
+async fn a_revocation_or_a_removal_ends_only_the_older_tokens_of_that_user() -> Result<()> {
     let server = Server::start(Kind::Eider, &config(&format!("secret = '{SECRET}'")))?;
     let hmac = format!("-sha256 -hmac {SECRET}");
     let token = |user: &str, issued: Option<i64>| {
@@ -176,7 +176,13 @@ async fn a_revocation_or_an_erasure_ends_only_the_older_tokens_of_that_user() ->
         2
     );
     is_revoked("bert", &old).await?;
-    log_in(&server, "bert", &token("bert", Some(now() + 1))?)
+    log_in(&server, "bert", &token("bert", Some(now() + 1))?).await?;
+
+    let old = token("carl", Some(now()))?;
+    log_in(&server, "carl", &old).await?;
+    run(&server, "user remove carl@localhost", "").await?;
+    is_revoked("carl", &old).await?;
+    log_in(&server, "carl", &token("carl", Some(now() + 1))?)
         .await
         .map(drop)
 }

@@ -410,7 +410,7 @@ impl AccountChanges {
                 None => Vec::new(),
             };
             // Revoke the console sessions, API tokens and hooks that this change ends, before it is stored.
-            self.end_grants(account, change).await?;
+            self.end_grants(config, account, change).await?;
             if change.revokes_push() {
                 // After the change, an error would make the requester believe that the old password still applies.
                 self.push().remove_others(&jid, requester).await?;

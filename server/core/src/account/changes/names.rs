@@ -21,7 +21,7 @@ pub enum Mark<'a> {
     Held(&'a Account),
     /// The account was last disabled, which ends its console sessions and begins a suspension.
     Disabled(&'a Account),
-    /// The account's JWTs were last revoked, or the account was erased. Tokens that were issued until then are refused.
+    /// The account's JWTs were last revoked, or the account was removed. Tokens that were issued until then are refused.
     TokensRevoked(&'a Account),
     /// The account was removed while the room of a shared group had banned it. The ban itself is deleted with the account.
     Banned(&'a Account),
@@ -152,10 +152,15 @@ impl Account {
 }
 
 impl AccountChanges {
-    /// Revokes the rights that refer to an account by name (console sessions, API tokens, hooks), if `change` disables or removes
-    /// it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner. A new password
-    /// ends the reset links that the account has created, because whoever had the old one could log in through them.
-    pub(super) async fn end_grants(&self, account: &Account, change: &Change) -> Result<(), Error> {
+    /// Revokes the rights that refer to an account by name (console sessions, API tokens, hooks, JWTs), if `change` disables or
+    /// removes it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner. A new
+    /// password ends the reset links that the account has created, because whoever had the old one could log in through them.
+    pub(super) async fn end_grants(
+        &self,
+        config: &Config,
+        account: &Account,
+        change: &Change,
+    ) -> Result<(), Error> {
         // An unusable password is going to be refused.
         if let Change::Password(password) = change
             && sasl::prepare_password(password).is_ok()
@@ -180,6 +185,10 @@ impl AccountChanges {
         }
         if !matches!(change, Change::Remove) {
             return Mark::Disabled(account).set(storage).await;
+        }
+        // An app logs in again as soon as its session is closed, and a valid JWT would create the account again.
+        if config.host(host).is_some_and(|host| host.needs_jwt(name)) {
+            Mark::TokensRevoked(account).set(storage).await?;
         }
         // An account that was never approved has had no contact with anybody.
         if found.status.disabled_by != Some(DisabledBy::Approval) {
