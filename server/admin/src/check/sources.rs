@@ -34,7 +34,7 @@ const GROUP_SKIPPED: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Authentication,
     what: "not all groups in the account source of {host} can be copied: {reason}",
-    effect: "such a group is missing, or may keep an old name or members who have left",
+    effect: "such a group is missing, or may keep an old name or lack new members",
     remedy: "rename or split the group, or exclude it with `group_filter`; `eider group sync {host}` lists all of them",
 };
 

@@ -4,7 +4,7 @@
 //! An *entry* is a group in the directory. A stored group is *bound* to it by the entry's permanent id (`entry_id`), which
 //! survives a rename. `manual` groups are those that do not come from the directory.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use eider_core::automatic;
@@ -84,6 +84,21 @@ fn content_problem(
 /// Whether the directory has neither a group's entry nor one of its name.
 fn has_vanished(group: &SharedGroup, entries: &[SourceGroup]) -> bool {
     entry_of(group, entries).is_none() && entries.iter().all(|entry| entry.name != group.name)
+}
+
+/// The user names that the directory lists for a stored group: in its entry, or else in all entries of its name. Returns `None`
+/// if there is no such entry, or if an administrator has yet to decide about it.
+fn listed_names<'a>(group: &SharedGroup, entries: &'a [SourceGroup]) -> Option<HashSet<&'a str>> {
+    let own = match entry_of(group, entries) {
+        Some(entry) => vec![entry],
+        None => Vec::from_iter(entries.iter().filter(|entry| entry.name == group.name)),
+    };
+    if own.is_empty() || own.iter().any(|entry| would_inherit_room(entry, group)) {
+        return None;
+    }
+    let people = own.into_iter().flat_map(|entry| &entry.members);
+    let names = people.flat_map(|person| &person.names);
+    Some(names.map(String::as_str).collect())
 }
 
 /// Whether an administrator has set anything for a group that its entry could not restore.
@@ -190,7 +205,7 @@ impl SharedGroups {
     }
 
     /// Makes a host's stored groups match the directory's: renames, updates and empties them. Returns a warning for each group that
-    /// was left unchanged.
+    /// was not copied. Such a group still loses the members who have left.
     async fn copy_groups(
         &self,
         source: &HostSource,
@@ -205,9 +220,17 @@ impl SharedGroups {
         let is_kept =
             |group: &&SharedGroup| has_vanished(group, entries) && group.members.is_empty();
         if entries.len() + manual.len() + stored.iter().filter(is_kept).count() > GROUPS_MAX {
-            return Err(unchanged(format!(
-                "the host would have more than {GROUPS_MAX} groups; narrow group_filter, or remove empty groups"
-            )));
+            drop(editing);
+            let mut changed = 0;
+            for group in &stored {
+                changed += u32::from(self.remove_leavers(host, group, entries).await?);
+            }
+            self.finish_copy(host, entries, changed).await?;
+            let what = format!(
+                "no groups or members were added, because the host would have more than {GROUPS_MAX} groups; \
+                 narrow group_filter, or remove empty groups"
+            );
+            return Err(Failure::new(FailureKind::Failed, what));
         }
         for entry in entries {
             if name_problem(entry, entries, &manual).is_none() {
@@ -236,19 +259,69 @@ impl SharedGroups {
                         warnings.push(format!("the group {old:?} was not renamed, because {why}"));
                     }
                 }
-                _ => warnings.push(format!(
-                    "a group named {name:?} was not copied, because {why}"
-                )),
+                own => {
+                    if let Some(group) = own.or(stored.iter().find(|group| group.name == *name)) {
+                        changed += u32::from(self.remove_leavers(host, group, entries).await?);
+                    }
+                    warnings.push(format!(
+                        "a group named {name:?} was not copied, because {why}"
+                    ));
+                }
             }
         }
         warnings.dedup();
+        self.finish_copy(host, entries, changed).await?;
+        Ok(warnings)
+    }
+
+    /// Takes those who have left out of a group that cannot be copied, so that they lose its contacts and its room. Returns whether
+    /// the group has changed.
+    async fn remove_leavers(
+        &self,
+        host: &str,
+        group: &SharedGroup,
+        entries: &[SourceGroup],
+    ) -> Result<bool, Failure> {
+        let Some(listed) = listed_names(group, entries) else {
+            return Ok(false);
+        };
+        let members = group.members.iter().map(String::as_str);
+        let leavers: HashSet<&str> = members.filter(|name| !listed.contains(name)).collect();
+        if leavers.is_empty() {
+            return Ok(false);
+        }
+
+        let _editing = lock_editing(host).await;
+        let before = find(&*self.storage, host, &group.name).await?;
+        let is_same = |now: &SharedGroup| now.from_directory && now.entry_id == group.entry_id;
+        let Some(before) = before.filter(is_same) else {
+            return Ok(false);
+        };
+        let mut after = before.clone();
+        after
+            .members
+            .retain(|name| !leavers.contains(name.as_str()));
+        if after.members.len() == before.members.len() {
+            return Ok(false);
+        }
+        self.changes.save_group(host, Some(&before), &after).await?;
+        Ok(true)
+    }
+
+    /// Empties the groups that have vanished, and records the copy in the audit log if it has changed anything.
+    async fn finish_copy(
+        &self,
+        host: &str,
+        entries: &[SourceGroup],
+        changed: u32,
+    ) -> Result<(), Failure> {
         let vanished = self.empty_vanished(host, entries).await?;
         if changed + vanished > 0 {
             let details =
                 json!({ "cause": "the account source", "changed": changed, "vanished": vanished });
             automatic::record(&*self.storage, Some(host), "groups-copied", details).await;
         }
-        Ok(warnings)
+        Ok(())
     }
 
     /// Takes the members out of the groups that the directory no longer has, and returns the number of changed groups. A group
