@@ -47,6 +47,10 @@ async fn the_console_and_changes_work_while_the_database_is_down() -> Result<()>
         503,
         "database",
     )?;
+    // Other members would learn of this logout only from the database.
+    server
+        .http("POST", "/console/logout", &[("cookie", &link)], "")
+        .await?;
     // Changing the log level (the operation `log-set`) succeeds although its audit entry cannot be stored yet. That entry, and
     // the one for the login with the link, must be stored when the database is back.
     eider(&server, "log debug eider::trace").await?;
@@ -57,6 +61,12 @@ async fn the_console_and_changes_work_while_the_database_is_down() -> Result<()>
     );
 
     database.run()?;
+    until(async || {
+        let logouts = database.sql("eider", "SELECT count(*) FROM console_logout")?;
+        ensure!(logouts.trim() == "1", "{logouts} logouts are recorded");
+        Ok(())
+    })
+    .await?;
     until(async || is_audited(&server, "control-socket log-set - done")).await?;
     is_audited(&server, "console console-login - done")
 }

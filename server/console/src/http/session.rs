@@ -16,7 +16,7 @@ use eider_admin::grant::{Grant, hash, later};
 use eider_admin::operations::{ALL_SCOPES, Caller, Identity};
 use eider_admin::protocol::Failure;
 use eider_base::lifecycle::Readiness;
-use eider_base::{clock, random};
+use eider_base::{clock, random, retry, tasks};
 use eider_config::Config;
 use eider_core::account::changes::{Account, Mark};
 use eider_core::account::sourced::admins;
@@ -36,6 +36,8 @@ use super::{Internal, Peer, check_address, unauthenticated};
 const PURPOSE: &str = "eider console session";
 /// The maximum number of ended sessions that are remembered in memory.
 const ENDED_MAX: usize = 10_000;
+/// Completes "cannot …" in the log.
+const RECORD_END: &str = "record the end of a console session";
 /// How long a request waits for the database while the server is degraded.
 const DEGRADED_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -204,17 +206,31 @@ impl Internal {
         Ok(caller)
     }
 
-    /// Ends a session for good, on all members if the database is available.
+    /// Ends a session for good. The other members learn of that from the database, so a failed write is repeated in the background
+    /// until the session expires.
     pub(super) async fn end_session(&self, parts: &StreamParts, ticket: &Ticket) {
         let now = clock::timestamp();
         self.sessions.remember_end(ticket, now);
-        if let Err(error) = parts
-            .storage
-            .logout_add(&ticket.id, Timestamp(ticket.expires), now)
-            .await
-        {
-            tracing::warn!(%error, "a console session has ended on this member, but the database could not record that");
-        }
+
+        let storage = parts.storage.clone();
+        let (id, expires) = (ticket.id.clone(), Timestamp(ticket.expires));
+        // The browser may not wait for a database that hangs.
+        tasks::run_to_completion(async move {
+            let Err(error) = storage.logout_add(&id, expires, now).await else {
+                return;
+            };
+            tracing::warn!(%error, "a console session has ended on this member, but the database has not recorded that yet");
+            retry::in_background(RECORD_END, async move {
+                loop {
+                    let add = || storage.logout_add(&id, expires, now);
+                    match retry::while_transient(add).await {
+                        Err(error) if retry::should_retry(RECORD_END, &error) && clock::timestamp() < expires => {}
+                        result => return result,
+                    }
+                }
+            });
+        })
+        .await;
     }
 }
 
