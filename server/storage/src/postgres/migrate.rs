@@ -62,7 +62,7 @@ async fn step(
             .script(AssertSqlSafe(lock_with_retries(&locks)))
             .await?;
     }
-    pooled.script(AssertSqlSafe(sql.to_owned())).await?;
+    pooled.script(rights::with_private_tables(sql)).await?;
     pooled
         .execute(
             sqlx::query("INSERT INTO schema_migration (version) VALUES ($1)").bind(version_made),

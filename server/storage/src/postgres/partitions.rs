@@ -11,7 +11,7 @@ use sqlx::AssertSqlSafe;
 
 use super::pool::PooledConnection;
 use super::statement::month_of;
-use super::{NOW_US, get, scalar};
+use super::{NOW_US, get, rights, scalar};
 use crate::{Error, Timestamp};
 
 /// The month of rows that belong to no calendar month. Its partitions are never dropped; `compaction` shrinks them instead.
@@ -56,7 +56,7 @@ pub(super) async fn create(pooled: &mut PooledConnection, months: &[i32]) -> Res
                  ALTER TABLE {table} ATTACH PARTITION {name} FOR VALUES FROM ({month}) TO ({})",
                 month + 1
             );
-            pooled.script(AssertSqlSafe(sql)).await?;
+            pooled.script(rights::with_private_tables(&sql)).await?;
         }
     }
     Ok(())

@@ -27,6 +27,22 @@ const TERMINATE_FUNCTION: &str = "pg_terminate_backend(integer, bigint)";
 const NO_START: &str = "Eider cannot create or change its tables, which the first start, each new month and each upgrade need";
 const NO_TAKEOVER: &str = "if a server freezes or loses its connection, its users cannot log in until its database connections close";
 
+/// Revokes the rights of Supabase's public roles on the tables and views that this transaction has created. Default privileges can
+/// give them those, and the Data API then publishes the table. Unlike a table's row in `pg_class`, that of its type is not
+/// rewritten by later changes, so rights on older tables stay.
+const REVOKE_PUBLISHED: &str = "DO $$ DECLARE reader regrole; created regclass; BEGIN
+    FOR reader IN SELECT oid FROM pg_roles WHERE rolname IN ('anon', 'authenticated') LOOP
+        FOR created IN SELECT c.oid FROM pg_class c JOIN pg_type t ON t.oid = c.reltype
+            WHERE t.xmin = pg_current_xact_id()::xid AND c.relacl IS NOT NULL AND c.relowner <> reader::oid LOOP
+            EXECUTE format('REVOKE ALL ON %s FROM %s', created, reader);
+        END LOOP;
+    END LOOP; END $$";
+
+/// A script that runs `sql`, and keeps the tables that it creates from being published. Use it for every new table.
+pub(super) fn with_private_tables(sql: &str) -> AssertSqlSafe<String> {
+    AssertSqlSafe(format!("{sql}\n;{REVOKE_PUBLISHED}"))
+}
+
 /// The role whose rights count, and its database. Both names are quoted for SQL.
 struct Role {
     name: String,
@@ -240,7 +256,7 @@ async fn statistics(pooled: &mut PooledConnection, role: &Role) -> Result<Option
     }))
 }
 
-/// Other roles that were granted access to the tables. Supabase can do that for each new table, and publishes what they may read.
+/// Other roles that were granted access to the tables. Supabase publishes what its roles may read.
 async fn readers(pooled: &mut PooledConnection, role: &Role) -> Result<Option<Finding>, Error> {
     let sql = format!(
         "SELECT string_agg(DISTINCT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END, ', '),

@@ -75,18 +75,29 @@ async fn missing_rights_are_found_without_opening_the_database() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_roles_that_can_read_the_tables_are_reported() {
+    // Eider itself revokes the default privileges of Supabase's two roles.
     let server = server_after(
-        "CREATE ROLE anon; ALTER DEFAULT PRIVILEGES FOR ROLE eider IN SCHEMA public GRANT ALL ON TABLES TO anon",
+        "CREATE ROLE anon; CREATE ROLE authenticated; CREATE ROLE reports;
+         ALTER DEFAULT PRIVILEGES FOR ROLE eider IN SCHEMA public GRANT ALL ON TABLES TO anon, authenticated, reports",
     );
     let s = open(config_of(&server, "eider")).await;
     let warnings = s.describe().await.expect("describes").warnings;
     follow_all(&server, &warnings, 1);
-    assert!(warnings[0].problem.ends_with(": anon"), "{warnings:?}");
+    assert!(warnings[0].problem.ends_with(": reports"), "{warnings:?}");
 
-    // New partitions stay private too.
+    // New partitions stay private too, and creating them revokes no right that an administrator has granted.
+    let grant = "GRANT SELECT ON archive TO anon";
+    server.sql("eider", grant).expect("runs");
     let now = crate::conformance::NOW;
     s.prepare_ahead(now).await.expect("creates partitions");
-    assert_eq!(s.describe().await.expect("describes").warnings, []);
+    let readable = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p', 'v')
+                    AND has_table_privilege('anon', oid, 'SELECT')";
+    assert_eq!(
+        server.sql("eider", readable).expect("runs").trim(),
+        "archive"
+    );
+    let warnings = s.describe().await.expect("describes").warnings;
+    assert!(warnings[0].problem.ends_with(": anon"), "{warnings:?}");
     s.close().await;
 }
 

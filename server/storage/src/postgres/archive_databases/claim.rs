@@ -19,7 +19,7 @@ use super::database::{
     Database, begin_creating, has_tables, identify, is_read_only, reason, unusable,
 };
 use crate::postgres::pool::PooledConnection;
-use crate::postgres::{NOW_US, get, location, scalar};
+use crate::postgres::{NOW_US, get, location, rights, scalar};
 use crate::{Error, Location};
 
 /// A claim is renewed at this age.
@@ -236,7 +236,7 @@ async fn extend_tables(archive: &mut PooledConnection) -> Result<bool, Error> {
         (2, "archive_holder", HOLDER_TABLE),
     ] {
         if get::<bool>(&row, column)? && begin_creating(archive, table).await? {
-            let added = archive.script(AssertSqlSafe(script.to_owned())).await;
+            let added = archive.script(rights::with_private_tables(script)).await;
             archive.end(added).await?;
         }
     }

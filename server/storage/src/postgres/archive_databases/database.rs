@@ -6,7 +6,6 @@ use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sqlx::AssertSqlSafe;
 use tokio::time::Instant;
 
 use super::blocks::damage::DamageLog;
@@ -14,8 +13,8 @@ use super::claim::Claim;
 use super::formats::{ArchiveConnection, ArchiveFormat};
 use super::{MOVER_CONNECTIONS, Registration};
 use crate::postgres::connection::{POOLED, Setup};
-use crate::postgres::get;
 use crate::postgres::pool::{Pool, PooledConnection};
+use crate::postgres::{get, rights};
 use crate::{AccountId, Error, PostgresConfig};
 
 const MOVER_DEADLINE: Duration = Duration::from_secs(60);
@@ -101,7 +100,8 @@ async fn create(
     if !begin_creating(pooled, "archive_identity").await? {
         return Ok(());
     }
-    pooled.script(AssertSqlSafe(format.schema())).await?;
+    let schema = rights::with_private_tables(&format.schema());
+    pooled.script(schema).await?;
     let insert = sqlx::query("INSERT INTO archive_identity (id) VALUES ($1)");
     let inserted = pooled.execute(insert.bind(format.stored_id(id))).await;
     pooled.end(inserted).await.map(drop)
