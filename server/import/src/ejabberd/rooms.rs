@@ -35,17 +35,14 @@ const OPTIONS: [(&str, &str, &str); 17] = [
 /// Options that cause no warning, because they are read separately or do not matter after the import.
 #[rustfmt::skip]
 const OTHER_OPTIONS: &[&str] = &[
-    "affiliations", "allow_private_messages", "allow_subscription", "captcha_whitelist", "enable_hats", "hats_defs",
-    "hibernation_time", "members_by_default", "public_list", "roles", "salt", "subject", "subject_author", "subscribers",
-    "vcard", "vcard_xupdate", "voice_request_min_interval",
+    "affiliations", "allow_private_messages", "allow_private_messages_from_visitors", "allow_query_users", "allow_subscription",
+    "allow_visitor_nickchange", "allow_visitor_status", "captcha_whitelist", "enable_hats", "hats_defs", "hibernation_time",
+    "members_by_default", "public_list", "roles", "salt", "subject", "subject_author", "subscribers", "vcard", "vcard_xupdate",
+    "voice_request_min_interval",
 ];
 
 /// Options that cannot be imported, each with the value that means "not in use" (empty for lists). Other values cause a warning.
-const UNSUPPORTED: [(&str, &str); 8] = [
-    ("allow_private_messages_from_visitors", "anyone"),
-    ("allow_query_users", "true"),
-    ("allow_visitor_nickchange", "true"),
-    ("allow_visitor_status", "true"),
+const UNSUPPORTED: [(&str, &str); 4] = [
     ("allow_voice_requests", "true"),
     ("captcha_protected", "false"),
     ("hats_users", ""),
@@ -94,8 +91,12 @@ impl Reader<'_> {
                 self.warn(&format!("the room option {option} is unknown"))?;
             }
         }
+        let mut config = config(&options)?;
+        for change in restrict_visitors(&options, &mut config) {
+            self.warn(&format!("in the room {name}, {change}"))?;
+        }
         let room = Room {
-            config: config(&options)?,
+            config,
             subject: subject(&options),
             ..Room::default()
         };
@@ -304,10 +305,45 @@ fn config(options: &Term) -> Result<Fields, String> {
     // ejabberd does not show the list of members to other occupants.
     let moderators = vec!["moderator".to_owned()];
     config.insert("muc#roomconfig_getmemberlist".to_owned(), moderators);
-    if is("allow_subscription", "false") {
-        config.insert("allow_subscription".to_owned(), vec!["0".to_owned()]);
+    for (option, field) in [
+        ("allow_query_users", "x-muc#roomconfig_allowqueries"),
+        ("allow_subscription", "allow_subscription"),
+    ] {
+        if is(option, "false") {
+            config.insert(field.to_owned(), vec!["0".to_owned()]);
+        }
     }
     Ok(config)
+}
+
+/// Replaces ejabberd's limits for visitors with the next stricter settings. Returns those that affect more than before.
+fn restrict_visitors(options: &Term, config: &mut Fields) -> Vec<&'static str> {
+    const PRIVATE: &str = "muc#roomconfig_allowpm";
+    let value = |option| options.property(option).and_then(Term::text);
+    let is_limited = value("allow_private_messages_from_visitors").is_some_and(|to| to != "anyone");
+    if is_limited && config[PRIVATE] == ["anyone"] {
+        config.insert(PRIVATE.to_owned(), vec!["participants".to_owned()]);
+    }
+
+    let mut changes = Vec::new();
+    // The only visitors of another room are muted, and so keep their nicknames and show no status.
+    if config["muc#roomconfig_moderatedroom"] != ["1"] {
+        return changes;
+    }
+    if value("allow_visitor_nickchange") == Some("false") {
+        config.insert(
+            "x-muc#roomconfig_canchangenick".to_owned(),
+            vec!["0".to_owned()],
+        );
+        changes.push("no occupant may now change their nickname, instead of only visitors");
+    }
+    if value("allow_visitor_status") == Some("false") {
+        let roles = config.entry("muc#roomconfig_presencebroadcast".to_owned());
+        let roles = roles.or_insert_with(|| ["moderator", "participant"].map(str::to_owned).into());
+        roles.retain(|role| role != "visitor");
+        changes.push("visitors are now hidden, instead of only their status texts");
+    }
+    changes
 }
 
 /// The subject is a text or a list of `{text, Language, Text}`. Its author is a nick or `{Nick, Address}`.

@@ -166,10 +166,10 @@ impl Reader<'_> {
 /// Who may send private messages.
 fn private_messages(row: &Row) -> Result<&'static str, String> {
     Ok(match row.optional_integer("allowpm")? {
+        None | Some(0) => "anyone",
         Some(1) => "participants",
         Some(2) => "moderators",
-        Some(3) => "none",
-        _ => "anyone",
+        Some(_) => "none",
     })
 }
 

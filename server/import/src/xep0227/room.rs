@@ -4,7 +4,7 @@ use eider_xmpp::{Element, ns};
 
 use super::document::Document;
 use super::{Reader, fields, optional, required, time, user};
-use crate::record::{Affiliation, Kind, Owner, PrivatePast, Record, Room, Subject};
+use crate::record::{Affiliation, Fields, Kind, Owner, PrivatePast, Record, Room, Subject};
 use crate::sink::{Error, Place};
 
 impl Reader<'_> {
@@ -54,11 +54,12 @@ impl Reader<'_> {
         let place = Place { file: &file, line };
         if room.config.is_empty() {
             // The defaults might open a private room.
-            self.sink
-                .skip(place, service, Kind::Room, "it has no configuration")
-        } else {
-            self.sink.record(place, &owner, Record::Room(room))
+            return (self.sink).skip(place, service, Kind::Room, "it has no configuration");
         }
+        for change in keep_restrictions(&mut room.config) {
+            (self.sink).warn(place, &format!("in the room {name}, {change}"))?;
+        }
+        self.sink.record(place, &owner, Record::Room(room))
     }
 
     fn affiliations(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
@@ -73,6 +74,44 @@ impl Reader<'_> {
             }))
         })
     }
+}
+
+/// Translates Tigase's own fields, which Eider would ignore. Returns what differs from the old room.
+fn keep_restrictions(config: &mut Fields) -> Vec<&'static str> {
+    const WHOIS: &str = "muc#roomconfig_whois";
+    const ANONYMITY: &str = "muc#roomconfig_anonymity";
+    let has = |field: &str, value: &str| {
+        let values = config.get(field);
+        values.is_some_and(|values| values.iter().any(|one| one == value))
+    };
+    let (shows_jids, is_fully_anonymous) = if config.contains_key(WHOIS) {
+        (has(WHOIS, "anyone"), has(WHOIS, "none"))
+    } else {
+        (
+            has(ANONYMITY, "nonanonymous"),
+            has(ANONYMITY, "fullanonymous"),
+        )
+    };
+    let filters_presence = has("tigase#presence_filtering", "1");
+
+    let mut changes = Vec::new();
+    let whois = if shows_jids { "anyone" } else { "moderators" };
+    config.insert(WHOIS.to_owned(), vec![whois.to_owned()]);
+    if is_fully_anonymous {
+        changes.push("moderators now see the addresses of occupants");
+    }
+    let moderators = vec!["moderator".to_owned()];
+    if filters_presence {
+        config.insert(
+            "muc#roomconfig_presencebroadcast".to_owned(),
+            moderators.clone(),
+        );
+        changes.push("the filter of presence becomes one that shows only moderators");
+    }
+    config
+        .entry("muc#roomconfig_getmemberlist".to_owned())
+        .or_insert(moderators);
+    changes
 }
 
 /// The time up to which messages are hidden. An invalid one hides all of them.

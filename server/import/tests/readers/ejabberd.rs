@@ -252,9 +252,9 @@ fn a_node_with_an_unreadable_access_model_is_private() {
 
 #[test]
 fn rooms_of_old_and_new_versions() {
-    let old = r#"{allow_private_messages,false},{subject,<<"Tea">>},{subject_author,<<"Anna">>},
+    let old = r#"{allow_query_users,false},{allow_private_messages,false},{subject,<<"Tea">>},{subject_author,<<"Anna">>},
         {affiliations,[{{<<"anna">>,<<"example.org">>,<<>>},owner}]}"#;
-    let new = r#"{allow_query_users,false},{allow_visitor_status,true},{roles,[]},{subscribers,[]},
+    let new = r#"{allow_query_users,false},{allow_voice_requests,false},{roles,[]},{subscribers,[]},
         {allowpm,none},{subject,[{text,<<"en">>,<<"Tea">>}]},{subject_author,{<<"Anna">>,{jid,<<"anna">>}}},
         {affiliations,[{{<<"anna">>,<<"example.org">>,<<>>},{owner,<<>>}}]}"#;
     let [old, new] = [old, new].map(|options| collect(&source("rooms", &format!(
@@ -274,6 +274,7 @@ fn rooms_of_old_and_new_versions() {
     ] {
         assert_eq!(room.config[&format!("muc#roomconfig_{field}")], [value]);
     }
+    assert_eq!(room.config["x-muc#roomconfig_allowqueries"], ["0"]);
     assert!(!room.config.contains_key("muc#roomconfig_roomsecret"));
     let subject = room.subject.as_ref().unwrap();
     assert_eq!(
@@ -284,7 +285,28 @@ fn rooms_of_old_and_new_versions() {
     assert_eq!(new.skips.len(), 1);
     let warnings = new.warnings.iter();
     let lost = warnings.filter_map(|text| Some(text.split_once("the room option ")?.1));
-    assert!(lost.eq(["allow_query_users is not imported"]));
+    assert!(lost.eq(["allow_voice_requests is not imported"]));
+}
+
+#[test]
+fn limits_for_visitors_become_the_next_stricter_settings() {
+    let dump = "insert into muc_room(name, host, opts) values ('tea', 'conference.example.org', '[{members_by_default,false},
+        {allow_private_messages_from_visitors,moderators},{allow_visitor_nickchange,false},{allow_visitor_status,false}]');";
+    let found = collect(&source("visitors", dump));
+    let [(_, Record::Room(room))] = &found.records[..] else {
+        panic!("{found:?}");
+    };
+    assert_eq!(room.config["muc#roomconfig_allowpm"], ["participants"]);
+    assert_eq!(room.config["x-muc#roomconfig_canchangenick"], ["0"]);
+    assert_eq!(
+        room.config["muc#roomconfig_presencebroadcast"],
+        ["moderator", "participant"]
+    );
+    let changes = found
+        .warnings
+        .iter()
+        .filter(|text| text.contains("in the room tea"));
+    assert_eq!(changes.count(), 2);
 }
 
 #[test]

@@ -151,6 +151,36 @@ fn the_occupant_id_tells_the_sender() {
 }
 
 #[test]
+fn private_messages_of_members_do_not_open_to_other_participants() {
+    let found = read(directory(
+        "private",
+        &[
+            (
+                "~/config/open.dat",
+                "return { _data = { allow_pm = 'members' } }",
+            ),
+            (
+                "~/config/shut.dat",
+                "return { _data = { allow_pm = 'affiliated', members_only = true } }",
+            ),
+        ],
+    ));
+    for (room, senders) in [
+        ("open@example.org", "moderators"),
+        ("shut@example.org", "participants"),
+    ] {
+        assert_has(
+            &found,
+            room,
+            Kind::Room,
+            &format!("allowpm\": [\"{senders}\"]"),
+        );
+        assert_has(&found, room, Kind::Room, "getmemberlist\": [\"moderator\"]");
+    }
+    assert_eq!(found.warnings.len(), 1, "{:?}", found.warnings);
+}
+
+#[test]
 fn uploads_stay_inside_their_directory() {
     let slots = "item({ name = 'request', key = 'a-1', when = 1, with = 'romeo@example.org', attr = { filename = 'a b' } })
 item({ name = 'request', key = 'unused', when = 1, with = 'romeo@example.org', attr = { filename = 'c' } })";

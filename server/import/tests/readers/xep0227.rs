@@ -108,6 +108,11 @@ fn tigase() {
         panic!("one room");
     };
     assert_eq!(team.config["muc#roomconfig_membersonly"], ["1"]);
+    assert_eq!(team.config["muc#roomconfig_whois"], ["moderators"]);
+    assert_eq!(
+        team.config["muc#roomconfig_presencebroadcast"],
+        ["moderator"]
+    );
     assert_eq!(found.of(room, Kind::Affiliation).len(), 2);
     let said = messages(&found, room, Kind::Archived);
     assert_eq!(said[0].peer.as_deref(), Some("anna@example.org/phone"));
