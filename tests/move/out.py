@@ -19,7 +19,7 @@ KEYS = ("name", "jid", "node", "id", "var", "mechanism")
 # What docs/migrate/export.md says may differ, as patterns of the paths that `facts` yields.
 BY_EIDER = [r"/room\[.*/occupant-id", r"/subject/message/@(id|lang)", r"/upload\[.*/@type = application/octet-stream"]
 BY_PROSODY = [
-    r"^- \S*/(room|upload|last-activity|blocklist|prefs)\b",
+    r"^- \S*/(room|upload|last-activity)\b",
     r"^- \S*/user\[tybalt\]",
     r"/account/@created",
     r"^- \S*/scram-credentials\[SCRAM-SHA-(256|512)\]",
@@ -73,6 +73,8 @@ class Direct(Files):
     def start_from(self, exported: Path) -> None:
         self.start([])
         run("install", "--owner=prosody", "--mode=600", *exported.glob("*@*.xml"), self.data)
+        run("cp", "-R", *exported.glob("internal/*"), self.data)
+        run("chown", "-R", "prosody", self.data)
 
 
 class Migrated(Direct):
@@ -106,6 +108,8 @@ async def look_at_prosody(users: Users, before: dict[str, Any], migrated: bool) 
         await client.log_in(available=False)
     roster = await romeo.ask("get", "<query xmlns='jabber:iq:roster'/>")
     assert {item.get("jid") for item in roster[0]} == set(before["romeo's contacts"])
+    blocked = await romeo.ask("get", "<blocklist xmlns='urn:xmpp:blocking'/>")
+    assert sorted(item.get("jid", "") for item in blocked[0]) == before["block list"]
     card = (await juliet.ask("get", "<vCard xmlns='vcard-temp'/>", romeo.bare))[0]
     assert [card.findtext(f"{{vcard-temp}}{name}") for name in ("FN", "NICKNAME")] == before["vCard"]
     note = await romeo.ask("get", "<query xmlns='jabber:iq:private'><note xmlns='urn:example:notes'/></query>")

@@ -5,11 +5,14 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use eider_tests::scripts::run::PASSWORD;
 
 use crate::commands::refused;
+use crate::fast::one_round_trip;
 use crate::pages::{act, log_in};
 
 /// More than fit into one page of the archive, and into one chunk of a download.
@@ -232,4 +235,51 @@ async fn contacts_of_an_imported_group_end_with_it_and_stay_without_it() -> Resu
         format!(r#"{own}, "dora@localhost" "both""#)
     );
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
+    let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
+    let room = "tea@conference.localhost";
+    let plain = BASE64_STANDARD.encode(format!("\0anna\0{PASSWORD}"));
+    let old = Server::start(Kind::Eider, "")?;
+    old.add_accounts(&["anna", "bert"].map(str::to_owned), PASSWORD)
+        .await?;
+    let (_phone, outcome) = one_round_trip(&old, "PLAIN", &plain, "").await?;
+    assert_eq!(outcome.name, "success");
+    let clients = old.json_rows(&["client", "list", "anna@localhost"])?;
+    let id = clients[0]["id"].as_str().context("no id")?;
+    eider(&old, &format!("client revoke anna@localhost {id}")).await?;
+    eider(&old, "user remove bert@localhost").await?;
+    eider(&old, "user policy localhost --talks-to server").await?;
+    eider(&old, "group add Class@localhost").await?;
+    eider(&old, "user policy localhost --group Class --talks-to host").await?;
+    eider(&old, &format!("room create {room} --owner anna@localhost")).await?;
+    eider(&old, &format!("room destroy {room}")).await?;
+    let export = old.directory.join("export").display().to_string();
+    eider(&old, &format!("export {export}")).await?;
+
+    // A removal gives the new server a salt of its own.
+    let new = Server::start(Kind::Eider, "")?;
+    new.add_accounts(&["cleo".to_owned()], PASSWORD).await?;
+    eider(&new, "user remove cleo@localhost").await?;
+    eider(&new, &format!("import {export}")).await?;
+    let (_, outcome) = one_round_trip(&new, "PLAIN", &plain, "").await?;
+    assert!(outcome.to_string().contains("was logged out"), "{outcome}");
+    let mut desk = Client::log_in(Transport::Direct, &new, ("anna", PASSWORD), "desk").await?;
+    let join = format!(
+        "<presence to='{room}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    desk.send(join.as_bytes()).await?;
+    let answer = desk.until(|node| node.name == "presence").await?;
+    assert!(answer.to_string().contains("<gone"), "{answer}");
+    for (command, policy) in [
+        (["user", "policy", "localhost"], "server"),
+        (["group", "show", "Class@localhost"], "host"),
+    ] {
+        assert_eq!(new.json_rows(&command)?[0]["talks_to"], policy);
+    }
+    // Releasing a name fails unless it is held.
+    eider(&new, "user release bert@localhost").await?;
+    refused(&new, "user release bert@localhost", "not held back").await
 }

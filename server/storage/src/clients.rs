@@ -6,7 +6,8 @@ use async_trait::async_trait;
 use crate::codec::encode_credentials;
 use crate::sql::{Dialect, Row, Sql, Transaction, statement};
 use crate::{
-    AccountId, Cause, Credentials, DevicePassword, Error, MissingKeys, Timestamp, device_passwords,
+    AccountId, Cause, Credentials, DevicePassword, Error, Logout, MissingKeys, Timestamp,
+    device_passwords,
 };
 
 /// One installation of a client. Texts that are not known are empty.
@@ -43,6 +44,24 @@ pub struct ClientLogout {
     pub at: Timestamp,
     /// Whether the password with which it had logged in is refused for it.
     pub refuses_password: bool,
+}
+
+pub(crate) async fn refusing_logouts<S: Sql + ?Sized>(
+    sql: &S,
+    id: AccountId,
+    limit: u32,
+) -> Result<Vec<Logout>, Error> {
+    let text = "SELECT id, keys_fingerprint, logged_out_at FROM client_logout
+                WHERE account = $1 AND refuses_password = 1 AND id NOT IN (SELECT id FROM client WHERE account = $1)
+                ORDER BY logged_out_at DESC LIMIT $2";
+    let rows = sql.select(statement!(text, id, limit)).await?;
+    rows.all(|row| {
+        Ok(Logout {
+            client: row.get(0)?,
+            keys_fingerprint: row.get(1)?,
+            at: row.get(2)?,
+        })
+    })
 }
 
 #[async_trait]
@@ -233,6 +252,11 @@ pub trait Clients: Sql {
                 refuses_password: row.get(11)?,
             })
         })
+    }
+
+    /// An account's logouts that refuse a saved password, newest first. Clients that have logged in again are left out.
+    async fn client_logouts_refusing(&self, account: AccountId) -> Result<Vec<Logout>, Error> {
+        refusing_logouts(self, account, LOGOUTS_MAX).await
     }
 
     /// Deletes at most `limit` clients that were last seen before this time. Returns their number.

@@ -370,6 +370,44 @@ pub trait Rooms: Sql {
         cause: Cause,
     ) -> Result<bool, Error>;
 
+    /// Reserves a name as if its room had been destroyed, unless a room has it, or it is reserved for longer.
+    async fn room_reserve(
+        &self,
+        service: &str,
+        name: &str,
+        until: Timestamp,
+        address: Option<&str>,
+    ) -> Result<(), Error> {
+        let sql = "INSERT INTO room_gone (service, name, until, address)
+                   SELECT CAST($1 AS text), CAST($2 AS text), CAST($3 AS bigint), CAST($4 AS text)
+                   WHERE NOT EXISTS (SELECT 1 FROM room WHERE service = $1 AND name = $2)
+                   ON CONFLICT (service, name) DO UPDATE SET until = $3, address = $4, reason = NULL WHERE room_gone.until < $3";
+        let insert = statement!(sql, service, name, until, address);
+        self.execute(insert).await.map(drop)
+    }
+
+    /// A page of the names that are reserved at the time `now`, in order, without reasons and owners.
+    async fn room_reserved(
+        &self,
+        service: &str,
+        after: &str,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<(String, RoomGone)>, Error> {
+        let sql = "SELECT name, until, address FROM room_gone WHERE service = $1 AND name > $2 AND until > $3
+                   ORDER BY name LIMIT $4";
+        let query = statement!(sql, service, after, now, limit);
+        self.select(query).await?.all(|row| {
+            let gone = RoomGone {
+                until: row.get(1)?,
+                address: row.get(2)?,
+                reason: None,
+                owner: None,
+            };
+            Ok((row.get(0)?, gone))
+        })
+    }
+
     /// Replaces the stored occupants.
     async fn room_occupants_set(
         &self,

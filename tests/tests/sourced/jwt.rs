@@ -188,6 +188,29 @@ async fn a_revocation_or_a_removal_ends_only_the_older_tokens_of_that_user() -> 
 }
 
 #[tokio::test]
+async fn a_revocation_outlasts_a_move() -> Result<()> {
+    let config = config(&format!("secret = '{SECRET}'"));
+    let old = Server::start(Kind::Eider, &config)?;
+    let hmac = format!("-sha256 -hmac {SECRET}");
+    let token = |user: &str| sign(&old, "HS256", &hmac, &json!({ "sub": user, "exp": FUTURE }));
+    for user in ["anna", "bert"] {
+        log_in(&old, user, &token(user)?).await?;
+    }
+    run(&old, "user revoke-tokens anna@localhost", "").await?;
+    run(&old, "user erase bert@localhost", "").await?;
+
+    // Only the export of the host knows of Bert.
+    let new = Server::start(Kind::Eider, &config)?;
+    for (only, user) in [("anna@localhost", "anna"), ("localhost", "bert")] {
+        let export = old.directory.join(user).display().to_string();
+        run(&old, &format!("export {only} {export}"), "").await?;
+        run(&new, &format!("import {export}"), "").await?;
+        refused(&new, user, &token(user)?, "credentials-expired", "revoked").await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_revocation_outlasts_a_restore() -> Result<()> {
     let server = Server::start(Kind::Eider, &config(&format!("secret = '{SECRET}'")))?;
     let hmac = format!("-sha256 -hmac {SECRET}");

@@ -26,7 +26,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, watch};
 
 use self::create::create;
-pub use self::names::Mark;
+pub use self::names::{HashedMark, Mark};
 pub use self::rooms::{ChangedRoom, exclude_from_links};
 use crate::account::cache::AccountCache;
 use crate::account::leftovers;

@@ -1,6 +1,7 @@
 //! Revocations of an account's logins: its disabling or removal, its password and its devices.
 
 use super::{AccountAccess, Devices, Logout, Plan, Revoked, Stamp, digest_of};
+use crate::clients::refusing_logouts;
 use crate::codec::{decode_credentials, encode_credentials};
 use crate::sql::{Sql, statement};
 use crate::{
@@ -57,7 +58,7 @@ pub(super) async fn read_account<S: Sql + ?Sized>(
         return Ok(None);
     }
 
-    let logouts = read_logouts(sql, id).await?;
+    let logouts = refusing_logouts(sql, id, LOGOUTS_MAX).await?;
     rows.first(|row| {
         let device_passwords = device_passwords::decode(&row.get::<Vec<u8>>(3)?)?;
         Ok(StoredAccount {
@@ -76,40 +77,11 @@ pub(super) async fn read_account<S: Sql + ?Sized>(
     })
 }
 
-async fn read_logouts<S: Sql + ?Sized>(sql: &S, id: AccountId) -> Result<Vec<Logout>, Error> {
-    let text = "SELECT id, keys_fingerprint, logged_out_at FROM client_logout
-                WHERE account = $1 AND refuses_password = 1 AND id NOT IN (SELECT id FROM client WHERE account = $1)
-                ORDER BY logged_out_at DESC LIMIT $2";
-    let rows = sql.select(statement!(text, id, LOGOUTS_MAX)).await?;
-    rows.all(|row| {
-        Ok(Logout {
-            client: row.get(0)?,
-            keys_fingerprint: row.get(1)?,
-            at: row.get(2)?,
-        })
-    })
-}
-
 /// Without the salt, a digest does not help to guess the password.
 fn digests(credentials: &Credentials) -> Vec<i64> {
     let all = [&credentials.sha1, &credentials.sha256, &credentials.sha512];
     let keys = all.into_iter().flatten();
     keys.map(|keys| digest_of(&keys.stored_key)).collect()
-}
-
-/// Keys that match no password. They keep their hashes, because a host withholds the mechanisms for which an account has none.
-fn unusable(mut credentials: Credentials) -> Credentials {
-    let Credentials {
-        sha1,
-        sha256,
-        sha512,
-    } = &mut credentials;
-    for keys in [sha1, sha256, sha512].into_iter().flatten() {
-        for key in [&mut keys.stored_key, &mut keys.server_key] {
-            aws_lc_rs::rand::fill(key).expect("the system has randomness");
-        }
-    }
-    credentials
 }
 
 impl Plan {
@@ -128,7 +100,7 @@ impl Plan {
         let differs = |newer: &Vec<i64>| !newer.iter().any(|one| own.contains(one));
         if !own.is_empty() && access.password.as_ref().is_some_and(differs) {
             // As with any new password, the other logins end too. Login tokens are tied to the keys.
-            let keys = encode_credentials(&unusable(found.credentials));
+            let keys = encode_credentials(&found.credentials.unusable());
             let sql = "UPDATE account SET credentials = $2, device_passwords = $3 WHERE id = $1";
             self.add(statement!(sql, id, keys, device_passwords::encode(&[])));
             let sql = "DELETE FROM push_registration WHERE account = $1";

@@ -7,7 +7,7 @@ use eider_base::clock;
 use eider_config::Host;
 use eider_import::xep0227::INCOMPLETE;
 use eider_muc::RoomConfig;
-use eider_storage::{AccountId, AccountSummary, RoomFound, RoomsListed};
+use eider_storage::{AccountId, AccountSummary, ContactPolicy, RoomFound, RoomsListed};
 use eider_uploads::store::Files;
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
@@ -16,10 +16,11 @@ use tokio::fs::DirBuilder;
 use super::output::{Output, create};
 use super::uploads::Copier;
 use super::{Error, Export, Exported, PAGE_ROWS, Reader};
+use crate::account_status::policy_text;
 
 const MAIN_FILE: &str = "server-data.xml";
 /// The longest file name of common file systems.
-const NAME_BYTES: usize = 255;
+pub(super) const NAME_BYTES: usize = 255;
 
 pub enum Selection<'a> {
     /// Hosts with their accounts, rooms, shared groups and pubsub services.
@@ -93,6 +94,12 @@ impl Export {
         self.kept_uploads(out, &host.name, copier).await?;
         self.rooms(out, &host.rooms_domain(), &copier.root).await?;
         self.groups(out, &host.name).await?;
+        let policy = self.storage.host_policy(&host.name).await?;
+        if policy != ContactPolicy::Everyone {
+            out.element(&default_policy(&policy), ns::PIE);
+        }
+        self.name_marks(out, &host.name).await?;
+        self.destroyed_rooms(out, &host.rooms_domain()).await?;
         let service = host.pubsub_domain();
         let attributes = [("xmlns", ns::EIDER_EXPORT), ("jid", service.as_str())];
         out.open("pubsub-service", &attributes);
@@ -119,6 +126,7 @@ impl Export {
             self.skip(format!("{name}@{domain} is too long for a file name"));
             return Ok(());
         }
+        self.prosody_stores(&copier.root, account).await?;
         let mut out = Output::file(&copier.root.join(file)).await?;
         self.document(&mut out, account, Some(copier)).await?;
         Ok(out.finish().await?)
@@ -169,6 +177,10 @@ impl Export {
             };
             last = Some(group.name.clone());
             for group in page.into_iter().filter(|group| !group.from_directory) {
+                if let Some(policy) = &group.talks_to {
+                    let element = default_policy(policy).with_attr("group", group.name.clone());
+                    out.element(&element, ns::PIE);
+                }
                 let member =
                     |name: String| Element::new("member", ns::EIDER_EXPORT).with_attr("name", name);
                 let viewer = |name: String| {
@@ -185,6 +197,10 @@ impl Export {
             out.drain().await?;
         }
     }
+}
+
+fn default_policy(policy: &ContactPolicy) -> Element {
+    Element::new("default-policy", ns::EIDER_EXPORT).with_text(policy_text(policy))
 }
 
 async fn open_host(main: &mut Output, root: &Path, host: &str) -> io::Result<Output> {

@@ -1,6 +1,7 @@
 //! The Eider-specific settings of accounts and rooms. An export writes each as JSON, and an import stores it again.
 
 use eider_base::clock;
+use eider_core::account::changes::{Account, Mark};
 use eider_core::account::clients::DEVICE_PASSWORDS_MAX;
 use eider_core::account::{assigned_names, profile, user_search};
 use eider_core::added_by::AddedBy;
@@ -8,7 +9,7 @@ use eider_muc::RoomConfig;
 use eider_storage::{
     AccountId, AccountSource, CREDIT_ENTRIES_MAX, ContactPolicy, Credit, DevicePassword, Error,
     OwnQuotas, Profile, QuotaKind, RoomAffiliation, RoomFound, RoomSettings, StatusUpdate, Storage,
-    Trust,
+    Timestamp, Trust,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -16,17 +17,19 @@ use eider_xmpp::ns;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::Export;
 use super::output::Output;
+use super::{Export, logouts};
 use crate::groups::rooms::{export_grants, import_grants};
 use crate::operations::data;
 use crate::operations::quotas::is_valid_reference;
 
 const GROUP_ROOMS: &str = "group-rooms";
 const TRUST: &str = "trust";
-const CONTACT_POLICY: &str = "contact-policy";
+pub const CONTACT_POLICY: &str = "contact-policy";
 const SOURCE: &str = "source";
 const DEVICE_PASSWORDS: &str = "device-passwords";
+const LOGOUTS: &str = "logouts";
+const TOKENS_REVOKED: &str = "tokens-revoked";
 const SEARCH_LISTED: &str = "search-listed";
 const PROFILE: &str = "profile";
 const QUOTAS: &str = "quotas";
@@ -41,12 +44,19 @@ pub const OF_ACCOUNT: &[&str] = &[
     CONTACT_POLICY,
     SOURCE,
     DEVICE_PASSWORDS,
+    LOGOUTS,
+    TOKENS_REVOKED,
     SEARCH_LISTED,
     PROFILE,
     QUOTAS,
     CREDIT,
 ];
 pub const OF_ROOM: &[&str] = &[HATS, DATA];
+
+/// Whether a setting lists revocations. An import adds them to those that were made on Eider, and never removes any.
+pub fn is_revocation(name: &str) -> bool {
+    matches!(name, LOGOUTS | TOKENS_REVOKED)
+}
 
 const INVALID: Error = Error::Impossible("the setting's value is invalid");
 
@@ -126,6 +136,14 @@ pub async fn get(
     if name == CREDIT {
         return Ok(encode(storage.quota_credit(id).await?));
     }
+    if name == TOKENS_REVOKED {
+        let (localpart, host) = owner.split_once('@').unwrap_or_default();
+        let account = Account {
+            localpart: localpart.to_owned(),
+            host: host.to_owned(),
+        };
+        return Ok(encode(Mark::TokensRevoked(&account).get(storage).await?));
+    }
     let Some(record) = storage.account_by_id(id).await? else {
         return Ok(None);
     };
@@ -134,6 +152,7 @@ pub async fn get(
         CONTACT_POLICY => encode(record.status.contact_policy),
         SOURCE => encode((record.status.source, record.status.subject)),
         DEVICE_PASSWORDS => encode(record.device_passwords),
+        LOGOUTS => encode(logouts::get(storage, &record).await?),
         _ => None,
     })
 }
@@ -162,6 +181,15 @@ pub async fn put(
                 .collect()
         }
         DEVICE_PASSWORDS => return put_device_passwords(storage, id, decode(text)?).await,
+        LOGOUTS => {
+            let login = storage.account_by_id(id).await?;
+            let login = login.ok_or(Error::Conflict("the account was removed"))?;
+            return logouts::put(storage, &login, decode(text)?).await;
+        }
+        TOKENS_REVOKED => {
+            let (account, at) = (Account::of(owner), decode::<Timestamp>(text)?);
+            return Mark::TokensRevoked(&account).raise(storage, at).await;
+        }
         SEARCH_LISTED => return user_search::index(storage, owner, id, Some(decode(text)?)).await,
         PROFILE => {
             let profile = profile::cleaned(decode(text)?);

@@ -1,5 +1,7 @@
 //! Keeps the next owner of a name from inheriting the rights of the previous one.
 
+use std::collections::{BTreeSet, HashSet};
+
 use aws_lc_rs::hmac;
 use eider_base::{clock, random};
 use eider_config::{Action, Config};
@@ -31,12 +33,64 @@ pub enum Mark<'a> {
     HostErased(&'a str),
 }
 
+const SALT_BYTES: usize = 16;
+/// Each salt adds a key to every lookup of a mark.
+const IMPORTED_SALTS_MAX: usize = 16;
+
+async fn own_salt(storage: &dyn Storage) -> Result<Vec<u8>, Error> {
+    let fresh = random::bytes::<SALT_BYTES>();
+    storage.meta_init(SALT_KEY, &fresh).await
+}
+
+/// The key of the salts with which other servers have hashed the marks that a host has imported from them.
+fn imported_salts_key(host: &str) -> String {
+    format!("name/{host}/salts")
+}
+
+/// This server's salt if it has one, and the imported salts of these hosts.
+async fn salts(storage: &dyn Storage, hosts: BTreeSet<&str>) -> Result<Vec<Vec<u8>>, Error> {
+    let mut keys = Vec::from_iter(hosts.into_iter().map(imported_salts_key));
+    keys.push(SALT_KEY.to_owned());
+    let mut salts = Vec::new();
+    for (key, value) in storage.meta_values(&keys).await? {
+        if key == SALT_KEY {
+            salts.push(value);
+        } else {
+            salts.extend(value.chunks(SALT_BYTES).map(<[u8]>::to_vec));
+        }
+    }
+    Ok(salts)
+}
+
+fn time_of(value: Vec<u8>) -> Option<Timestamp> {
+    let bytes = <[u8; 8]>::try_from(value).ok()?;
+    Some(Timestamp(i64::from_be_bytes(bytes)))
+}
+
 fn salted_hash(salt: &[u8], name: &str) -> String {
     let digest = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, salt), name.as_bytes());
     hex(&digest.as_ref()[..16])
 }
 
-impl Mark<'_> {
+impl<'a> Mark<'a> {
+    /// The host of the mark's account.
+    fn host(self) -> Option<&'a str> {
+        match self {
+            Mark::Held(account)
+            | Mark::Disabled(account)
+            | Mark::TokensRevoked(account)
+            | Mark::Banned(account)
+            | Mark::FirstLink(account) => Some(&account.host),
+            Mark::HostErased(_) => None,
+        }
+    }
+
+    /// The mark's key with each salt that may have hashed it.
+    async fn keys(self, storage: &dyn Storage) -> Result<Vec<String>, Error> {
+        let salts = salts(storage, BTreeSet::from_iter(self.host())).await?;
+        Ok(salts.iter().map(|salt| self.key(salt)).collect())
+    }
+
     /// The mark's key in the database. Erasing a host deletes the keys that start with `name/HOST/`.
     fn key(self, salt: &[u8]) -> String {
         let (prefix, name) = match self {
@@ -57,10 +111,23 @@ impl Mark<'_> {
     /// # Errors
     /// If the database fails.
     pub async fn set(self, storage: &dyn Storage) -> Result<(), Error> {
-        let salt = storage.meta_init(SALT_KEY, &random::bytes::<16>()).await?;
-        let now = clock::timestamp().0.to_be_bytes();
-        let key = self.key(&salt);
-        storage.meta_set(&key, &now).await?;
+        self.set_at(storage, clock::timestamp()).await
+    }
+
+    /// Records that the event has happened at this time, unless a later one is known.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn raise(self, storage: &dyn Storage, at: Timestamp) -> Result<(), Error> {
+        if self.get(storage).await? < Some(at) {
+            self.set_at(storage, at).await?;
+        }
+        Ok(())
+    }
+
+    async fn set_at(self, storage: &dyn Storage, at: Timestamp) -> Result<(), Error> {
+        let key = self.key(&own_salt(storage).await?);
+        storage.meta_set(&key, &at.0.to_be_bytes()).await?;
         if matches!(self, Mark::TokensRevoked(_)) {
             storage.revocation_of_jwts(&key).await?;
         }
@@ -72,12 +139,12 @@ impl Mark<'_> {
     /// # Errors
     /// If the database fails.
     pub async fn get(self, storage: &dyn Storage) -> Result<Option<Timestamp>, Error> {
-        let Some(salt) = storage.meta_get(SALT_KEY).await? else {
+        let keys = self.keys(storage).await?;
+        if keys.is_empty() {
             return Ok(None);
-        };
-        let value = storage.meta_get(&self.key(&salt)).await?;
-        let bytes = value.and_then(|value| <[u8; 8]>::try_from(value).ok());
-        Ok(bytes.map(|bytes| Timestamp(i64::from_be_bytes(bytes))))
+        }
+        let found = storage.meta_values(&keys).await?.into_iter();
+        Ok(found.filter_map(|(_, value)| time_of(value)).max())
     }
 
     /// For each of these marks, whether it is set.
@@ -85,12 +152,16 @@ impl Mark<'_> {
     /// # Errors
     /// If the database fails.
     pub async fn are_set(marks: &[Mark<'_>], storage: &dyn Storage) -> Result<Vec<bool>, Error> {
-        let Some(salt) = storage.meta_get(SALT_KEY).await? else {
-            return Ok(vec![false; marks.len()]);
-        };
-        let keys = Vec::from_iter(marks.iter().map(|mark| mark.key(&salt)));
-        let found = storage.meta_existing(&keys).await?;
-        Ok(keys.iter().map(|key| found.contains(key)).collect())
+        let hosts = marks.iter().filter_map(|mark| mark.host()).collect();
+        let salts = salts(storage, hosts).await?;
+        let mut keys = Vec::new();
+        for mark in marks {
+            keys.extend(salts.iter().map(|salt| mark.key(salt)));
+        }
+        let found = storage.meta_values(&keys).await?;
+        let found: HashSet<String> = found.into_iter().map(|(key, _)| key).collect();
+        let is_set = |mark: &Mark<'_>| salts.iter().any(|salt| found.contains(&mark.key(salt)));
+        Ok(marks.iter().map(is_set).collect())
     }
 
     /// Deletes the mark, and returns whether it existed.
@@ -98,18 +169,106 @@ impl Mark<'_> {
     /// # Errors
     /// If the database fails.
     pub async fn clear(self, storage: &dyn Storage) -> Result<bool, Error> {
-        match storage.meta_get(SALT_KEY).await? {
-            Some(salt) => storage.meta_remove(&self.key(&salt)).await,
-            None => Ok(false),
+        let mut has_existed = false;
+        for key in self.keys(storage).await? {
+            has_existed |= storage.meta_remove(&key).await?;
         }
+        Ok(has_existed)
+    }
+}
+
+/// A [`Mark`] as an export has it. Its name is unknown, so it can be used only together with the salt that has hashed it.
+#[derive(Debug)]
+pub struct HashedMark {
+    /// One of [`HashedMark::KINDS`].
+    pub kind: String,
+    pub hash: String,
+    pub at: Timestamp,
+}
+
+impl HashedMark {
+    /// The marks that refuse something after their account is gone, as their keys name them.
+    pub const KINDS: [&str; 3] = ["banned", "held", "tokens"];
+
+    /// The salts of a host's marks.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn salts(storage: &dyn Storage, host: &str) -> Result<Vec<Vec<u8>>, Error> {
+        salts(storage, BTreeSet::from([host])).await
+    }
+
+    /// A host's first `limit` marks of one kind whose hashes follow `after`.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn page(
+        storage: &dyn Storage,
+        host: &str,
+        kind: &str,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<HashedMark>, Error> {
+        // In ASCII, `0` follows `/`.
+        let (first, last) = (
+            format!("name/{host}/{kind}/{after}"),
+            format!("name/{host}/{kind}0"),
+        );
+        let rows = storage.meta_between(&first, &last, limit).await?;
+        let mark = |(key, value): (String, Vec<u8>)| HashedMark {
+            kind: kind.to_owned(),
+            hash: key.rsplit('/').next().unwrap_or_default().to_owned(),
+            at: time_of(value).unwrap_or_default(),
+        };
+        Ok(rows.into_iter().map(mark).collect())
+    }
+
+    /// Makes a host recognise the marks that another server has hashed with this salt.
+    ///
+    /// # Errors
+    /// `Impossible` if the salt is invalid, or one too many. Others if the database fails.
+    pub async fn add_salt(storage: &dyn Storage, host: &str, salt: &[u8]) -> Result<(), Error> {
+        if salt.len() != SALT_BYTES {
+            return Err(Error::Impossible("the salt is invalid"));
+        }
+        let known = HashedMark::salts(storage, host).await?;
+        if known.iter().any(|one| one == salt) {
+            return Ok(());
+        }
+
+        let key = imported_salts_key(host);
+        let mut imported = storage.meta_get(&key).await?.unwrap_or_default();
+        if imported.len() >= IMPORTED_SALTS_MAX * SALT_BYTES {
+            return Err(Error::Impossible(
+                "the host has held names from too many servers",
+            ));
+        }
+        imported.extend_from_slice(salt);
+        storage.meta_set(&key, &imported).await
+    }
+
+    /// Stores the mark, unless a later time is stored.
+    ///
+    /// # Errors
+    /// `Impossible` if the mark is invalid. Others if the database fails.
+    pub async fn store(&self, storage: &dyn Storage, host: &str) -> Result<(), Error> {
+        let is_hash =
+            self.hash.len() == 32 && self.hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if !is_hash || !HashedMark::KINDS.contains(&self.kind.as_str()) {
+            return Err(Error::Impossible("the kind or the hash is invalid"));
+        }
+        let key = format!("name/{host}/{}/{}", self.kind, self.hash);
+        if storage.meta_get(&key).await?.and_then(time_of) < Some(self.at) {
+            storage.meta_set(&key, &self.at.0.to_be_bytes()).await?;
+        }
+        Ok(())
     }
 }
 
 impl Account {
     /// Stands for the address in records that outlast the account.
     pub(crate) async fn name_hash(&self, storage: &dyn Storage) -> Result<String, Error> {
-        let salt = storage.meta_init(SALT_KEY, &random::bytes::<16>()).await?;
-        Ok(salted_hash(&salt, &self.jid()))
+        Ok(salted_hash(&own_salt(storage).await?, &self.jid()))
     }
 
     /// Whether the configuration makes this address an administrator, or sends it alerts or a hook's events.
