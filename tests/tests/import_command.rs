@@ -4,6 +4,7 @@
 //! was changed on Eider. The command works with a stopped server (`Server::plan`) as well as with a running one. Counts in the
 //! report are written as `[imported, unchanged, skipped]`.
 
+mod ended;
 mod guesses;
 
 use std::path::PathBuf;

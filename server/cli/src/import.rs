@@ -1,5 +1,6 @@
 //! `eider import`: reads another server's data, checks it, and sends it to the server or its database.
 
+mod absent;
 mod checks;
 mod estimate;
 mod removals;
@@ -183,7 +184,9 @@ impl Job<'_> {
         checks::check(self, staging).await?;
         if self.import.dry_run {
             estimate::print(self, staging, reading)?;
-            return removals::predict(self, staging).await;
+            let mut removals = removals::predict(self, staging).await?;
+            absent::end(self, staging, &mut removals).await?;
+            return Ok(removals);
         }
         let start = ImportStart {
             path: self.import.path_list(),
@@ -191,7 +194,12 @@ impl Job<'_> {
             recreate: self.import.recreate,
         };
         self.target.ask(start).await?;
-        send::all(self, staging).await.map_err(|mut failure| {
+        let sent = async {
+            let mut removals = send::all(self, staging).await?;
+            absent::end(self, staging, &mut removals).await?;
+            Ok::<_, Failure>(removals)
+        };
+        sent.await.map_err(|mut failure| {
             let again = "run the same command again to continue";
             failure.hint = Some(match failure.hint.take() {
                 Some(hint) => format!("{hint}; then {again}"),

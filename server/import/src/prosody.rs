@@ -214,7 +214,9 @@ impl Reader<'_> {
     fn skip(&mut self, at: ReadLocation<'_>, kind: Kind, reason: &str) -> Result<(), Error> {
         // Metronome names a user's PEP store `pep/USER`, with the user name encoded as in a file name.
         let user = at.store.strip_prefix("pep/").map(directory::decode);
-        let owner = Owner::account(user.as_deref().unwrap_or(at.user), at.host);
+        // The "user" of a circle is its id, and any account of the host may be a member.
+        let name = if kind == Kind::Group { "" } else { at.user };
+        let owner = Owner::account(user.as_deref().unwrap_or(name), at.host);
         self.sink.skip_of(at.place, &owner, kind, reason)
     }
 

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub struct Owner {
     /// The account's host, or the room's service.
     pub host: String,
-    /// The localpart. Empty for a [`Record::Group`], which belongs to the host.
+    /// The localpart. Empty for what belongs to the host or the service, such as a [`Record::Group`].
     pub name: String,
     pub is_room: bool,
 }
@@ -38,6 +38,11 @@ impl Owner {
     /// The owner of shared groups.
     pub fn host(host: &str) -> Owner {
         Owner::account("", host)
+    }
+
+    /// The owner of the names of destroyed rooms.
+    pub fn service(service: &str) -> Owner {
+        Owner::room("", service)
     }
 }
 
@@ -103,6 +108,7 @@ pub enum Record {
     /// A message that waits for the account. It may also be in the archive, with the same id.
     Offline(Message),
     Upload(Upload),
+    HeldName(HeldName),
     /// A shared group. Several of these with one name are merged. `members` are localparts.
     Group {
         name: String,
@@ -136,6 +142,10 @@ pub struct Viewers {
     pub groups: Vec<String>,
     pub everybody: bool,
 }
+
+/// The start of the name of a host's [`Record::Setting`] with a default contact policy, as commands write it. The rest is the
+/// name of a shared group, or empty for the host's own default.
+pub const DEFAULT_POLICY: &str = "default-policy ";
 
 impl Account {
     pub fn has_credentials(&self) -> bool {
@@ -299,6 +309,26 @@ pub struct Upload {
     pub former_owner: Option<String>,
 }
 
+/// What keeps others from taking the name of a removed account or a destroyed room.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HeldName {
+    Account {
+        name: String,
+        removed_at: Option<i64>,
+    },
+    /// `address` is that of the room that replaces it.
+    Room {
+        name: String,
+        until: i64,
+        address: Option<String>,
+    },
+    /// A salt in base64. Eider's own export knows the names of removed accounts only as salted hashes.
+    Salt(String),
+    /// The time of an event, such as the removal, in the life of the name with this hash.
+    Hashed { kind: String, hash: String, at: i64 },
+}
+
 /// The kinds of records, in the order in which they are stored. Each is a row of the import report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -321,6 +351,7 @@ pub enum Kind {
     Archived,
     Offline,
     Upload,
+    HeldName,
     Group,
     /// Data that has no record, or that could not be read far enough to tell.
     Other,
@@ -328,7 +359,7 @@ pub enum Kind {
 
 impl Kind {
     /// In the order of declaration, so that `kind as usize` is an index.
-    pub const ALL: [Kind; 19] = [
+    pub const ALL: [Kind; 20] = [
         Kind::Account,
         Kind::Room,
         Kind::Affiliation,
@@ -346,6 +377,7 @@ impl Kind {
         Kind::Archived,
         Kind::Offline,
         Kind::Upload,
+        Kind::HeldName,
         Kind::Group,
         Kind::Other,
     ];
@@ -370,6 +402,7 @@ impl Kind {
             Kind::Archived => "archived messages",
             Kind::Offline => "offline messages",
             Kind::Upload => "uploads",
+            Kind::HeldName => "held names",
             Kind::Group => "shared groups",
             Kind::Other => "other data",
         }
@@ -395,6 +428,7 @@ impl Record {
             Record::Archived(_) => Kind::Archived,
             Record::Offline(_) => Kind::Offline,
             Record::Upload(_) => Kind::Upload,
+            Record::HeldName(_) => Kind::HeldName,
             Record::Group { .. } => Kind::Group,
             Record::Setting { .. } => Kind::Setting,
         }
@@ -415,7 +449,13 @@ impl Record {
             | Record::Blocked { jid: key }
             | Record::PrivacyList { name: key, .. }
             | Record::Setting { name: key, .. }
+            | Record::HeldName(
+                HeldName::Account { name: key, .. } | HeldName::Room { name: key, .. },
+            )
             | Record::Group { name: key, .. } => key.clone(),
+            // No localpart contains a `/`.
+            Record::HeldName(HeldName::Salt(salt)) => format!("/{salt}"),
+            Record::HeldName(HeldName::Hashed { kind, hash, .. }) => format!("{kind}/{hash}"),
             Record::SharedContact { merged, .. } => merged.jid.clone(),
             Record::Private {
                 name, namespace, ..

@@ -118,6 +118,18 @@ pub trait Sink {
         self.skip(place, &owner.host, kind, reason)
     }
 
+    /// Like [`Sink::skip`], for data that was read completely, and that Eider has no place for. It does not keep a repeated
+    /// import from removing data of that kind.
+    fn omit(
+        &mut self,
+        place: Place<'_>,
+        host: &str,
+        kind: Kind,
+        reason: &str,
+    ) -> Result<(), Error> {
+        self.skip(place, host, kind, reason)
+    }
+
     /// Declares that the source has all of an owner's or a host's data of these kinds, even if it has no such record. A repeated
     /// import may then remove what is absent. For [`Kind::Account`], it means that the source would show a disabled account.
     fn covers(&mut self, _owner: &Owner, _kinds: &[Kind]) -> Result<(), Error> {

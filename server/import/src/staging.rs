@@ -10,6 +10,7 @@
 //! because a record of them was skipped. A source covers a kind on a host if its reader says so with `covers`, or if it has a
 //! record of that kind there, other than an account.
 
+mod absence;
 mod batches;
 mod checks;
 mod coverage;
@@ -25,7 +26,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 pub use self::batches::{Cursor, Origin};
 pub use self::checks::{LimitExcess, Limits, Staged};
 pub use self::report::{Counts, Note, RecordOutcome};
-use crate::record::{Account, Kind, Owner, Record};
+use crate::record::{Account, DEFAULT_POLICY, Kind, Owner, Record};
 use crate::sink::{Error, Place, Sink};
 
 /// The size limit of a record, so that a batch with it still fits into one request to the server.
@@ -57,7 +58,8 @@ const SCHEMA: &str = "
     CREATE TABLE record (
         seq INTEGER PRIMARY KEY, owner INTEGER, kind INTEGER, at INTEGER, key INTEGER, digest INTEGER, size INTEGER,
         file INTEGER, line INTEGER, json TEXT);
-    CREATE TABLE member (owner INTEGER, key INTEGER, name TEXT, PRIMARY KEY (owner, key, name)) WITHOUT ROWID;
+    CREATE TABLE member (
+        owner INTEGER, key INTEGER, name TEXT, is_rejected INTEGER DEFAULT 0, PRIMARY KEY (owner, key, name)) WITHOUT ROWID;
     CREATE TABLE unread (host TEXT, name TEXT, kind INTEGER, PRIMARY KEY (host, name, kind)) WITHOUT ROWID;
     CREATE TABLE present (owner INTEGER, source INTEGER, kind INTEGER, PRIMARY KEY (owner, source, kind)) WITHOUT ROWID;
     CREATE TABLE covered (host TEXT, name TEXT, source INTEGER, kind INTEGER, PRIMARY KEY (host, name, source, kind)) WITHOUT ROWID;
@@ -307,6 +309,16 @@ fn conflict(record: &Record, earlier: &Record, is_same_source: bool) -> Option<&
         .then_some("the data has this account twice, with different passwords or keys; import only the current one")
 }
 
+/// Whether a record belongs to a host or a service. Everything else needs an account or a room.
+fn is_of_host(record: &Record) -> bool {
+    match record {
+        Record::Group { .. } | Record::HeldName(_) => true,
+        Record::Upload(upload) => upload.former_owner.is_some(),
+        Record::Setting { name, .. } => name.starts_with(DEFAULT_POLICY),
+        _ => false,
+    }
+}
+
 fn merge(account: &mut Account, earlier: Account) {
     account.password = account.password.take().or(earlier.password);
     account.keys.extend(earlier.keys);
@@ -321,10 +333,8 @@ impl Sink for Staging {
         if !self.is_wanted(&host, owner.is_room) {
             return self.warn(place, &format!("{host} is left out because of --host"));
         }
-        // Groups and the files of removed accounts belong to the host, whose `name` is empty. Everything else needs an account or
-        // a room.
-        let is_kept = matches!(&record, Record::Upload(upload) if upload.former_owner.is_some());
-        if owner.name.is_empty() != (kind == Kind::Group || is_kept) {
+        // The `name` of the host is empty.
+        if owner.name.is_empty() != is_of_host(&record) {
             return self.skip(place, &host, kind, "it names no account or room");
         }
         // The members go to their own table, where those of several records for one group are merged.
@@ -333,7 +343,7 @@ impl Sink for Staging {
             for member in members.drain(..) {
                 let member = prepare_localpart(&member).unwrap_or(member.as_str().into());
                 self.run(
-                    "INSERT OR IGNORE INTO member VALUES (?, ?, ?)",
+                    "INSERT OR IGNORE INTO member (owner, key, name) VALUES (?, ?, ?)",
                     params![id, key, member],
                 )?;
             }
@@ -379,9 +389,6 @@ impl Sink for Staging {
         if !host.is_empty() && !self.is_wanted(&host, true) {
             return Ok(());
         }
-        if self.counts.len() > COUNTS_MAX {
-            return Err(Error::invalid(place, "the data names too many hosts"));
-        }
         // A skipped record makes its kind unread, for its owner or, if it has none, for the whole host. The exception is a single
         // offline message without an owner. A repeated import would otherwise keep all of the host's offline messages, including
         // those that the old server has since delivered. A whole skipped file (line 0) does count.
@@ -389,6 +396,23 @@ impl Sink for Staging {
             let name = prepare_localpart(&owner.name).unwrap_or(owner.name.as_str().into());
             let sql = "INSERT OR IGNORE INTO unread VALUES (?, ?, ?)";
             self.run(sql, params![host, name, kind as u8])?;
+        }
+        self.omit(place, &host, kind, reason)
+    }
+
+    fn omit(
+        &mut self,
+        place: Place<'_>,
+        host: &str,
+        kind: Kind,
+        reason: &str,
+    ) -> Result<(), Error> {
+        let host = prepared_host(host);
+        if !host.is_empty() && !self.is_wanted(&host, true) {
+            return Ok(());
+        }
+        if self.counts.len() > COUNTS_MAX {
+            return Err(Error::invalid(place, "the data names too many hosts"));
         }
         let file_line = self.file_line(place)?;
         self.add_skip(&host, kind, file_line, reason)

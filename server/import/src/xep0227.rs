@@ -5,6 +5,7 @@
 
 mod credentials;
 mod document;
+mod held_names;
 mod messages;
 mod nodes;
 mod room;
@@ -20,7 +21,7 @@ use percent_encoding::percent_decode_str;
 
 use self::document::Document;
 use crate::files;
-use crate::record::{Fields, Kind, Owner, Record};
+use crate::record::{DEFAULT_POLICY, Fields, Kind, Owner, Record};
 use crate::sink::{Error, Place, Sink, Source};
 
 /// The name of a file that is in the directory of Eider's export until that is complete.
@@ -237,9 +238,19 @@ impl<'a> Reader<'a> {
                 (ns::PIE, "user") => reader.user(document, &child, host),
                 (ns::EIDER_EXPORT, "room") => reader.room(document, &child, host),
                 (ns::EIDER_EXPORT, "group") => reader.group(document, child, host),
+                (ns::EIDER_EXPORT, "default-policy") => reader.convert(
+                    document,
+                    child,
+                    &Owner::host(host),
+                    Kind::Setting,
+                    &default_policy,
+                ),
                 (ns::EIDER_EXPORT, "upload") => {
                     let upload = reader.upload(document, &child);
                     reader.emit(document, &Owner::host(host), Kind::Upload, upload)
+                }
+                (ns::EIDER_EXPORT, "destroyed-room" | "name-mark" | "name-salt") => {
+                    reader.held_name(document, &child, host)
                 }
                 // The pubsub service is not imported, which is reported only if it has content.
                 (ns::EIDER_EXPORT, "pubsub-service") => match document.child()? {
@@ -333,6 +344,14 @@ impl<'a> Reader<'a> {
         );
         self.sink.skip(document.place(), host, Kind::Other, &reason)
     }
+}
+
+fn default_policy(element: Element) -> Result<Record, String> {
+    let group = element.attr("group").unwrap_or_default();
+    Ok(Record::Setting {
+        name: format!("{DEFAULT_POLICY}{group}"),
+        value: element.text(),
+    })
 }
 
 fn optional(element: &Element, name: &str) -> Option<String> {

@@ -41,7 +41,12 @@ fn roster(contacts: usize) -> String {
 }
 
 /// Checks that a dry run lists these removals, and that the import then makes exactly them.
-fn removes(server: &Server, content: &str, flags: &[&str], expected: &[&str]) -> Result<Report> {
+pub(super) fn removes(
+    server: &Server,
+    content: &str,
+    flags: &[&str],
+    expected: &[&str],
+) -> Result<Report> {
     let dry = import(server, content, &[flags, &["--dry-run"][..]].concat())?;
     let real = import(server, content, flags)?;
     for report in [&dry, &real] {
@@ -91,7 +96,8 @@ async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> 
 
     server.run()?;
     // Anna now has `STATUS` but no block list. Bert's block list covers hers only if both are in the same path, so the first of
-    // these imports removes nothing, and the second her blocked address. Her offline message goes only with `--complete`.
+    // these imports removes nothing, and the second her blocked address. Her offline message goes only with `--complete`, which
+    // also disables Bert if the data lacks him.
     let (anna, other) = (
         user("anna", STATUS),
         second_path(&server, &document(std::slice::from_ref(&bert)))?,
@@ -112,8 +118,13 @@ async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> 
         &server,
         &document(&[excerpt]),
         &["--complete"],
-        &["offline message m1"],
+        &[
+            "offline message m1",
+            "access to the account, which is disabled",
+        ],
     )?;
+    let bert = Client::log_in(Transport::Direct, &server, ("bert", "pencil"), "desk");
+    ensure!(bert.await.is_err());
     Client::log_in(Transport::Direct, &server, ("anna", "pencil"), "desk").await?;
     Ok(())
 }

@@ -2,7 +2,7 @@
 //!
 //! The audit log has one entry for a run. An entry for each batch or file would push all others out of it.
 
-use eider_import::record::{Kind, Record, Upload};
+use eider_import::record::{HeldName, Kind, Record, Upload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -15,6 +15,10 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ImportBatch>(),
     Entry::of::<ImportFile>(),
     Entry::of::<ImportCompare>(),
+    Entry::of::<ImportOwners>(),
+    Entry::of::<ImportHeldNames>(),
+    Entry::of::<ImportGroupMarked>(),
+    Entry::of::<ImportGroupMark>(),
 ];
 
 inputs! {
@@ -68,6 +72,49 @@ inputs! {
         pub records: Vec<Record>,
         /// If set, a page of the removable values after this key is returned.
         pub after: Option<String>,
+    }
+
+    /// Lists a page of the accounts or rooms from earlier imports, which a pass ends if the old server no longer has them.
+    pub struct ImportOwners {
+        /// A host or a group chat service.
+        pub domain: String,
+        /// Whether it is a group chat service.
+        pub is_room: bool,
+        /// The `next` of the previous page.
+        pub after: Option<String>,
+    }
+
+    /// Holds the names of accounts and rooms that were removed on another server.
+    pub struct ImportHeldNames {
+        /// A host or a group chat service.
+        pub domain: String,
+        /// The names.
+        #[schema(value_type = Vec<Object>)]
+        pub records: Vec<HeldName>,
+        /// Whether to hold them even if they were imported before and have been released since.
+        pub recreate: bool,
+    }
+
+    /// Returns those of these entries that an earlier import has put into a shared group.
+    pub struct ImportGroupMarked {
+        /// The group's host.
+        pub host: String,
+        /// The group's name.
+        pub name: String,
+        /// Texts that stand for the group itself, its members and its viewers.
+        pub entries: Vec<String>,
+    }
+
+    /// Records what an import has put into a shared group, or taken out of it.
+    pub struct ImportGroupMark {
+        /// The group's host.
+        pub host: String,
+        /// The group's name.
+        pub name: String,
+        /// The entries that the old server has.
+        pub set: Vec<String>,
+        /// The entries that the import has removed.
+        pub clear: Vec<String>,
     }
 }
 
@@ -130,6 +177,69 @@ impl Operation for ImportCompare {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         import::compare(context, self).await
     }
+}
+
+impl Operation for ImportOwners {
+    type Output = ImportedOwners;
+    const DECLARATION: Declaration = Declaration::reads("server", "import-owners")
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(domain);
+    audit!(domain);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::imported_owners(context, self).await
+    }
+}
+
+impl Operation for ImportHeldNames {
+    type Output = ImportOutcome;
+    const DECLARATION: Declaration = Declaration::changes("server", "import-held-names")
+        .unaudited()
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(domain);
+    audit!(domain);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::held_names(context, self).await
+    }
+}
+
+impl Operation for ImportGroupMarked {
+    type Output = Vec<String>;
+    const DECLARATION: Declaration = Declaration::reads("server", "import-group-marked")
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(host);
+    audit!(host, name);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(import::group_marks::get(context.storage(), self).await?)
+    }
+}
+
+impl Operation for ImportGroupMark {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("server", "import-group-mark")
+        .unaudited()
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(host);
+    audit!(host, name);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(import::group_marks::put(context.storage(), self).await?)
+    }
+}
+
+/// The answer to [`ImportOwners`].
+#[derive(Debug, Clone, Default, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportedOwners {
+    /// Their localparts.
+    pub names: Vec<String>,
+    /// The `after` of the next page, if there may be one.
+    pub next: Option<String>,
 }
 
 /// The answer to [`ImportCompare`].

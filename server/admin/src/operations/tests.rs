@@ -158,6 +158,10 @@ import-start {"request":"import-start","path":"/a","host":"one.example","recreat
 import-batch {"request":"import-batch","owner":"a@one.example","is_room":false,"pass":1,"records":[{"v_card":{"xml":"hunter2"}}],"last":true,"keep":["vcard"],"recreate":false}
 import-file {"request":"import-file","owner":"a@one.example","upload":{"url_path":"/hunter2/a","name":"a","content_type":"a/b","size":1,"at":1,"file":"/a","purpose":"ephemeral","expires_at":2}}
 import-compare {"request":"import-compare","owner":"a@one.example","is_room":false,"records":[{"v_card":{"xml":"hunter2"}}],"after":"a"}
+import-owners {"request":"import-owners","domain":"one.example","is_room":false,"after":"a"}
+import-held-names {"request":"import-held-names","domain":"one.example","records":[{"salt":"hunter2"}],"recreate":false}
+import-group-marked {"request":"import-group-marked","host":"one.example","name":"A b","entries":["a"]}
+import-group-mark {"request":"import-group-mark","host":"one.example","name":"A b","set":["a"],"clear":["b"]}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
 quota-show {"request":"quota-show","account":"a@one.example"}
 quota-set {"request":"quota-set","account":"a@localhost","upload":"5 GiB","transfer":"default"}
@@ -323,6 +327,10 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "import-batch",
             "import-file",
             "import-compare",
+            "import-owners",
+            "import-held-names",
+            "import-group-marked",
+            "import-group-mark",
             "upload-slot",
             "full-backlogs",
             "queue-list",

@@ -77,6 +77,8 @@ pub fn kinds_to_keep(job: Job<'_>, staging: &Staging, owner: &Owner) -> Result<V
     if !job.import.complete {
         keep.extend(staging.uncovered_kinds(owner)?);
     }
+    // An import removes no held name, and a cluster member of 0.6.0 would refuse a batch that names this kind.
+    keep.retain(|kind| *kind != Kind::HeldName);
     Ok(keep)
 }
 

@@ -4,6 +4,8 @@
 //! *Staged* records are those read from the old server into a temporary store, `Staging`. It also keeps the report: `settle`
 //! counts a record's outcome, and `remark` adds a warning. An `Origin` is the file and line that a record came from.
 
+mod groups;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -14,18 +16,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use eider_admin::commands::not_running;
-use eider_admin::operations::groups::{GroupAdd, GroupInfo, GroupSet, GroupShow};
-use eider_admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
+use eider_admin::operations::import::{ImportBatch, ImportFile, ImportHeldNames, ImportOutcome};
 use eider_admin::operations::{Operation, Placement};
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::{clock, random};
 use eider_config::Config;
 use eider_import::passwords::replace_with_keys;
-use eider_import::record::{Account, Upload, Viewers};
+use eider_import::record::{Account, Upload};
 use eider_import::staging::{Cursor, Origin, RecordOutcome, Staged, Staging};
 use eider_import::{Kind, Owner, Record};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+pub use self::groups::member_entry;
 use super::Job;
 use super::removals::{Removals, kinds_to_keep};
 use super::target::Target;
@@ -100,6 +102,21 @@ fn is_transient<O: Operation>(failure: &Failure) -> bool {
     }
 }
 
+impl Job<'_> {
+    /// Sends a request, and repeats it during a failover.
+    pub async fn ask<O: Operation + Clone>(self, operation: &O) -> Result<O::Output, Failure> {
+        let mut attempts = 1;
+        loop {
+            match self.target.ask(operation.clone()).await {
+                Err(failure) if attempts < ATTEMPTS && is_transient::<O>(&failure) => {}
+                result => return result,
+            }
+            attempts += 1;
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+}
+
 pub fn address(owner: &Owner) -> String {
     format!("{}@{}", owner.name, owner.host)
 }
@@ -124,7 +141,10 @@ impl Sender<'_> {
 
     async fn send_owner(&self, staged: &Staged) -> Result<(), Failure> {
         let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
-        // An owner without a name stands for the host, which has only shared groups and the files of removed accounts.
+        if staged.owner.name.is_empty() {
+            self.send_held_names(staged).await?;
+        }
+        // An owner without a name stands for the host, which has only groups, held names and files of removed accounts.
         if staged.owner.name.is_empty() || self.send_batches(staged, &keep).await? {
             if staged.owner.is_room {
                 self.rooms.borrow_mut().insert(address(&staged.owner));
@@ -136,15 +156,7 @@ impl Sender<'_> {
     }
 
     async fn ask<O: Operation + Clone>(&self, operation: &O) -> Result<O::Output, Failure> {
-        let mut attempts = 1;
-        loop {
-            match self.job.target.ask(operation.clone()).await {
-                Err(failure) if attempts < ATTEMPTS && is_transient::<O>(&failure) => {}
-                result => return result,
-            }
-            attempts += 1;
-            tokio::time::sleep(RETRY_INTERVAL).await;
-        }
+        self.job.ask(operation).await
     }
 
     /// Sends all of an owner's records but its uploads. Returns false if the server refuses the owner. The server removes records
@@ -247,6 +259,29 @@ impl Sender<'_> {
         Ok(())
     }
 
+    /// Sends the held names of a host or a service.
+    async fn send_held_names(&self, staged: &Staged) -> Result<(), Failure> {
+        let mut cursor = Cursor::new(staged, Kind::HeldName..=Kind::HeldName);
+        while !cursor.is_done() {
+            let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
+            if records.is_empty() {
+                break;
+            }
+            let names = records.into_iter().filter_map(|record| match record {
+                Record::HeldName(name) => Some(name),
+                _ => None,
+            });
+            let request = ImportHeldNames {
+                domain: staged.owner.host.clone(),
+                records: names.collect(),
+                recreate: self.job.import.recreate,
+            };
+            let outcome = self.ask(&request).await?;
+            self.record_outcome(&staged.owner, &origins, &outcome)?;
+        }
+        Ok(())
+    }
+
     /// Sends the uploaded files and shared groups, with one request for each.
     async fn files_and_groups(&self, staged: &Staged) -> Result<(), Failure> {
         let owner = &staged.owner;
@@ -263,14 +298,21 @@ impl Sender<'_> {
                         viewers,
                         room,
                     } => {
-                        let outcome = self.send_group(&owner.host, &name, &members, room).await?;
-                        if outcome.refused.is_none() {
-                            names.insert(viewers.id.clone(), name.clone());
-                            groups.push((name, viewers));
-                        } else {
-                            rejected.push(name);
+                        match self.send_group(&owner.host, &name, &members, room).await? {
+                            // Its contacts must not become permanent, as those of a rejected group do.
+                            None => refused(format!(
+                                "{name} was imported before, and has been removed or renamed on Eider since; --recreate imports it again"
+                            )),
+                            Some(outcome) if outcome.refused.is_some() => {
+                                rejected.push(name);
+                                outcome
+                            }
+                            Some(outcome) => {
+                                names.insert(viewers.id.clone(), name.clone());
+                                groups.push((name, viewers));
+                                outcome
+                            }
                         }
-                        outcome
                     }
                     _ => continue,
                 };
@@ -278,10 +320,12 @@ impl Sender<'_> {
             }
         }
         for (name, viewers) in groups {
-            let group = format!("{name}@{}", owner.host);
-            if !self.show_group(group, &viewers, &names).await? {
+            if !self.show_group(owner, &name, &viewers, &names).await? {
                 rejected.push(name);
             }
+        }
+        if owner.name.is_empty() {
+            self.send_default_policies(staged).await?;
         }
         self.keep_contacts_of(staged, &rejected).await
     }
@@ -334,45 +378,6 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// Shows a group to those who saw it on the old server. `names` has the imported groups by their old ids. Returns false if
-    /// the server refuses that.
-    async fn show_group(
-        &self,
-        group: String,
-        viewers: &Viewers,
-        names: &HashMap<String, String>,
-    ) -> Result<bool, Failure> {
-        if viewers.groups.is_empty() && !viewers.everybody {
-            return Ok(true);
-        }
-        let mut shown_to = self
-            .ask(&GroupShow {
-                group: group.clone(),
-            })
-            .await?
-            .shown_to;
-        for id in &viewers.groups {
-            match names.get(id) {
-                Some(name) => shown_to.push(name.clone()),
-                None => crate::output::warn(format_args!(
-                    "{group} is no longer shown to the group {id}, which was not imported"
-                )),
-            }
-        }
-        let change = GroupSet {
-            shown_to: Some(shown_to),
-            everybody: viewers.everybody.then_some(true),
-            ..GroupSet::of(group)
-        };
-        match self.ask(&change).await {
-            Err(failure) if failure.kind == FailureKind::Usage => {
-                crate::output::warn(format_args!("{}: {}", change.group, failure.what));
-                Ok(false)
-            }
-            result => result.map(|_| true),
-        }
-    }
-
     async fn send_file(&self, owner: &Owner, upload: Upload) -> Result<ImportOutcome, Failure> {
         let name = upload.former_owner.as_ref().unwrap_or(&owner.name);
         let mut request = ImportFile {
@@ -410,94 +415,10 @@ impl Sender<'_> {
         let _ = std::fs::remove_file(&request.upload.file);
         outcome
     }
-
-    /// Creates a shared group, or adds the members that it lacks.
-    async fn send_group(
-        &self,
-        host: &str,
-        name: &str,
-        members: &[String],
-        room: Option<String>,
-    ) -> Result<ImportOutcome, Failure> {
-        let group = format!("{name}@{host}");
-        let mut members: Vec<_> = members
-            .iter()
-            .map(|name| format!("{name}@{host}"))
-            .collect();
-        let changed = match self
-            .ask(&GroupShow {
-                group: group.clone(),
-            })
-            .await
-        {
-            Ok(present) => {
-                // It may have other members on Eider, or have given up the room on purpose.
-                if let Some(room) = room.filter(|room| present.room.as_ref() != Some(room)) {
-                    warn_of_room(&group, &room, "the group exists already");
-                }
-                members.retain(|member| !present.members.contains(member));
-                if members.is_empty() {
-                    return Ok(ImportOutcome::default());
-                }
-                let change = GroupSet {
-                    add: members,
-                    ..GroupSet::of(group)
-                };
-                self.ask(&change).await
-            }
-            Err(failure) if failure.kind == FailureKind::NotFound => {
-                self.add_group(group, members, room).await
-            }
-            Err(failure) => Err(failure),
-        };
-        match changed {
-            Ok(_) => Ok(ImportOutcome {
-                stored: vec![0],
-                ..ImportOutcome::default()
-            }),
-            Err(failure) if is_refusal(&failure) => {
-                Ok(refused(format!("{name}: {}", failure.what)))
-            }
-            Err(failure) => Err(failure),
-        }
-    }
-
-    /// Creates a group. It gets its room only if that was imported too, because another room may have the same address.
-    async fn add_group(
-        &self,
-        group: String,
-        members: Vec<String>,
-        room: Option<String>,
-    ) -> Result<GroupInfo, Failure> {
-        let mut add = GroupAdd {
-            members,
-            ..GroupAdd::of(group)
-        };
-        let Some(room) = room else {
-            return self.ask(&add).await;
-        };
-        let mut reason = "the room was not imported".to_owned();
-        if self.rooms.borrow().contains(&room) {
-            add.room = Some(room.clone());
-            match self.ask(&add).await {
-                Err(failure) if is_refusal(&failure) => reason = failure.what,
-                result => return result,
-            }
-        }
-        warn_of_room(&add.group, &room, &reason);
-        add.room = None;
-        self.ask(&add).await
-    }
-}
-
-fn warn_of_room(group: &str, room: &str, reason: &str) {
-    crate::output::warn(format_args!(
-        "{group} does not get its room {room}: {reason}; see `eider group set --room`"
-    ));
 }
 
 /// Whether only this record has failed, so that the import goes on.
-fn is_refusal(failure: &Failure) -> bool {
+pub fn is_refusal(failure: &Failure) -> bool {
     use FailureKind::{Database, NotRunning, OutcomeUnknown};
     !matches!(failure.kind, Database | OutcomeUnknown | NotRunning)
 }

@@ -34,7 +34,7 @@ impl Reader<'_> {
             .iter()
             .any(|option| option.text() == Some("disabled"))
         {
-            return Err(format!("the group {id} is disabled").into());
+            return self.omit_group(host, &format!("the group {id} is disabled"));
         }
         let has_everybody = is_on(&options, "all_users") || is_on(&options, "online_users");
         let displayed = options.property("displayed_groups").map(Term::elements);
@@ -55,19 +55,28 @@ impl Reader<'_> {
     }
 
     pub(super) fn shared_groups(&mut self) -> Result<(), Error> {
-        self.each_held("sr_group", Kind::Group, Self::shared_group)
+        let held = self.held;
+        held.each("sr_group", None, &mut |row| {
+            self.line = row.line;
+            let outcome = self.shared_group(&row);
+            // An unread group may have any account of the host as a member.
+            let [host] = row.values();
+            self.report_outcome(&Owner::host(host), Kind::Group, outcome)
+        })
     }
 
     fn shared_group(&mut self, row: &HeldRow) -> Outcome {
         let [host, id, options] = row.values();
         let options = erlang::parse(options.as_bytes())?;
         if self.held.with_key(SHOWN_TO_MEMBERS, &row.key)?.is_empty() {
-            return Err(format!("the members of the group {id} do not see each other").into());
+            let reason = format!("the members of the group {id} do not see each other");
+            return self.omit_group(host, &reason);
         }
         let members = if is_on(&options, "all_users") {
             self.all_accounts(host, id)?
         } else if is_on(&options, "online_users") {
-            return Err(format!("the group {id} has no fixed list of members").into());
+            let reason = format!("the group {id} has no fixed list of members");
+            return self.omit_group(host, &reason);
         } else {
             self.listed_members(row)?
         };
@@ -103,6 +112,10 @@ impl Reader<'_> {
         )
     }
 
+    fn omit_group(&mut self, host: &str, reason: &str) -> Outcome {
+        Ok(self.sink.omit(self.place(), host, Kind::Group, reason)?)
+    }
+
     /// The members of a group with `@all@`: all accounts of the host, without the duplicates from accounts with several rows.
     fn all_accounts(&mut self, host: &str, id: &str) -> Result<Vec<String>, Failure> {
         let mut names = BTreeSet::new();
@@ -135,7 +148,7 @@ impl Reader<'_> {
                 Some((user, domain)) if domain == host => members.push(user.to_owned()),
                 _ => {
                     let reason = format!("{jid} in the group {id} is not an account of its host");
-                    self.report_outcome(&Owner::host(host), Kind::Group, Err(reason.into()))?;
+                    self.sink.omit(self.place(), host, Kind::Group, &reason)?;
                 }
             }
         }

@@ -68,7 +68,9 @@ impl Reader<'_> {
         let (shown, others) = (property("showInRoster")?, property("groupList")?);
         let mut name = property("displayName")?;
         if !matches!(shown.as_str(), "onlyGroup" | "everybody") {
-            return Err(format!("the group {group} is not shared in rosters").into());
+            let reason = format!("the group {group} is not shared in rosters");
+            let place = self.place();
+            return Ok(self.sink.omit(place, &self.host, Kind::Group, &reason)?);
         }
         let others = others
             .split(',')

@@ -156,13 +156,13 @@ static TABLES: &[Table] = &[
     ),
     table(
         "ofgroupprop",
-        Kind::Other,
+        Kind::Group,
         check_only,
         "groupname name propvalue",
     ),
     table(
         "ofgroupuser",
-        Kind::Other,
+        Kind::Group,
         check_only,
         "groupname username administrator",
     ),

@@ -7,8 +7,8 @@
 
 use super::{ReadLocation, Reader, stanzas, string, time};
 use crate::lua::Value;
-use crate::record::{Account, Contact, Keys};
-use crate::{Error, Kind, Record, values};
+use crate::record::{Account, Contact, HeldName, Keys};
+use crate::{Error, Kind, Owner, Record, values};
 
 /// The roles of users with neither limits nor an administrator's rights.
 const ORDINARY_ROLES: &str = "prosody:member prosody:normal prosody:registered prosody:user";
@@ -23,6 +23,18 @@ impl Reader<'_> {
         self.sink.covers(&at.account(), &[Kind::Account])?;
         let record = account(table).map(Record::Account);
         self.emit(at, &at.account(), Kind::Account, record)
+    }
+
+    /// Reads a host's table of deleted accounts, which has the time of the deletion for each name.
+    pub(super) fn tombstones(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
+        for (name, when) in table.named() {
+            let held = HeldName::Account {
+                name: name.into_owned(),
+                removed_at: time(when),
+            };
+            (self.sink).record(at.place, &Owner::host(at.host), Record::HeldName(held))?;
+        }
+        Ok(())
     }
 
     pub(super) fn roster(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {

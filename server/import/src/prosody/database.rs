@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use super::{Entry, ReadLocation, Reader, scratch_error, stanzas, stores, time};
 use crate::dump::{Dump, Row};
 use crate::lua::Value;
-use crate::{Error, Kind, Owner, Place};
+use crate::{Error, Kind, Place};
 
 /// The rows of one user in one store, which are one Lua table.
 struct Table {
@@ -63,8 +63,13 @@ impl Reader<'_> {
                 Ok(value) => table.entries.push((Value::from(&*key), value)),
                 Err(reason) => {
                     let (place, kind) = (Place { file, line }, stores::kind(&table.store));
-                    let owner = Owner::account(&table.user, &table.host);
-                    self.sink.skip_of(place, &owner, kind, &reason)?;
+                    let at = ReadLocation {
+                        host: &table.host,
+                        store: &table.store,
+                        user: &table.user,
+                        place,
+                    };
+                    self.skip(at, kind, &reason)?;
                     // Without one of its rows, a disabled account might be enabled, or a private room open. A `Nil` key marks the
                     // table as incomplete.
                     if matches!(kind, Kind::Account | Kind::Room) {

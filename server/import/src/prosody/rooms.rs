@@ -10,8 +10,8 @@ use eider_xmpp::{Element, ns};
 use super::pep::form_values;
 use super::{Entry, ReadLocation, Reader, stanzas, string, time};
 use crate::lua::Value;
-use crate::record::{Affiliation, Fields, Message, Room, Subject};
-use crate::{Error, Kind, Record};
+use crate::record::{Affiliation, Fields, HeldName, Message, Room, Subject};
+use crate::{Error, Kind, Owner, Record};
 
 /// The known fields of `_data`, which is a room's configuration. Any other causes a warning.
 const KNOWN: &str = "allow_member_invites allow_modpm allow_pm archiving changesubject default_history_messages description
@@ -56,10 +56,21 @@ impl Reader<'_> {
             return self.skip(at, Kind::Room, "it has no configuration");
         }
         if data.get("destroyed").is_true() {
-            let text = "the name of a destroyed room is no longer reserved";
-            return self.sink.warn(at.place, text);
+            let held = HeldName::Room {
+                name: at.user.to_owned(),
+                until: time(data.get("locked")).unwrap_or_default(),
+                address: string(data.get("newjid")),
+            };
+            return (self.sink).record(at.place, &Owner::service(at.host), Record::HeldName(held));
         }
         self.unknown_fields(at, "a room", data, KNOWN)?;
+        if limits_senders_to_members(data) {
+            let text = format!(
+                "in the room {}, only moderators may now send private messages, instead of all members",
+                at.user
+            );
+            self.sink.warn(at.place, &text)?;
+        }
         let setter = data.get("subject_from").text();
         let room = Room {
             config: config(data),
@@ -119,6 +130,22 @@ impl Reader<'_> {
     }
 }
 
+/// Whether only members may send private messages in a room that others can join. Eider decides that by roles alone.
+fn limits_senders_to_members(data: &Value) -> bool {
+    matches!(data.get("allow_pm").text(), Some("affiliated" | "members"))
+        && !data.get("members_only").is_true()
+}
+
+fn private_senders(data: &Value) -> &'static str {
+    match data.get("allow_pm").text() {
+        _ if limits_senders_to_members(data) => "moderators",
+        None | Some("visitor" | "anyone" | "everyone") => "anyone",
+        Some("participant" | "participants" | "affiliated" | "members") => "participants",
+        Some("moderator" | "moderators") => "moderators",
+        Some(_) => "none",
+    }
+}
+
 fn config(data: &Value) -> Fields {
     let mut fields = Fields::new();
     let mut set = |name: &str, values| fields.insert(format!("muc#roomconfig_{name}"), values);
@@ -153,13 +180,9 @@ fn config(data: &Value) -> Fields {
         _ => "moderators",
     };
     set("whois", vec![whois.to_owned()]);
-    let private_messages = match data.get("allow_pm").text() {
-        None | Some("visitor" | "anyone") => "anyone",
-        Some("participant" | "participants" | "affiliated" | "members") => "participants",
-        Some("moderator" | "moderators") => "moderators",
-        Some(_) => "none",
-    };
-    set("allowpm", vec![private_messages.to_owned()]);
+    set("allowpm", vec![private_senders(data).to_owned()]);
+    // Prosody shows the lists of affiliations to nobody without one.
+    set("getmemberlist", vec!["moderator".to_owned()]);
     if on("presence_broadcast") {
         let shown = |role: &&str| data.get("presence_broadcast").get(role).is_true();
         let roles = ["moderator", "participant", "visitor"].into_iter();

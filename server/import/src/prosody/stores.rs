@@ -20,7 +20,7 @@ const INTERNAL: &str = "archive_cleanup accounts_cleanup audit_status bob_cache 
 /// Stores that administrators can set again, or that clients renew. Omitting them causes only a warning, not a reported skip.
 const REPLACEABLE: &str = "account_details account_flags audit auth_tokens clients cloud_notify fast_tokens
     firewall_marks gdpr hashes invite_api_keys invite_token invites_bootstrap invites_tracking lastlog lastlog2 push
-    push2_registrations redirects tombstones whitelisted_md";
+    push2_registrations redirects whitelisted_md";
 
 /// What a store holds. [`Kind::Other`] if it is not imported.
 pub(super) fn kind(store: &str) -> Kind {
@@ -38,6 +38,7 @@ pub(super) fn kind(store: &str) -> Kind {
         "archive" | "archive2" | "archiving" | "muc_log" => Kind::Archived,
         "offline" => Kind::Offline,
         "uploads" | "http_upload" => Kind::Upload,
+        "tombstones" => Kind::HeldName,
         "group_info" | "groups" => Kind::Group,
         "pep" => Kind::Node,
         _ if store.starts_with("pep/") => Kind::Node,
@@ -86,6 +87,7 @@ impl Reader<'_> {
             (Kind::ArchivePreferences, _) => self.preferences(at, table.metadata(), table),
             (Kind::LastActivity, _) => self.last_activity(at, table),
             (Kind::Setting, _) => self.roles(at, table),
+            (Kind::HeldName, _) => self.tombstones(at, table),
             (Kind::Group, _) if at.store == "groups" => self.circle_members(at, table),
             (Kind::Group, _) => {
                 self.circle(at, table);

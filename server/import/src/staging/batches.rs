@@ -119,7 +119,7 @@ impl Staging {
         };
 
         // A group that gives somebody a contact has members, and their table has an index for this.
-        let sql = "SELECT EXISTS (SELECT 1 FROM member WHERE key = ?2 AND owner = (
+        let sql = "SELECT EXISTS (SELECT 1 FROM member WHERE key = ?2 AND NOT is_rejected AND owner = (
             SELECT id FROM owner WHERE host = (SELECT host FROM owner WHERE id = ?1) AND is_room = 0 AND name = ''))";
         for group in &groups {
             if self.number(sql, [account, fingerprint(group)])? == 0 {
@@ -131,7 +131,7 @@ impl Staging {
 
     /// Records that the server has refused a group of `host`, or its viewers. Later batches have the contacts that it gave.
     pub fn reject_group(&self, host: &Staged, name: &str) -> Result<(), Error> {
-        let sql = "DELETE FROM member WHERE owner = ? AND key = ?";
+        let sql = "UPDATE member SET is_rejected = 1 WHERE owner = ? AND key = ?";
         self.run(sql, [host.id, fingerprint(name)])
     }
 

@@ -32,6 +32,8 @@ const USUAL_KINDS: [Kind; 4] = [Kind::Contact, Kind::VCard, Kind::Item, Kind::Ar
 ///
 /// An account's rank is its number of SCRAM hashes; rooms have rank 4, and the host with its groups 5. A host stops offering a
 /// login mechanism if some account lacks its hash. Sending the accounts with the fewest hashes first makes that happen at once.
+///
+/// `known` has the accounts and rooms of the old server. Unlike `owner`, it keeps those that are skipped.
 const FINISH: &str = "
     CREATE TABLE repeated AS
         SELECT owner, kind, key, max(seq) AS last, digest, file FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
@@ -43,7 +45,9 @@ const FINISH: &str = "
         WHERE head IS NULL AND problem IS NULL AND name != '';
     UPDATE owner SET rank = CASE WHEN name = '' THEN 5 WHEN is_room THEN 4
         ELSE (hashes & 1) + (hashes >> 1 & 1) + (hashes >> 2) END;
-    CREATE INDEX owner_order ON owner (rank, id);";
+    CREATE INDEX owner_order ON owner (rank, id);
+    CREATE TABLE known (host TEXT, is_room INTEGER, name TEXT, PRIMARY KEY (host, is_room, name)) WITHOUT ROWID;
+    INSERT INTO known SELECT host, is_room, name FROM owner WHERE head IS NOT NULL;";
 
 /// An owner that can be imported.
 #[derive(Debug, Clone)]

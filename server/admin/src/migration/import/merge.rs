@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Problem;
 use super::owner::Owner;
+use crate::migration::export::settings;
 use crate::operations::import::ImportOutcome;
 
 /// The limit on a stored key, which must fit into an index.
@@ -138,7 +139,11 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
     }
     // Keys of an account whose import was interrupted may be overwritten: that import may have stored them, with another salt, and
     // not their mark.
-    let may_overwrite = value.key == Key::Credentials && owner.is_unfinished;
+    let may_overwrite = match &value.key {
+        Key::Credentials => owner.is_unfinished,
+        Key::Setting(name) => settings::is_revocation(name),
+        _ => false,
+    };
     if !is_as_imported(&value.key, current.as_deref(), imported)? && !may_overwrite {
         let reason = match value.key {
             Key::Credentials => "its password was set or changed on Eider, which keeps that one",

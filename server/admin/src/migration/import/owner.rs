@@ -3,14 +3,16 @@
 //! A mark for the owner's name records that an import created the owner, and stays after the owner is removed. So a later import
 //! neither brings back what was removed on Eider, nor gives its history to someone else who has taken the name.
 
+use std::collections::HashMap;
+
 use eider_base::clock;
 use eider_config::{Config, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::spec::Component;
 use eider_import::record::Record;
 use eider_storage::{
-    AccountId, AccountOrigin, Credentials, Error, ImportMark, NO_OWNER, RoomFound, Storage,
-    Timestamp, Trust,
+    AccountId, AccountOrigin, Credentials, Error, ImportMark, NO_OWNER, RoomFound, RoomsListed,
+    Storage, Timestamp, Trust,
 };
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
@@ -22,10 +24,13 @@ use super::{Problem, convert};
 use crate::erasure::lookup::ErasedAccounts;
 use crate::migration::export::settings;
 use crate::operations::Context;
-use crate::operations::import::{ImportBatch, ImportOutcome};
+use crate::operations::import::{ImportBatch, ImportOutcome, ImportOwners, ImportedOwners};
+use crate::protocol::Failure;
 
 /// The content of a name's mark while its owner is being created. Afterwards, the mark holds the owner's id.
 const CREATING: &[u8] = b"creating";
+
+const PAGE_OWNERS: u32 = 500;
 
 /// The owner's data as read from the database, with the changes that are not stored yet.
 pub(super) enum Values {
@@ -184,6 +189,51 @@ async fn claim(
     Ok((id, values, is_unfinished))
 }
 
+/// Lists a page of the enabled accounts or persistent rooms that an import has written to. Accounts of a source are left out,
+/// because the old server has them only if they have data.
+///
+/// # Errors
+/// If the database fails.
+pub async fn imported_owners(
+    context: &Context,
+    request: ImportOwners,
+) -> Result<ImportedOwners, Failure> {
+    let (storage, domain) = (context.storage(), request.domain.as_str());
+    let after = request.after.as_deref();
+    let mut page = Vec::new();
+    if request.is_room {
+        let rooms = storage.room_list(domain, RoomsListed::All, after, PAGE_OWNERS);
+        for room in rooms.await? {
+            page.push((room.name, room.id, room.settings.persistent));
+        }
+    } else if let Some(host) = context.config.host(domain) {
+        let accounts = storage.account_list(domain, after, None, PAGE_OWNERS);
+        for account in accounts.await? {
+            let is_wanted = !account.disabled && !host.is_from_source(&account.localpart);
+            page.push((account.localpart, account.id, is_wanted));
+        }
+    }
+
+    let next = page.last().map(|(name, ..)| name.clone());
+    let mut by_key = HashMap::new();
+    for (name, id, is_wanted) in page {
+        if is_wanted && let Ok(jid) = BareJid::new(Some(name.as_str()), domain) {
+            by_key.insert(name_key(&jid), (name, id));
+        }
+    }
+    let keys = Vec::from_iter(by_key.keys().cloned());
+    let mut names = Vec::new();
+    for mark in storage.import_marks(NO_OWNER, &keys).await? {
+        if let Some((name, id)) = by_key.remove(&mark.key)
+            && mark.digest == id.0.to_be_bytes()
+        {
+            names.push(name);
+        }
+    }
+    names.sort_unstable();
+    Ok(ImportedOwners { names, next })
+}
+
 /// The address of an owner, and its host.
 pub(super) fn locate<'c>(
     config: &'c Config,
@@ -290,6 +340,12 @@ impl<'a> Owner<'a> {
     /// The value that Eider has now.
     pub async fn get(&mut self, key: &Key) -> Result<Option<String>, Error> {
         if let Key::Setting(name) = key {
+            // A default is no value of the account, and must not keep its own policy from being imported.
+            if name == settings::CONTACT_POLICY
+                && matches!(&self.values, Values::Account(account) if account.record.status.inherits_policy)
+            {
+                return Ok(None);
+            }
             // Settings come last in a batch and are read directly from the database, so buffered changes are written first.
             self.flush().await?;
             return settings::get(self.storage, self.jid.as_str(), self.id, name).await;

@@ -8,6 +8,7 @@ use super::merge::{Key, decode, digest_of, encode};
 use super::messages::OldMessage;
 use super::owner::Owner;
 use super::{Problem, convert};
+use crate::migration::export::settings;
 use crate::operations::Context;
 use crate::operations::import::{ImportCompare, ImportComparison, ImportOutcome, ImportedValue};
 use crate::protocol::Failure;
@@ -40,6 +41,7 @@ fn label(key: &Key) -> Option<String> {
             "offline message {}",
             id.trim_start_matches(char::is_control)
         ),
+        Key::Setting(name) if settings::is_revocation(name) => return None,
         Key::Setting(name) => format!("setting {name}"),
     })
 }

@@ -1,0 +1,54 @@
+//! Remembers what imports have put into a shared group, so that a later pass can tell on which server it has changed.
+//!
+//! The command changes groups with the ordinary operations, and chooses the text of each *entry*, such as a member.
+
+use std::collections::{BTreeMap, HashSet};
+
+use eider_storage::{Error, ImportMark, NO_OWNER, Storage};
+use eider_xmpp::payload::vcard::hex;
+
+use super::merge::{digest_of, encode};
+use crate::operations::import::{ImportGroupMark, ImportGroupMarked};
+
+/// The marks outlast the group and its members, so their keys are digests.
+fn key(host: &str, group: &str, entry: &str) -> String {
+    let digest = digest_of(Some(&encode(&(host, group, entry))));
+    format!("group {}", hex(&digest))
+}
+
+/// Those of the request's entries that have a mark.
+///
+/// # Errors
+/// If the database fails.
+pub async fn get(storage: &dyn Storage, request: ImportGroupMarked) -> Result<Vec<String>, Error> {
+    let ImportGroupMarked {
+        host,
+        name,
+        mut entries,
+    } = request;
+    let keys = Vec::from_iter(entries.iter().map(|entry| key(&host, &name, entry)));
+    let marks = storage.import_marks(NO_OWNER, &keys).await?;
+    let marked: HashSet<String> = marks.into_iter().map(|mark| mark.key).collect();
+    entries.retain(|entry| marked.contains(&key(&host, &name, entry)));
+    Ok(entries)
+}
+
+/// Sets and clears marks.
+///
+/// # Errors
+/// If the database fails.
+pub async fn put(storage: &dyn Storage, request: ImportGroupMark) -> Result<(), Error> {
+    let mut digests = BTreeMap::new();
+    // An empty digest deletes its mark.
+    for (entries, digest) in [(&request.clear, Vec::new()), (&request.set, vec![1])] {
+        for entry in entries {
+            digests.insert(key(&request.host, &request.name, entry), digest.clone());
+        }
+    }
+    let marks = digests
+        .into_iter()
+        .map(|(key, digest)| ImportMark { key, digest });
+    storage
+        .import_mark(NO_OWNER, 0, &Vec::from_iter(marks))
+        .await
+}

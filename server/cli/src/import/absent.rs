@@ -1,0 +1,231 @@
+//! Ends the memberships, accounts and rooms that an earlier pass has imported, and that have since ended on the old server. A dry
+//! run only lists them.
+//!
+//! Nothing is deleted with an account or a room, and a pass whose data has it again undoes the change.
+
+use eider_admin::operations::groups::{GroupList, GroupSet, GroupShow};
+use eider_admin::operations::import::{
+    ImportBatch, ImportCompare, ImportGroupMark, ImportGroupMarked, ImportOwners, ImportedValue,
+};
+use eider_admin::protocol::Failure;
+use eider_base::clock;
+use eider_import::record::{Account, Room};
+use eider_import::staging::Staging;
+use eider_import::{Kind, Owner, Record};
+
+use super::Job;
+use super::removals::{Removals, kinds_to_keep};
+use super::report::warn;
+use super::send::{address, is_refusal, member_entry};
+use super::target::Target;
+
+/// The configuration of a closed room. It must not get a default that deletes messages.
+const CLOSED: [(&str, &str); 4] = [
+    ("muc#roomconfig_membersonly", "1"),
+    ("muc#roomconfig_publicroom", "0"),
+    ("muc#roomconfig_whois", "moderators"),
+    ("x-muc#roomconfig_retentiondays", "0"),
+];
+
+pub async fn end(job: Job<'_>, staging: &Staging, removals: &mut Removals) -> Result<(), Failure> {
+    if matches!(job.target, Target::New) {
+        return Ok(());
+    }
+    for (domain, is_room) in staging.domains()? {
+        if job.import.complete || staging.has_held_names(&domain, is_room)? {
+            end_owners(job, staging, &domain, is_room, removals).await?;
+        }
+        if is_room {
+            continue;
+        }
+        let list = GroupList {
+            host: Some(domain.clone()),
+            after: None,
+            limit: None,
+        };
+        for group in job.ask(&list).await? {
+            if !group.from_directory {
+                end_memberships(job, staging, &group.group, removals).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn count(job: Job<'_>, removals: &mut Removals, owner: &Owner, kind: Kind, label: String) {
+    let value = ImportedValue {
+        key: String::new(),
+        kind,
+        label,
+    };
+    removals.removed += 1;
+    removals.list(job.global, owner, &value);
+}
+
+async fn end_memberships(
+    job: Job<'_>,
+    staging: &Staging,
+    group: &str,
+    removals: &mut Removals,
+) -> Result<(), Failure> {
+    let (name, host) = group.rsplit_once('@').unwrap_or_default();
+    let show = GroupShow {
+        group: group.to_owned(),
+    };
+    let mut outside = Vec::new();
+    for jid in job.ask(&show).await?.members {
+        let account = Owner::account(jid.split('@').next().unwrap_or_default(), host);
+        if staging.is_outside(&account, name)? {
+            outside.push((member_entry(&jid), account));
+        }
+    }
+    if outside.is_empty() {
+        return Ok(());
+    }
+
+    // A member without a mark was added on Eider.
+    let request = ImportGroupMarked {
+        host: host.to_owned(),
+        name: name.to_owned(),
+        entries: outside.iter().map(|(entry, _)| entry.clone()).collect(),
+    };
+    let marked = job.ask(&request).await?;
+    outside.retain(|(entry, _)| marked.contains(entry));
+    let (mut clear, mut leaving) = (Vec::new(), Vec::new());
+    for (entry, account) in outside {
+        if kinds_to_keep(job, staging, &account)?.contains(&Kind::Group) {
+            removals.kept += 1;
+        } else {
+            clear.push(entry);
+            leaving.push(account);
+        }
+    }
+
+    if !job.import.dry_run && !leaving.is_empty() {
+        let change = GroupSet {
+            remove: leaving.iter().map(address).collect(),
+            ..GroupSet::of(group.to_owned())
+        };
+        match job.ask(&change).await {
+            Err(failure) if is_refusal(&failure) => {
+                warn(
+                    job.global,
+                    &format!("cannot remove members from {group}: {}", failure.what),
+                );
+                return Ok(());
+            }
+            result => drop(result?),
+        }
+        let mark = ImportGroupMark {
+            host: request.host,
+            name: request.name,
+            set: Vec::new(),
+            clear,
+        };
+        job.ask(&mark).await?;
+    }
+    for account in &leaving {
+        let label = format!("membership of the group {name}");
+        count(job, removals, account, Kind::Group, label);
+    }
+    Ok(())
+}
+
+async fn end_owners(
+    job: Job<'_>,
+    staging: &Staging,
+    domain: &str,
+    is_room: bool,
+    removals: &mut Removals,
+) -> Result<(), Failure> {
+    let mut request = ImportOwners {
+        domain: domain.to_owned(),
+        is_room,
+        after: None,
+    };
+    loop {
+        let page = job.ask(&request).await?;
+        for name in page.names {
+            let owner = Owner {
+                host: domain.to_owned(),
+                name,
+                is_room,
+            };
+            if !staging.is_gone(&owner, job.import.complete)? {
+                continue;
+            }
+            if is_room && close_room(job, &owner).await? {
+                let label = "access to the room, which is closed".to_owned();
+                count(job, removals, &owner, Kind::Room, label);
+            } else if !is_room && disable_account(job, &owner).await? {
+                let label = "access to the account, which is disabled".to_owned();
+                count(job, removals, &owner, Kind::Account, label);
+            }
+        }
+        if page.next.is_none() {
+            return Ok(());
+        }
+        request.after = page.next;
+    }
+}
+
+fn batch_with(owner: &Owner, record: Record) -> ImportBatch {
+    ImportBatch {
+        owner: address(owner),
+        is_room: owner.is_room,
+        pass: clock::timestamp().0,
+        records: vec![record],
+        last: false,
+        keep: Vec::new(),
+        recreate: false,
+    }
+}
+
+/// Returns false if an earlier pass has disabled it, and an administrator has enabled it again.
+async fn disable_account(job: Job<'_>, owner: &Owner) -> Result<bool, Failure> {
+    if job.import.dry_run {
+        return Ok(true);
+    }
+    let account = Account {
+        disabled: true,
+        ..Account::default()
+    };
+    let batch = batch_with(owner, Record::Account(account));
+    Ok(!job.ask(&batch).await?.stored.is_empty())
+}
+
+/// Makes a room members-only, and removes its imported affiliations. Returns whether that has changed anything.
+async fn close_room(job: Job<'_>, owner: &Owner) -> Result<bool, Failure> {
+    if job.import.dry_run {
+        let compare = ImportCompare {
+            owner: address(owner),
+            is_room: true,
+            records: Vec::new(),
+            after: Some(String::new()),
+        };
+        let values = job.ask(&compare).await?.removable;
+        return Ok(values.iter().any(|value| value.kind == Kind::Affiliation));
+    }
+
+    let config = CLOSED.map(|(field, value)| (field.to_owned(), vec![value.to_owned()]));
+    let room = Room {
+        config: config.into(),
+        ..Room::default()
+    };
+    let mut batch = batch_with(owner, Record::Room(room));
+    let closed = job.ask(&batch).await?;
+    // A room that stays open must keep its bans.
+    if let Some(skip) = closed.skipped.first() {
+        let text = format!(
+            "{} is gone from the old server, and is not closed: {}",
+            batch.owner, skip.reason
+        );
+        warn(job.global, &text);
+        return Ok(false);
+    }
+
+    batch.records.clear();
+    batch.last = true;
+    batch.keep = vec![Kind::Room, Kind::VCard, Kind::Setting];
+    Ok(job.ask(&batch).await?.removed > 0 || !closed.stored.is_empty())
+}

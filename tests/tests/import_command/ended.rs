@@ -1,0 +1,111 @@
+//! What has ended on either server stays ended after a later pass of `eider import`: memberships, accounts and rooms.
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Kind, Server};
+use serde_json::json;
+
+use super::guesses::removes;
+use super::{document, import};
+
+/// A row of Prosody's SQL storage.
+fn row(host: &str, user: &str, store: &str, key: &str, json: &str) -> String {
+    format!(
+        "INSERT INTO prosody (host, \"user\", store, key, type, value) VALUES ('{host}', '{user}', '{store}', '{key}', 'json', '{json}');\n"
+    )
+}
+
+#[test]
+fn a_group_keeps_the_removals_of_both_servers() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let data = |members: &[&str], everybody: bool| {
+        let user =
+            |name| format!("<user name='{name}'><account xmlns='urn:eider:export:0'/></user>");
+        let mut parts = ["anna", "bert", "cleo", "dora", "emil"].map(user).to_vec();
+        let members = Vec::from_iter(
+            members
+                .iter()
+                .map(|name| format!("<member name='{name}'/>")),
+        );
+        parts.push(format!(
+            "<group xmlns='urn:eider:export:0' name='Team' everybody='{everybody}'>{}</group>",
+            members.concat()
+        ));
+        document(&parts)
+    };
+    import(&server, &data(&["anna", "bert", "cleo"], true), &[])?;
+    let change = "group set Team@localhost --remove bert@localhost --add dora@localhost";
+    server.json_rows(&Vec::from_iter(change.split(' ')))?;
+
+    let second = data(&["anna", "bert", "emil"], false);
+    removes(&server, &second, &[], &["membership of the group Team"])?;
+    let shown = server
+        .json_rows(&["group", "show", "Team@localhost"])?
+        .remove(0);
+    let expected = json!(["anna@localhost", "dora@localhost", "emil@localhost"]);
+    ensure!(
+        shown["members"] == expected && shown["everybody"] == false,
+        "{shown}"
+    );
+
+    server.json_rows(&["group", "remove", "Team@localhost"])?;
+    let report = import(&server, &second, &[])?;
+    ensure!(report.counts("group") == [0, 0, 1], "{report:?}");
+    Ok(())
+}
+
+#[test]
+fn tombstones_of_prosody_hold_names_and_end_what_an_earlier_pass_imported() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let account = |name| row("localhost", name, "accounts", "created", "1");
+    let room = |name, key, json| row("conference.localhost", name, "config", key, json);
+    let first = [
+        account("anna"),
+        account("bert"),
+        room("tea", "_data", r#"{"persistent":true}"#),
+        room("tea", "anna@localhost", r#""owner""#),
+    ];
+    import(&server, &first.concat(), &[])?;
+
+    // Anna's account was deleted and created again.
+    let tombstone = |name| row("localhost", "", "tombstones", name, "1700000000");
+    let destroyed = r#"{"destroyed":true,"locked":9000000000}"#;
+    let second = [
+        account("anna"),
+        ["anna", "bert", "cleo"].map(tombstone).concat(),
+        room("tea", "_data", destroyed),
+        room("cake", "_data", destroyed),
+    ];
+    let ended = [
+        "access to the room, which is closed",
+        "access to the account, which is disabled",
+    ];
+    removes(&server, &second.concat(), &[], &ended)?;
+    let bert = server
+        .json_rows(&["user", "show", "bert@localhost"])?
+        .remove(0);
+    ensure!(bert["enabled"] == false, "{bert}");
+    ensure!(
+        server
+            .json_rows(&["room", "affiliations", "tea@conference.localhost"])?
+            .is_empty()
+    );
+    let database = rusqlite::Connection::open(super::database(&server))?;
+    let reserved: String =
+        database.query_row("SELECT group_concat(name) FROM room_gone", [], |row| {
+            row.get(0)
+        })?;
+    ensure!(reserved == "cake", "{reserved}");
+
+    // Releasing a name fails unless it is held.
+    let is_released = || {
+        let mut command = server.command_line()?;
+        let output = command
+            .args(["user", "release", "cleo@localhost"])
+            .output()?;
+        anyhow::Ok(output.status.success())
+    };
+    ensure!(is_released()?);
+    import(&server, &second.concat(), &[])?;
+    ensure!(!is_released()?);
+    Ok(())
+}
