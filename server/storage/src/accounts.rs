@@ -30,6 +30,21 @@ pub struct Credentials {
     pub sha512: Option<ScramKeys>,
 }
 
+impl Credentials {
+    /// Replaces the keys with random ones, which no password matches. Nobody can tell them from those of an unknown password, and
+    /// they cost no hashing. The hashes stay, because a host withholds the mechanisms for which an account has no keys.
+    #[must_use]
+    pub fn unusable(mut self) -> Credentials {
+        let all = [&mut self.sha1, &mut self.sha256, &mut self.sha512];
+        for keys in all.into_iter().flatten() {
+            for key in [&mut keys.stored_key, &mut keys.server_key] {
+                aws_lc_rs::rand::fill(key).expect("the system has randomness");
+            }
+        }
+        self
+    }
+}
+
 /// Everything a session's start needs from the account, read in one statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginRecord {

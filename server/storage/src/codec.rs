@@ -1,5 +1,7 @@
 //! The encoding of values in columns, shared by both engines. Each format starts with its version or is JSON.
 
+use aws_lc_rs::digest::{SHA256, digest};
+
 use crate::words::words;
 use crate::{
     AccountId, ArchivePreferences, Commit, Credentials, Error, MessageKind, OwnerRow, PosRange,
@@ -11,6 +13,19 @@ const RANGES_VERSION: u8 = 1;
 
 pub(crate) fn corrupt(what: &str) -> Error {
     Error::Corrupt(what.into())
+}
+
+/// The first eight bytes of a SHA-256 hash, as a big-endian number. These are stored and exchanged, so they must never change.
+pub fn short_digest(bytes: impl AsRef<[u8]>) -> u64 {
+    let hash = digest(&SHA256, bytes.as_ref());
+    u64::from_be_bytes(*hash.as_ref().first_chunk().expect("32 bytes"))
+}
+
+/// 128 random bits in hexadecimal.
+pub(crate) fn random_hex() -> String {
+    let mut random = [0_u8; 16];
+    aws_lc_rs::rand::fill(&mut random).expect("the system has randomness");
+    format!("{:032x}", u128::from_be_bytes(random))
 }
 
 pub(crate) fn encode_credentials(credentials: &Credentials) -> Vec<u8> {

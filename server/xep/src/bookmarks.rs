@@ -13,12 +13,11 @@ mod stores;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
-use aws_lc_rs::digest;
 use eider_config::Feature;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::push::Push;
 use eider_core::sessions::SessionHandle;
-use eider_storage::{AccountId, Storage};
+use eider_storage::{AccountId, Storage, short_digest};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::ns;
@@ -273,9 +272,7 @@ fn fingerprint(room: &str, bookmark: &Bookmark) -> (u64, u64) {
 
 /// A hash that is the same in every process. It must be, because fingerprints are saved with the session across restarts.
 fn hash(texts: &[&str]) -> u64 {
-    let hash = digest::digest(&digest::SHA256, texts.join("\0").as_bytes());
-    let first = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
-    u64::from_be_bytes(*first)
+    short_digest(texts.join("\0"))
 }
 
 /// The result of publishing to the legacy node.

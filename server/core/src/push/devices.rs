@@ -4,8 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 
-use aws_lc_rs::digest::{SHA256, digest};
-use eider_storage::{AccountId, Error, PushRegistration, Storage, Timestamp};
+use eider_storage::{AccountId, Error, PushRegistration, Storage, Timestamp, short_digest};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -110,8 +109,7 @@ pub(super) fn device_id(settings: &Enable, direct: Option<&Target>) -> i64 {
         Some(target) => format!("{}\0{}", target.service, target.token),
         None => settings.node.clone().unwrap_or_default(),
     };
-    let hash = digest(&SHA256, format!("{}\0{node}", settings.service).as_bytes());
-    i64::from_be_bytes(*hash.as_ref().first_chunk().expect("32 bytes"))
+    short_digest(format!("{}\0{node}", settings.service)).cast_signed()
 }
 
 impl Devices {

@@ -8,10 +8,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aws_lc_rs::digest::{SHA256, digest};
 use eider_base::slots::Slots;
 use eider_base::{retry, tasks};
-use eider_storage::{MarkerKey, PushDue, Timestamp};
+use eider_storage::{MarkerKey, PushDue, Timestamp, short_digest};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::visible::Visible;
 use futures_util::future::BoxFuture;
@@ -40,10 +39,7 @@ pub(super) fn key(device: i64, summary: &Summary) -> MarkerKey {
         Some(Silent::Resume) => format!("{device} resume"),
         Some(Silent::Badge) => format!("{device} badge"),
     };
-    let hash = digest(&SHA256, name.as_bytes());
-    MarkerKey(i64::from_be_bytes(
-        *hash.as_ref().first_chunk().expect("32 bytes"),
-    ))
+    MarkerKey(short_digest(name).cast_signed())
 }
 
 /// The marker with the key `marker` for a device's event.

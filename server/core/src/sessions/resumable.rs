@@ -3,9 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use aws_lc_rs::digest::{SHA256, digest};
 use eider_base::sealed_ids::{ID_LEN, SealedIds};
-use eider_storage::Timestamp;
+use eider_storage::{Timestamp, short_digest};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 
@@ -29,9 +28,7 @@ const LINEAGE_MAX: usize = 4;
 
 /// A 64-bit digest of a full JID.
 pub fn jid_digest(full: &str) -> u64 {
-    let digest = digest(&SHA256, full.as_bytes());
-    let (first, _) = digest.as_ref().split_at(8);
-    u64::from_be_bytes(first.try_into().expect("eight bytes"))
+    short_digest(full)
 }
 
 /// The sessions with stream management, by id. An id encodes the session's lineage, which therefore outlives the session. Ids are

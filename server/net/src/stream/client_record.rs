@@ -6,9 +6,8 @@
 //! the newest token. `previous_expiry` is the one before it, which stays valid until the newest is used. `keys_fingerprint`
 //! identifies the password under which both were issued; for a device password, it is that password's id.
 
-use aws_lc_rs::digest::{SHA256, digest};
 use eider_base::metrics::LoginOutcome;
-use eider_storage::{ClientRecord, LoginRecord, Timestamp};
+use eider_storage::{ClientRecord, LoginRecord, Timestamp, short_digest};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism};
@@ -72,9 +71,7 @@ impl UserAgent {
 
     /// The id of the client's record. It appears in the resource, so it must not reveal the client's own id (XEP-0386 §3.2.1).
     pub fn client_id(&self, account: &BareJid) -> String {
-        let digest = digest(&SHA256, format!("{account}/{}", self.id).as_bytes());
-        let start = digest.as_ref().first_chunk().expect("32 bytes");
-        format!("{:016x}", u64::from_be_bytes(*start))
+        format!("{:016x}", short_digest(format!("{account}/{}", self.id)))
     }
 }
 

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use aws_lc_rs::digest::{SHA256, digest};
 use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::Conversation;
 use eider_core::names;
+use eider_storage::short_digest;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::ns;
@@ -53,9 +53,7 @@ impl fmt::Display for Version {
 }
 
 fn hash_of(content: &str) -> u64 {
-    let hash = digest(&SHA256, content.as_bytes());
-    let first = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
-    u64::from_be_bytes(*first) & HASH_MASK
+    short_digest(content) & HASH_MASK
 }
 
 #[derive(Default)]
@@ -88,7 +86,7 @@ impl Inbox {
         content.extend(self.archive_version(conversation));
 
         Version {
-            bucket: digest(&SHA256, with.as_bytes()).as_ref()[0],
+            bucket: short_digest(with).to_be_bytes()[0],
             hash: hash_of(&content),
         }
     }

@@ -21,14 +21,14 @@ impl NewAccount {
     }
 }
 
-/// Keys that no password matches. They are random, which nobody can tell from those of an unknown password, and costs no hashing.
-fn unusable(iterations: u32) -> Credentials {
+/// Keys for all hashes, which no password matches.
+fn without_password(iterations: u32) -> Credentials {
     let keys = |bytes: usize| {
         Some(ScramKeys {
             salt: random::bytes::<SALT_BYTES>().to_vec(),
             iterations,
-            stored_key: random::bytes::<64>()[..bytes].to_vec(),
-            server_key: random::bytes::<64>()[..bytes].to_vec(),
+            stored_key: vec![0; bytes],
+            server_key: vec![0; bytes],
         })
     };
     Credentials {
@@ -36,6 +36,7 @@ fn unusable(iterations: u32) -> Credentials {
         sha256: keys(32),
         sha512: keys(64),
     }
+    .unusable()
 }
 
 pub(super) async fn create(
@@ -47,7 +48,9 @@ pub(super) async fn create(
 ) -> Result<(), Error> {
     let keys = match &new.password {
         Some(password) => credentials(password, config.login.iterations).await?,
-        None if new.origin.source == AccountSource::Local => unusable(config.login.iterations),
+        None if new.origin.source == AccountSource::Local => {
+            without_password(config.login.iterations)
+        }
         None => Credentials::default(),
     };
     let mut origin = new.origin.clone();
