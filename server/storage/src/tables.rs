@@ -111,6 +111,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("roster", "shared", "NULL"),
     ("shared_group", "entry_id", "NULL"),
     ("shared_group", "contact_policy", "NULL"),
+    ("shared_group", "permanent_id", "NULL"),
     ("invitation", "extra_uses", "0"),
     ("invitation", "note", "NULL"),
     ("invitation", "created_by", "NULL"),

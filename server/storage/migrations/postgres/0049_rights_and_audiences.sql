@@ -2,7 +2,8 @@
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room_affiliation, metric_history IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE api_token, client, push_registration, invitation, room, group_member, meta IN SHARE ROW EXCLUSIVE MODE;
--- first: LOCK TABLE shared_group, host_policy IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE shared_group IN ACCESS EXCLUSIVE MODE;
+-- first: LOCK TABLE host_policy IN SHARE ROW EXCLUSIVE MODE;
 -- first: LOCK TABLE roster, pubsub_node, pubsub_subscription, pubsub_affiliation IN SHARE ROW EXCLUSIVE MODE;
 
 INSERT INTO meta (key, value) VALUES ('schema/49/usable_from', '47') ON CONFLICT DO NOTHING;
@@ -17,6 +18,9 @@ BEGIN
     UPDATE upload SET expires_at = 0 WHERE account = old.id AND former_owner IS NULL;
     RETURN NULL;
 END $$;
+
+-- Identifies a group after a rename. One that an earlier version has created gets its old name here when it is renamed.
+ALTER TABLE shared_group ADD COLUMN permanent_id text COLLATE "C";
 
 -- The latest change of its password that an account's source has shown, and the latest one that has ended its logins.
 ALTER TABLE account ADD COLUMN source_password_at bigint;

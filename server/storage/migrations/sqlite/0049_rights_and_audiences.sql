@@ -10,6 +10,9 @@ CREATE TRIGGER upload_of_removed AFTER DELETE ON account BEGIN
     UPDATE upload SET expires_at = 0 WHERE account = old.id AND former_owner IS NULL;
 END;
 
+-- Identifies a group after a rename. One that an earlier version has created gets its old name here when it is renamed.
+ALTER TABLE shared_group ADD COLUMN permanent_id TEXT;
+
 -- The latest change of its password that an account's source has shown, and the latest one that has ended its logins.
 ALTER TABLE account ADD COLUMN source_password_at INTEGER;
 ALTER TABLE account ADD COLUMN logins_ended_at INTEGER;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::codec::encode_strings;
+use crate::codec::{encode_strings, random_hex};
 use crate::sql::{Dialect, Statement, Transaction, statement};
 use crate::{ContactPolicy, SharedGroup};
 
@@ -18,7 +18,9 @@ const MARK_MEMBERS_DUE: &str = "INSERT INTO group_account (account)
 const MARK_NAMED_DUE: &str = "INSERT INTO group_account (account) SELECT account FROM group_member
     WHERE host = $1 AND name = $2 AND account IS NOT NULL AND localpart IN (SELECT value FROM NAMES) ORDER BY account
     ON CONFLICT (account) DO UPDATE SET changed = group_account.changed + 1";
-const CREATE: &str = "INSERT INTO shared_group (host, name, from_directory) VALUES ($1, $2, 0) ON CONFLICT DO NOTHING";
+const CREATE: &str =
+    "INSERT INTO shared_group (host, name, from_directory, permanent_id) VALUES ($1, $2, 0, $3)
+    ON CONFLICT DO NOTHING";
 const SETTINGS: &str = "UPDATE shared_group SET from_directory = $3, room = $4, room_id = $5,
     entry_id = $6, contact_policy = $7 WHERE host = $1 AND name = $2";
 const CLEAR_VIEWERS: &str = "DELETE FROM group_viewer WHERE host = $1 AND name = $2";
@@ -34,7 +36,7 @@ const REMOVE_MEMBERS: &str = "DELETE FROM group_member
     WHERE host = $1 AND name = $2 AND (account IS NULL OR localpart IN (SELECT value FROM NAMES))";
 // Here and in `REMOVE`, invitations are changed before members, so that the transaction waits for a concurrent registration.
 const RENAME: [&str; 5] = [
-    "UPDATE shared_group SET name = $3 WHERE host = $1 AND name = $2",
+    "UPDATE shared_group SET name = $3, permanent_id = coalesce(permanent_id, name) WHERE host = $1 AND name = $2",
     "UPDATE invitation_group SET name = $3 WHERE host = $1 AND name = $2",
     "UPDATE group_member SET name = $3 WHERE host = $1 AND name = $2",
     "UPDATE group_viewer SET name = $3 WHERE host = $1 AND name = $2",
@@ -107,7 +109,7 @@ fn changes(
     let name = &after.name;
     let mut statements = Vec::new();
     match before {
-        None => statements.push(statement!(CREATE, host, name)),
+        None => statements.push(statement!(CREATE, host, name, random_hex())),
         Some(before) if before.name != *name => {
             statements.extend(RENAME.map(|sql| statement!(sql, host, before.name, name)));
         }

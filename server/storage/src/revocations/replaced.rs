@@ -49,6 +49,9 @@ const MEMBER_SUBJECTS: &str = "SELECT 'member ' || r.id || ' ' || r.created_at |
 /// Stands in for a table that 0.6.0 lacks.
 const NO_LOGOUTS: &str = "CREATE TEMP VIEW client_logout (id, account, keys_fingerprint, logged_out_at, refuses_password)
                           AS SELECT '', 0, 0, 0, 0";
+/// Stands in for a column that 0.6.0 lacks.
+const NO_GROUP_IDS: &str =
+    "CREATE TEMP VIEW shared_group AS SELECT *, NULL AS permanent_id FROM main.shared_group";
 const READ_ONLY: Error = Error::Impossible("the database is open only for reading");
 
 /// What a replaced database knows.
@@ -113,7 +116,9 @@ impl File {
     fn open(path: &Path) -> Result<File, Error> {
         let connection = open_to_read(path)?;
         if connection.prepare("SELECT 1 FROM client_logout").is_err() {
-            connection.execute_batch(NO_LOGOUTS).map_err(error)?;
+            for sql in [NO_LOGOUTS, NO_GROUP_IDS] {
+                connection.execute_batch(sql).map_err(error)?;
+            }
         }
         Ok(File(Mutex::new(connection)))
     }

@@ -164,6 +164,7 @@ pub const TABLES: &[Table] = &[
             ("room_id", Integer),
             ("entry_id", Text),
             ("contact_policy", Text),
+            ("permanent_id", Text),
         ],
     },
     Table {
