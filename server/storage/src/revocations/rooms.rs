@@ -2,10 +2,13 @@
 //!
 //! Each member is a subject, so a change in a large room costs as little as one in a small room.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use super::{Access, Plan, Revoked, Stamp, secret_digest};
 use crate::Error;
+use crate::codec::random_hex;
 use crate::invitations::exclusion;
 use crate::sql::{Sql, statement};
 
@@ -14,19 +17,49 @@ const RANKS: [&str; 5] = ["outcast", NONE, "member", "admin", "owner"];
 const NONE: &str = "none";
 /// The hat that marks a mute.
 const MUTED: &str = "muted";
-/// The switches of a room's configuration that decide who reads and writes: the key, the stricter value, and the value of a
+/// The switches of a room's configuration that decide who reads and writes: the path, the stricter value, and the value of a
 /// missing key. A destroyed room comes back with the first [`CLOSING`].
-const LIMITS: [(&str, bool, bool); 8] = [
+const LIMITS: [(&str, bool, bool); 23] = [
     ("members_only", true, false),
     ("public", false, true),
     ("public_log", false, true),
+    ("includes_everybody", false, false),
     ("hides_history", true, false),
     ("open_history", false, false),
     ("moderated", true, false),
     ("open_invitations", false, false),
     ("shows_jids", false, false),
+    ("admins_write", true, false),
+    ("archived", false, true),
+    ("open_subject", false, false),
+    ("open_subscriptions", false, true),
+    ("registration", false, true),
+    ("reserved_nicks", true, false),
+    ("nick_changes", false, true),
+    ("broadcast/moderator", false, true),
+    ("broadcast/participant", false, true),
+    ("broadcast/visitor", false, true),
+    ("member_list/moderator", false, true),
+    ("member_list/participant", false, true),
+    ("member_list/visitor", false, true),
+    ("open_queries", false, true),
 ];
-const CLOSING: usize = 3;
+const CLOSING: usize = 4;
+/// The settings with more than two values, each with a measure of how much a value allows.
+const LEVELS: [(&str, Measure); 3] = [
+    ("history_max", |count| count.as_i64().unwrap_or(i64::MAX)),
+    ("slow_mode_seconds", |seconds| {
+        -seconds.as_i64().unwrap_or(0)
+    }),
+    ("private_messages", |senders| match senders.as_str() {
+        Some("none") => 0,
+        Some("moderators") => 1,
+        Some("participants") => 2,
+        _ => 3,
+    }),
+];
+
+type Measure = fn(&Value) -> i64;
 
 /// Who has an affiliation.
 #[derive(Clone, Copy)]
@@ -67,9 +100,52 @@ impl StoredRoom {
     /// The keys of the [`LIMITS`] that are in force.
     fn limits(&self) -> Vec<String> {
         let in_force = LIMITS.iter().filter(|(key, strict, default)| {
-            self.config[key].as_bool().unwrap_or(*default) == *strict
+            let value = self.config.pointer(&format!("/{key}"));
+            value.and_then(Value::as_bool).unwrap_or(*default) == *strict
         });
         in_force.map(|(key, ..)| (*key).to_owned()).collect()
+    }
+
+    fn set_limit(&mut self, key: &str, value: bool) {
+        let config = &mut self.config;
+        match key.split_once('/') {
+            Some((roles, role)) => {
+                if !config[roles].is_object() {
+                    config[roles] = Value::Null;
+                }
+                config[roles][role] = value.into();
+            }
+            None => config[key] = value.into(),
+        }
+        // Occupant ids depend on this counter.
+        if key == "shows_jids" {
+            config["anonymity_changes"] =
+                (config["anonymity_changes"].as_u64().unwrap_or(0) + 1).into();
+        }
+    }
+
+    /// The values of the [`LEVELS`] that restrict anything.
+    fn levels(&self) -> BTreeMap<String, Value> {
+        let in_force = LEVELS
+            .iter()
+            .filter(|(key, allows)| allows(&self.config[key]) < allows(&Value::Null));
+        in_force
+            .map(|(key, _)| ((*key).to_owned(), self.config[key].clone()))
+            .collect()
+    }
+
+    /// Takes over the levels that are stricter than its own. Returns whether there are any.
+    fn lower_levels(&mut self, newest: &BTreeMap<String, Value>) -> bool {
+        let mut is_changed = false;
+        for (key, allows) in LEVELS {
+            if let Some(value) = newest.get(key)
+                && allows(value) < allows(&self.config[key])
+            {
+                self.config[key] = value.clone();
+                is_changed = true;
+            }
+        }
+        is_changed
     }
 
     async fn password<S: Sql + ?Sized>(&self, sql: &S) -> Result<Option<i64>, Error> {
@@ -86,6 +162,7 @@ pub(super) async fn read_room<S: Sql + ?Sized>(sql: &S, room: Stamp) -> Result<A
     };
     Ok(Access::Room {
         limits: found.limits(),
+        levels: found.levels(),
         password: found.password(sql).await?,
     })
 }
@@ -101,8 +178,14 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
     let Some(mut found) = found.filter(|found| found.config.is_object()) else {
         return Ok(());
     };
+    let mut has_lower_level = false;
     let (wanted, needs_password) = match access {
-        Access::Room { limits, password } => {
+        Access::Room {
+            limits,
+            levels,
+            password,
+        } => {
+            has_lower_level = found.lower_levels(levels);
             let differs = password.is_some() && *password != found.password(sql).await?;
             (Vec::from_iter(limits.iter().map(String::as_str)), differs)
         }
@@ -116,23 +199,16 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
         .iter()
         .filter(|(key, ..)| wanted.contains(key) && !own.iter().any(|one| one == key));
     let missing = Vec::from_iter(missing);
-    if missing.is_empty() && !needs_password {
+    if missing.is_empty() && !has_lower_level && !needs_password {
         return Ok(());
     }
 
-    let config = &mut found.config;
     for (key, strict, _) in missing {
-        config[key] = Value::Bool(*strict);
-        // Occupant ids depend on this counter.
-        if *key == "shows_jids" {
-            config["anonymity_changes"] =
-                (config["anonymity_changes"].as_u64().unwrap_or(0) + 1).into();
-        }
+        found.set_limit(key, *strict);
     }
+    let config = &mut found.config;
     if needs_password {
-        let mut random = [0_u8; 16];
-        aws_lc_rs::rand::fill(&mut random).expect("the system has randomness");
-        config["password"] = format!("{:032x}", u128::from_be_bytes(random)).into();
+        config["password"] = random_hex().into();
     }
     let is_listed = i16::from(config["public"] != false);
     let text = "UPDATE room SET config = $2, public = public * $3 WHERE id = $1";
