@@ -4,6 +4,8 @@ use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::{Access, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
 use crate::Error;
@@ -29,7 +31,7 @@ fn key(secret: &[u8]) -> RandomizedNonceKey {
     RandomizedNonceKey::new(&AES_256_GCM, key.as_ref()).expect("a key of 32 bytes")
 }
 
-fn encrypt(secret: &[u8], lists: &Lists) -> Option<String> {
+pub(super) fn encrypt(secret: &[u8], lists: &impl Serialize) -> Option<String> {
     let mut bytes = serde_json::to_vec(lists).ok()?;
     if bytes.len() > LISTS_BYTES_MAX {
         return None;
@@ -38,7 +40,7 @@ fn encrypt(secret: &[u8], lists: &Lists) -> Option<String> {
     Some(STANDARD.encode([&nonce.ok()?.as_ref()[..], &bytes[..]].concat()))
 }
 
-fn decrypt(secret: &[u8], encrypted: &str) -> Option<Lists> {
+pub(super) fn decrypt<T: DeserializeOwned>(secret: &[u8], encrypted: &str) -> Option<T> {
     let mut bytes = STANDARD.decode(encrypted).ok()?;
     let (nonce, bytes) = bytes.split_at_mut_checked(NONCE_LEN)?;
     let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;
@@ -67,7 +69,7 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
     plan: &mut Plan,
 ) -> Result<(), Error> {
     let secret = meta(sql, SECRET_SALT_KEY).await?;
-    let newest = secret.and_then(|secret| decrypt(&secret, encrypted));
+    let newest: Option<Lists> = secret.and_then(|secret| decrypt(&secret, encrypted));
     let (Some(newest), Some(address)) = (newest, account.address(sql).await?) else {
         return Ok(());
     };

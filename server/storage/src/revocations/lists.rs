@@ -1,4 +1,4 @@
-//! Revocations of links, memberships of shared groups, hooks, components, stored hosts and their administrators.
+//! Revocations of links, memberships of shared groups, hooks and components.
 //!
 //! Most are recorded as the list of what is left. An entry that was added again is therefore never withheld, and a user who
 //! creates and revokes links has only one subject.
@@ -8,9 +8,7 @@ use serde_json::{Value, json};
 use super::{COMPONENTS_KEY, HOOKS_KEY, Plan, Revoked, Stamp, digest_of, meta, now, secret_digest};
 use crate::groups::MARK_ACCOUNT;
 use crate::sql::{Sql, Statement, statement};
-use crate::{Creator, Error, HOSTS_VERSION_KEY, StoredHostState, Timestamp};
-
-const SERVED: i16 = StoredHostState::Served as i16;
+use crate::{Creator, Error, Timestamp};
 
 /// What has a list.
 #[derive(Clone, Copy)]
@@ -21,8 +19,6 @@ pub(super) enum List {
     Groups(Stamp),
     Hooks,
     Components,
-    /// The stored hosts, whether each is served, and its `admins`.
-    Hosts,
 }
 
 impl List {
@@ -53,17 +49,6 @@ impl List {
                 };
                 all.extend(added.digests(sql).await?.into_iter().flatten());
             }
-            List::Hosts => {
-                for (host, state, options) in read_hosts(sql).await? {
-                    all.extend((state == SERVED).then(|| served_digest(&host)));
-                    let Ok(options) = serde_json::from_str::<Value>(&options) else {
-                        continue;
-                    };
-                    let admins = options["admins"].as_array().into_iter().flatten();
-                    all.extend(admins.map(|admin| admin_digest(&host, admin)));
-                    all.push(digest_of(&host));
-                }
-            }
         }
         all.sort_unstable();
         Ok(Some(all))
@@ -84,7 +69,6 @@ impl List {
             }
             List::Groups(account) => leave_groups(sql, account, kept, plan).await,
             List::Hooks | List::Components => pause(sql, self, kept, plan).await,
-            List::Hosts => reduce_hosts(sql, kept, plan).await,
         }
     }
 }
@@ -160,15 +144,16 @@ async fn revoke_links<S: Sql + ?Sized>(
 struct Group {
     host: String,
     name: String,
-    /// A group has no id, so its room and its entry in a directory identify it after a rename.
+    /// Of its name and its id. Version 0.6.0 can rename a group that has no id, so its room and its directory entry count too.
     digests: Vec<i64>,
 }
 
 async fn read_groups<S: Sql + ?Sized>(sql: &S, account: Stamp) -> Result<Vec<Group>, Error> {
-    let text = "SELECT g.host, g.name, 'name ' || g.name, 'room ' || g.room_id, 'entry ' || g.entry_id
+    let text = "SELECT g.host, g.name, 'name ' || g.name, 'room ' || g.room_id, 'entry ' || g.entry_id,
+                'id ' || coalesce(g.permanent_id, g.name)
                 FROM group_member m JOIN shared_group g ON g.host = m.host AND g.name = m.name WHERE m.account = $1";
     sql.select(statement!(text, account.id)).await?.all(|row| {
-        let identities: [Option<String>; 3] = [row.get(2)?, row.get(3)?, row.get(4)?];
+        let identities: [Option<String>; 4] = [row.get(2)?, row.get(3)?, row.get(4)?, row.get(5)?];
         Ok(Group {
             host: row.get(0)?,
             name: row.get(1)?,
@@ -278,60 +263,6 @@ async fn pause<S: Sql + ?Sized>(
         let new = added.parsed.to_string().into_bytes();
         let text = "UPDATE meta SET value = $3 WHERE key = $1 AND value = $2";
         plan.add(statement!(text, added.key, added.stored, new));
-    }
-    Ok(())
-}
-
-/// Each host with its state and its options.
-async fn read_hosts<S: Sql + ?Sized>(sql: &S) -> Result<Vec<(String, i16, String)>, Error> {
-    let query = statement!("SELECT name, state, options FROM stored_host ORDER BY name");
-    let rows = sql.select(query).await?;
-    rows.all(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))
-}
-
-fn served_digest(host: &str) -> i64 {
-    digest_of(format!("{host}/served"))
-}
-
-fn admin_digest(host: &str, admin: &Value) -> i64 {
-    digest_of(format!("{host} {}", admin.as_str().unwrap_or_default()))
-}
-
-async fn reduce_hosts<S: Sql + ?Sized>(
-    sql: &S,
-    kept: &[i64],
-    plan: &mut Plan,
-) -> Result<(), Error> {
-    for (host, state, old) in read_hosts(sql).await? {
-        if state == SERVED && !kept.contains(&served_digest(&host)) {
-            let text = "UPDATE stored_host SET state = $2 WHERE name = $1";
-            plan.add(statement!(text, host, StoredHostState::Removed as i16));
-            plan.revoked.push(Revoked::Host(host.clone()));
-        }
-
-        let mut options: Value = serde_json::from_str(&old).unwrap_or_default();
-        let admins = options.get_mut("admins").and_then(Value::as_array_mut);
-        // A host that was erased later keeps its administrators, because nobody was taken out of its list.
-        let Some(admins) = admins.filter(|_| kept.contains(&digest_of(&host))) else {
-            continue;
-        };
-        let is_dismissed = |admin: &mut Value| !kept.contains(&admin_digest(&host, admin));
-        let before = plan.revoked.len();
-        for admin in admins.extract_if(.., is_dismissed) {
-            let (account, host) = (admin.as_str().unwrap_or_default().to_owned(), host.clone());
-            plan.revoked.push(Revoked::Admin { account, host });
-        }
-        if plan.revoked.len() > before {
-            let text = "UPDATE stored_host SET options = $3 WHERE name = $1 AND options = $2";
-            plan.add(statement!(text, host, old, options.to_string()));
-        }
-    }
-    if !plan.revoked.is_empty() {
-        // Members that already run load the hosts again when the version changes.
-        let mut version = vec![0_u8; 16];
-        aws_lc_rs::rand::fill(&mut version).expect("the system has randomness");
-        let text = "UPDATE meta SET value = $2 WHERE key = $1";
-        plan.add(statement!(text, HOSTS_VERSION_KEY, version));
     }
     Ok(())
 }
