@@ -259,6 +259,10 @@ async fn reduce_node<S: Sql + ?Sized>(
         plan.add(statement!(text, node.id));
     }
     if found.rules() != old {
+        // Items expire only while this row has the node's version.
+        let text = "UPDATE pubsub_expiry SET version = version + 1
+                    WHERE node = $1 AND version = (SELECT n.version FROM pubsub_node n WHERE n.id = $1)";
+        plan.add(statement!(text, node.id));
         let text = "UPDATE pubsub_node SET config = $2, version = version + 1 WHERE id = $1";
         plan.add(statement!(
             text,
