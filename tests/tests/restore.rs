@@ -1,8 +1,10 @@
 //! A restore gives back no access that was taken away after its backup.
 
 mod contacts;
+mod items;
 mod policies;
 mod removals;
+mod settings;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

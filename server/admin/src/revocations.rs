@@ -18,7 +18,8 @@ use std::time::Duration;
 
 use eider_base::clock;
 use eider_storage::{
-    Access, Cause, Revocation, RevocationKind, Storage, Timestamp, UNRECORDED, identity,
+    Access, Cause, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Revocation, RevocationKind,
+    Storage, Timestamp, UNRECORDED, identity,
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -29,19 +30,17 @@ use self::describe::describe;
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
 /// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: [(RevocationKind, usize); 4] = [
+const ENTRIES_MAX: [(RevocationKind, usize); 5] = [
     (RevocationKind::Rights, 500_000),
     (RevocationKind::Memberships, 100_000),
     (RevocationKind::Contacts, 100_000),
     (RevocationKind::Messages, 100_000),
+    (RevocationKind::Items, 100_000),
 ];
 /// The file is written again, and the limits are applied, when this many lines have been appended.
 const APPENDED_MAX: usize = 100_000;
 /// A block list counts as one more line for this many bytes, because a user decides how large it is.
 const LINE_BYTES: usize = 200;
-const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How far each poll looks back beyond the previous one, because a change is dated before its commit.
-const OVERLAP: Duration = Duration::from_secs(60);
 const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
 /// How long a stopping server waits for its last copy.
 const LAST_COPY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -174,6 +173,8 @@ pub async fn apply(
         let revoked = storage.revocation_apply(one, Cause::Consequence).await?;
         applied.changes.extend(revoked.into_iter().map(describe));
     }
+    // The items of one node follow each other, and have the same sentence.
+    applied.changes.dedup();
     applied
         .changes
         .extend(deletions::repeat(storage, deletions).await?);
@@ -184,6 +185,7 @@ fn can_be_given_back(access: &Access) -> bool {
     matches!(
         access,
         Access::Account(_)
+            | Access::Hosts(_)
             | Access::Only(_)
             | Access::Room { .. }
             | Access::Destroyed
@@ -287,7 +289,7 @@ pub async fn follow(storage: Arc<dyn Storage>, directory: PathBuf) {
             rewritten_at = rewritten.is_ok().then_some(began);
             rewritten.map(|latest| copied = latest)
         } else {
-            let age = copied_at.elapsed() + OVERLAP;
+            let age = copied_at.elapsed() + REVOCATION_OVERLAP;
             let count = copy(&*storage, &directory, age, &mut copied).await;
             count.map(|count| appended += count)
         };
@@ -301,7 +303,7 @@ pub async fn follow(storage: Arc<dyn Storage>, directory: PathBuf) {
             }
         }
         has_failed = result.is_err();
-        sleep(POLL_INTERVAL).await;
+        sleep(REVOCATION_POLL_INTERVAL).await;
     }
 }
 
@@ -310,7 +312,7 @@ pub async fn copy_before_closing(storage: &dyn Storage, directory: &Path) {
     let mut copied = HashSet::new();
     let copying = timeout(
         LAST_COPY_TIMEOUT,
-        copy(storage, directory, OVERLAP, &mut copied),
+        copy(storage, directory, REVOCATION_OVERLAP, &mut copied),
     );
     if let Ok(Err(error @ Error::File { .. })) = copying.await {
         tracing::warn!(%error, "cannot copy the revocations to the data directory");
@@ -328,7 +330,7 @@ impl BeforeCommand {
     /// If the query fails, some revocations are later copied twice.
     pub async fn read(storage: &dyn Storage) -> BeforeCommand {
         let read_at = Instant::now();
-        let times = storage.revocation_times(Some(OVERLAP)).await;
+        let times = storage.revocation_times(Some(REVOCATION_OVERLAP)).await;
         BeforeCommand {
             known: times.unwrap_or_default().into_iter().collect(),
             read_at,
@@ -337,7 +339,7 @@ impl BeforeCommand {
 
     /// Copies the command's revocations, however long that takes.
     pub async fn copy_later_ones(mut self, storage: &dyn Storage, directory: &Path) {
-        let age = self.read_at.elapsed() + OVERLAP;
+        let age = self.read_at.elapsed() + REVOCATION_OVERLAP;
         let copied = copy(storage, directory, age, &mut self.known).await;
         if let Err(error @ Error::File { .. }) = copied {
             tracing::warn!(%error, "cannot copy the revocations to the data directory");
@@ -390,7 +392,7 @@ async fn rewrite(
         .retain(|(_, subject), entry| horizon.keeps(subject, entry.revocation.at));
 
     let newest = times.last().map_or(0, |(_, at)| at.0);
-    let since = newest.saturating_sub(OVERLAP.as_micros() as i64);
+    let since = newest.saturating_sub(REVOCATION_OVERLAP.as_micros() as i64);
     let latest = HashSet::from_iter(times.iter().filter(|(_, at)| at.0 >= since).cloned());
 
     let database = database_id(storage).await?;

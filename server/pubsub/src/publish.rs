@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use eider_storage::{
-    Cause, PublishConditions, PublishOutcome, PubsubItem, PubsubNotifications, PubsubRetention,
-    PubsubStart, Retraction,
+    Cause, PublishConditions, PublishOutcome, PubsubDeletion, PubsubItem, PubsubNotifications,
+    PubsubRetention, PubsubStart, Retraction,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -415,9 +415,12 @@ impl Engine {
         let retracted = self
             .storage
             .pubsub_retract(service, node.id, ids, to_queue.as_deref());
-        if retracted.await?.is_empty() {
+        let retracted = retracted.await?;
+        if retracted.is_empty() {
             return Err(Problem::NotFound);
         }
+        self.record_deletion(&node, PubsubDeletion::Items(&retracted))
+            .await;
         let mut answer = Answer::default();
         if let Some(notification) = notification {
             push_notice(
@@ -448,6 +451,7 @@ impl Engine {
                 Cause::Request,
             )
             .await?;
+        self.record_deletion(&node, PubsubDeletion::AllItems).await;
         let mut answer = Answer::default();
         if let Some(notification) = notification {
             push_notice(

@@ -105,6 +105,7 @@ pub use batches::Batches;
 pub use captchas::Captchas;
 pub use cause::Cause;
 pub use clients::{ClientLogout, ClientRecord, Clients};
+pub use codec::short_digest;
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use conversations::{
     ArchiveHead, Conversations, ItemsStamp, KnownItem, StampedMemberships, Window,
@@ -160,8 +161,8 @@ pub use quotas::{
 pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use revocations::{
     Access, AccountAccess, COMPONENTS_KEY, DeletedPeers, Devices, HOOKS_KEY, Logout, LostDeletion,
-    NAME_SALT_KEY, Replaced, Revocation, RevocationKind, Revocations, Revoked, UNRECORDED,
-    read_replaced,
+    NAME_SALT_KEY, PubsubDeletion, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Replaced,
+    Revocation, RevocationKind, Revocations, Revoked, UNRECORDED, read_replaced,
 };
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,

@@ -8,6 +8,14 @@ use bytes::Bytes;
 
 use crate::{Cause, Error, PubsubMove, Timestamp};
 
+/// Deletes the node `$1`. It stays until its events are sent. Changing its service to `SERVICE/ID` hides it, and frees its name.
+/// `pubsub_gone` lists it for `remove_node_step`. If it is a collection, its children are detached from it.
+pub(crate) const DELETE_NODE: [&str; 3] = [
+    "UPDATE pubsub_node SET service = service || '/' || CAST(id AS text) WHERE id = $1",
+    "INSERT INTO pubsub_gone (node) VALUES ($1)",
+    "DELETE FROM pubsub_child WHERE collection = $1",
+];
+
 /// A pubsub node and its configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubNode {

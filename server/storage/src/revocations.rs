@@ -2,26 +2,29 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `message` and `chat`.
+//! except for the subjects `meta`, `message` and `chat`, and those of deleted pubsub content.
 //!
 //! | Subject | Stands for |
 //! |---|---|
 //! | `account ACCOUNT`, `token ID` | An account's logins, and an API token |
 //! | `meta KEY` | The time up to which an account's JWTs are revoked |
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
-//! | `list KEY` | The hooks, the components, or the stored hosts with their administrators |
+//! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
 //! | `groups ACCOUNT` | An account's shared groups |
 //! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's block list and privacy lists, and its former contacts |
 //! | `room ROOM` | A persistent room and its settings |
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
 //! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
 //! | `policy ACCOUNT`, `default HOST`, `default HOST GROUP`, `access NODE` | A contact policy, and a node's access rules |
+//! | `deleted NODE`, `purged NODE`, `item NODE DIGEST` | A deleted node, the purge of its items, and a retracted item |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
 //!
 //! An account, room or node is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
 
 mod accounts;
 mod contacts;
+mod hosts;
+mod items;
 mod lists;
 mod messages;
 mod nodes;
@@ -33,9 +36,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
+use self::hosts::HostsAccess;
+use self::items::Content;
+pub use self::items::PubsubDeletion;
 use self::lists::List;
 pub use self::messages::{DeletedPeers, LostDeletion};
 pub(crate) use self::messages::{record_chat, record_tombstones};
@@ -44,7 +50,7 @@ pub use self::replaced::{Replaced, read_replaced};
 use self::rooms::Member;
 use crate::postgres::NOW_US;
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
-use crate::{AccountId, Cause, Error, HOSTS_VERSION_KEY, Position, Timestamp};
+use crate::{AccountId, Cause, Error, HOSTS_VERSION_KEY, Position, Timestamp, short_digest};
 
 /// The key of `meta` with the salt for the keys that stand for names.
 pub const NAME_SALT_KEY: &str = "name_salt";
@@ -57,6 +63,10 @@ pub const COMPONENTS_KEY: &str = "components";
 /// A random value in `meta` that exists from the first start on, and never changes.
 const SECRET_SALT_KEY: &str = "stanza_id_key";
 const PAGE: u32 = 1_000;
+/// How often a server asks for new revocations.
+pub const REVOCATION_POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// How far each poll looks back beyond the previous one, because a change is dated before its commit.
+pub const REVOCATION_OVERLAP: Duration = Duration::from_secs(60);
 
 /// A subject's last change, and the access that it has left.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,6 +87,7 @@ pub enum Access {
     /// A digest of each entry that a list still has.
     Only(Vec<i64>),
     Account(AccountAccess),
+    Hosts(HostsAccess),
     /// The values in `meta` of the subject's key, and of [`NAME_SALT_KEY`].
     Jwts {
         until: Vec<u8>,
@@ -85,10 +96,13 @@ pub enum Access {
     Room {
         /// The switches of its configuration that have their stricter value.
         limits: Vec<String>,
+        /// The values of the settings that have more than two.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        levels: BTreeMap<String, Value>,
         /// A digest of its password.
         password: Option<i64>,
     },
-    /// The room no longer exists.
+    /// The room or the pubsub content no longer exists.
     Destroyed,
     Member {
         affiliation: String,
@@ -168,6 +182,8 @@ pub enum Revoked {
     Hook(String),
     Component(String),
     Host(String),
+    /// A host, and the keys of its options that were made stricter.
+    HostOptions(String, Vec<String>),
     Group {
         account: String,
         group: String,
@@ -201,6 +217,10 @@ pub enum Revoked {
     Policy(String),
     /// The service and the name of a pubsub node whose access rules were made stricter.
     Node(String, String),
+    /// The service and the name of a pubsub node that was deleted again.
+    DeletedNode(String, String),
+    /// The same for a node whose items were deleted again.
+    DeletedItems(String, String),
     Admin {
         account: String,
         host: String,
@@ -216,6 +236,8 @@ pub enum RevocationKind {
     /// Block lists and rosters.
     Contacts,
     Messages,
+    /// Deleted pubsub nodes and items.
+    Items,
 }
 
 impl RevocationKind {
@@ -224,6 +246,7 @@ impl RevocationKind {
             Some("room" | "member" | "groups" | "node" | "access") => RevocationKind::Memberships,
             Some("blocks" | "contacts") => RevocationKind::Contacts,
             Some("message" | "chat") => RevocationKind::Messages,
+            Some("deleted" | "purged" | "item") => RevocationKind::Items,
             _ => RevocationKind::Rights,
         }
     }
@@ -260,12 +283,14 @@ enum Subject<'a> {
     Meta(&'a str),
     Link(&'a str),
     List(List),
+    Hosts,
     Room(Stamp),
     Member(Stamp, Member<'a>),
     Affiliate(Stamp, Member<'a>),
     Blocks(Stamp),
     Contacts(Stamp),
     Policy(Holder<'a>),
+    Content(Stamp, Content),
     Message(Stamp, Position),
     Chats(Stamp, Position),
 }
@@ -285,7 +310,7 @@ impl Subject<'_> {
             ["groups", id, at] => Subject::List(List::Groups(stamp(id, at)?)),
             ["list", HOOKS_KEY] => Subject::List(List::Hooks),
             ["list", COMPONENTS_KEY] => Subject::List(List::Components),
-            ["list", HOSTS_VERSION_KEY] => Subject::List(List::Hosts),
+            ["list", HOSTS_VERSION_KEY] => Subject::Hosts,
             ["room", id, at] => Subject::Room(stamp(id, at)?),
             ["member", room, at, address] => {
                 Subject::Member(stamp(room, at)?, Member::Address(address))
@@ -301,6 +326,11 @@ impl Subject<'_> {
             }
             ["blocks", id, at] => Subject::Blocks(stamp(id, at)?),
             ["contacts", id, at] => Subject::Contacts(stamp(id, at)?),
+            ["deleted", id, at] => Subject::Content(stamp(id, at)?, Content::Node),
+            ["purged", id, at] => Subject::Content(stamp(id, at)?, Content::AllItems),
+            ["item", id, at, digest] => {
+                Subject::Content(stamp(id, at)?, Content::Item(digest.parse().ok()?))
+            }
             ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
             ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
             _ => Subject::Policy(Holder::parse(text)?),
@@ -315,6 +345,18 @@ pub trait Revocations: Sql {
         let sql = record(self.dialect(), "SELECT CAST($1 AS text) AS subject");
         let subject = format!("meta {key}");
         self.execute(statement!(sql, subject)).await.map(drop)
+    }
+
+    /// Records a deletion in the pubsub node with this id and time of creation.
+    async fn revocation_of_pubsub(
+        &self,
+        node: i64,
+        created_at: Timestamp,
+        deletion: PubsubDeletion<'_>,
+    ) -> Result<(), Error> {
+        let id = AccountId(node);
+        let record = items::record_deletion(self.dialect(), Stamp { id, created_at }, deletion);
+        self.execute(record).await.map(drop)
     }
 
     /// Whether there are changes within `age`, and exactly those with the `known` times. It returns one row for any number.
@@ -348,30 +390,15 @@ pub trait Revocations: Sql {
         &self,
         age: Option<Duration>,
     ) -> Result<Vec<(String, Timestamp)>, Error> {
-        let sql = format!(
-            "SELECT subject, at FROM revocation WHERE at > (SELECT {} - $1) AND (at, subject) > ($2, $3)
-             ORDER BY at, subject LIMIT $4",
-            now(self.dialect())
-        );
-        let micros = age.map_or(i64::MAX, |age| age.as_micros() as i64);
-        let mut all: Vec<(String, Timestamp)> = Vec::new();
-        loop {
-            let (subject, at) = all.last().cloned().unwrap_or_default();
-            let query = statement!(sql.clone(), micros, at, subject, PAGE);
-            let rows = self.select(query).await?;
-            let page = rows.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
-            let is_last = page.len() < PAGE as usize;
-            all.extend(page);
-            if is_last {
-                return Ok(all);
-            }
-        }
+        read_times(self, age, "true").await
     }
 
     /// The accounts whose logins have changed within `age`, each with whether it is now disabled or removed.
     async fn revocation_accounts(&self, age: Duration) -> Result<Vec<(AccountId, bool)>, Error> {
+        // The CASE keeps PostgreSQL on the index of times: that of subjects would read all accounts that have ever changed.
+        let is_account = "CASE WHEN subject LIKE 'account %' THEN true ELSE false END";
         let mut changed = Vec::new();
-        for (subject, _) in self.revocation_times(Some(age)).await? {
+        for (subject, _) in read_times(self, Some(age), is_account).await? {
             if let Some(Subject::Account(account)) = Subject::parse(&subject) {
                 changed.push(account.id);
             }
@@ -437,12 +464,14 @@ pub trait Revocations: Sql {
             Some(Subject::Blocks(account)) => contacts::read_blocks(self, account).await?,
             Some(Subject::Contacts(account)) => contacts::read_contacts(self, account).await?,
             Some(Subject::Policy(holder)) => holder.read(self).await?.map(Access::Policy),
+            Some(Subject::Content(..)) => Some(Access::Destroyed),
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
             }
             Some(Subject::Chats(account, up_to)) => {
                 messages::read_chats(self, account, up_to).await?
             }
+            Some(Subject::Hosts) => Some(Access::Hosts(hosts::read_hosts(self).await?)),
             Some(Subject::List(list)) => list.read(self).await?.map(Access::Only),
             None => None,
         })
@@ -484,6 +513,9 @@ pub trait Revocations: Sql {
             (Some(Subject::List(list)), Access::Only(kept)) => {
                 list.reduce(self, (kept, revocation.at), &mut plan).await?;
             }
+            (Some(Subject::Hosts), Access::Hosts(newest)) => {
+                hosts::reduce_hosts(self, newest, &mut plan).await?;
+            }
             (Some(Subject::Link(id)), Access::ExtraUses(left)) => {
                 lists::reduce_uses(self, id, *left, &mut plan).await?;
             }
@@ -504,6 +536,9 @@ pub trait Revocations: Sql {
             }
             (Some(Subject::Policy(holder)), Access::Policy(newest)) => {
                 holder.reduce(self, newest, &mut plan).await?;
+            }
+            (Some(Subject::Content(node, content)), Access::Destroyed) => {
+                items::delete_again(self, (node, content), revocation.at, &mut plan).await?;
             }
             _ => return Ok(Vec::new()),
         }
@@ -546,6 +581,32 @@ pub trait Revocations: Sql {
 
 impl<T: Sql> Revocations for T {}
 
+/// [`Revocations::revocation_times`] for the subjects that meet a condition.
+async fn read_times<S: Sql + ?Sized>(
+    sql: &S,
+    age: Option<Duration>,
+    condition: &str,
+) -> Result<Vec<(String, Timestamp)>, Error> {
+    let text = format!(
+        "SELECT subject, at FROM revocation WHERE at > (SELECT {} - $1) AND (at, subject) > ($2, $3)
+         AND {condition} ORDER BY at, subject LIMIT $4",
+        now(sql.dialect())
+    );
+    let micros = age.map_or(i64::MAX, |age| age.as_micros() as i64);
+    let mut all: Vec<(String, Timestamp)> = Vec::new();
+    loop {
+        let (subject, at) = all.last().cloned().unwrap_or_default();
+        let query = statement!(text.clone(), micros, at, subject, PAGE);
+        let rows = sql.select(query).await?;
+        let page = rows.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
+        let is_last = page.len() < PAGE as usize;
+        all.extend(page);
+        if is_last {
+            return Ok(all);
+        }
+    }
+}
+
 /// The database's time in microseconds, as the triggers compute it.
 fn now(dialect: Dialect) -> &'static str {
     match dialect {
@@ -581,8 +642,7 @@ async fn meta<S: Sql + ?Sized>(sql: &S, key: &str) -> Result<Option<Vec<u8>>, Er
 }
 
 fn digest_of(bytes: impl AsRef<[u8]>) -> i64 {
-    let digest = digest(&SHA256, bytes.as_ref());
-    i64::from_be_bytes(*digest.as_ref().first_chunk().expect("32 bytes"))
+    short_digest(bytes).cast_signed()
 }
 
 /// The digest of a room's or a component's secret. Its salt is in the database, so it does not help to guess the secret.

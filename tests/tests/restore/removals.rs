@@ -9,7 +9,7 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use serde_json::{Value, json};
 
-use super::{PASSWORD, back_up, contacts, file, policies, restore};
+use super::{PASSWORD, back_up, contacts, file, items, policies, restore};
 use crate::commands::run;
 
 pub(super) const TEAM: &str = "team@conference.localhost";
@@ -144,8 +144,9 @@ async fn take_away(server: &Server, anna: &mut Client, tokens: &[String; 2]) -> 
     let destroy = format!("room destroy {GONE}");
     run_all(server, &[&lower, &pardon, &close, &destroy]).await?;
     let others = [
-        "group set Sales@localhost --remove carl@localhost dora@localhost",
-        "group set Sales@localhost --add dora@localhost",
+        // A group without a room is recognised after a rename.
+        "group set Sales@localhost --rename Trade --remove carl@localhost dora@localhost",
+        "group set Trade@localhost --add dora@localhost",
         "user remove emil@localhost",
         "user erase erased@shop.test",
         "host remove shop.test",
@@ -247,10 +248,12 @@ async fn check_texts(server: &Server) -> Result<()> {
 async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Result<()> {
     let (mut anna, tokens) = fill(server).await?;
     contacts::fill(server).await?;
+    items::fill(server).await?;
     policies::fill(server).await?;
     let backup = back_up(server, "backup").await?;
     take_away(server, &mut anna, &tokens).await?;
     contacts::take_away(server).await?;
+    items::take_away(server).await?;
     policies::take_away(server).await?;
     drop(anna);
     server.terminate()?;
@@ -276,6 +279,7 @@ async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Resul
     server.run()?;
     check_texts(server).await?;
     contacts::check(server).await?;
+    items::check(server, &said).await?;
     policies::check(server, &said).await?;
     check_rights(server, &tokens).await
 }
@@ -284,7 +288,8 @@ async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Resul
 async fn removals_and_deletions_stay_on_sqlite() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     // The replaced database knows all of them.
-    removals_stay(&server, || Ok(std::fs::remove_file(file(&server))?)).await
+    removals_stay(&server, || Ok(std::fs::remove_file(file(&server))?)).await?;
+    items::check_expiry(&server)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,7 +3,7 @@
 use eider_config::Config;
 use eider_pubsub::{AccessModel, NodeConfig};
 use eider_services::pubsub;
-use eider_storage::{Cause, PubsubNode, PubsubRelation, Storage};
+use eider_storage::{Cause, PubsubDeletion, PubsubNode, PubsubRelation, Storage};
 use eider_xep::pep::token;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -344,19 +344,20 @@ async fn show(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<No
         .map(|(_, info)| info)
 }
 
-/// Reads a node's database id and its description.
+/// Reads a node and its description.
 async fn find_node(
     storage: &dyn Storage,
     service: &BareJid,
     node: &str,
-) -> Result<(i64, NodeInfo), Failure> {
+) -> Result<(PubsubNode, NodeInfo), Failure> {
     let service = service.as_str();
     let found = storage.pubsub_node(service, node).await?.ok_or_else(|| {
         let what = format!("there is no node {node} at {service}");
         Failure::new(FailureKind::NotFound, what).hint("eider pubsub list")
     })?;
     let affiliations = storage.pubsub_affiliations(service, Some(node), None);
-    Ok((found.id, info(&found, service, &affiliations.await?)))
+    let info = info(&found, service, &affiliations.await?);
+    Ok((found, info))
 }
 
 /// Lists the nodes of one host or of all, without their affiliations.
@@ -384,10 +385,18 @@ async fn list(
 
 /// Deletes a node. A running server notifies the subscribers within a minute, and a stopped one after it starts.
 async fn delete(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<NodeInfo, Failure> {
-    let (id, info) = find_node(storage, service, node).await?;
+    let (found, info) = find_node(storage, service, node).await?;
     let notification = pubsub::deletion_notification(service, node);
     storage
-        .pubsub_delete(service.as_str(), id, Some(&notification), Cause::Request)
+        .pubsub_delete(
+            service.as_str(),
+            found.id,
+            Some(&notification),
+            Cause::Request,
+        )
+        .await?;
+    storage
+        .revocation_of_pubsub(found.id, found.created_at, PubsubDeletion::Node)
         .await?;
     Ok(info)
 }

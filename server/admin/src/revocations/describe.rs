@@ -27,21 +27,16 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::LinkUses { id, of } => format!(
             "the invitation {id} of {of} was used after the backup, and has fewer uses left"
         ),
-        Revoked::Component(name) => format!(
-            "the component {name} was removed after the backup, so it is paused; run `eider component remove {name}`, or \
-             resume it with `eider component adopt {name}`"
-        ),
+        Revoked::Component(name) => describe_component(&name),
         Revoked::Host(name) => format!(
             "the host {name} was removed after the backup, so it is not served; `eider host add {name}` serves it with its data"
         ),
+        Revoked::HostOptions(host, keys) => describe_options(&host, &keys.join(", ")),
         Revoked::Group { account, group } => format!(
             "{account} left the group {group} after the backup, and stays out; \
              `eider group set {group} --add {account}` undoes that"
         ),
-        Revoked::Room(room) => format!(
-            "the room {room} was destroyed after the backup, so it is members-only and unlisted, and has a random password; run \
-             `eider room destroy {room}`, or let its members in with `eider room set {room} passwordprotectedroom=0`"
-        ),
+        Revoked::Room(room) => describe_destroyed(&room),
         Revoked::RoomSettings {
             room,
             has_new_password,
@@ -67,9 +62,24 @@ pub(super) fn describe(revoked: Revoked) -> String {
         ),
         Revoked::Policy(arguments) => describe_policy(&arguments),
         Revoked::Node(service, node) => describe_node(&service, &node),
+        Revoked::DeletedNode(service, node) => describe_deleted("the", &service, &node),
+        Revoked::DeletedItems(service, node) => describe_deleted("items of the", &service, &node),
         Revoked::Blocks(account) => format!("{account} keeps its newest block and privacy lists"),
         Revoked::Contacts(account) => format!("former contacts of {account} stay without access"),
     }
+}
+
+fn describe_component(name: &str) -> String {
+    format!(
+        "the component {name} was removed after the backup, so it is paused; run `eider component remove {name}`, or \
+         resume it with `eider component adopt {name}`"
+    )
+}
+
+fn describe_options(host: &str, keys: &str) -> String {
+    format!(
+        "the host {host} was restricted after the backup, and keeps its newest {keys}; `eider host set {host}` changes that"
+    )
 }
 
 fn describe_policy(arguments: &str) -> String {
@@ -81,6 +91,17 @@ fn describe_policy(arguments: &str) -> String {
 fn describe_node(service: &str, node: &str) -> String {
     format!(
         "the pubsub node {node:?} of {service} was restricted after the backup, and stays so; an owner can open it again"
+    )
+}
+
+fn describe_deleted(what: &str, service: &str, node: &str) -> String {
+    format!("deleted after the backup, and deleted again: {what} pubsub node {node:?} of {service}")
+}
+
+fn describe_destroyed(room: &str) -> String {
+    format!(
+        "the room {room} was destroyed after the backup, so it is members-only and unlisted, and has a random password; run \
+         `eider room destroy {room}`, or let its members in with `eider room set {room} passwordprotectedroom=0`"
     )
 }
 

@@ -16,6 +16,7 @@ use super::pool::{PooledConnection, Statement};
 use super::pubsub_collections::apply_moves;
 use super::pubsub_events::{add_events, enqueue, enqueue_or_drop};
 use super::{get, ids, scalar};
+use crate::pubsub::DELETE_NODE;
 use crate::{
     Error, PublishConditions, PublishOutcome, PubsubExtraChanges, PubsubItem, PubsubNotifications,
     PubsubRelation, PubsubRetention, Timestamp,
@@ -171,13 +172,7 @@ pub(super) async fn delete(
         // The queue limit does not apply to a node's last event.
         add_events(pooled, node, &[notification]).await?;
     }
-    // The node stays until its events are sent. Changing its service to `SERVICE/ID` hides it, and frees its name. `pubsub_gone`
-    // lists it for `remove_node_step`. If it is a collection, its children are detached from it.
-    for sql in [
-        "UPDATE pubsub_node SET service = service || '/' || id::text WHERE id = $1",
-        "INSERT INTO pubsub_gone (node) VALUES ($1)",
-        "DELETE FROM pubsub_child WHERE collection = $1",
-    ] {
+    for sql in DELETE_NODE {
         pooled.execute(sqlx::query(sql).bind(node)).await?;
     }
     remove_node_step(pooled, Some(node)).await?;

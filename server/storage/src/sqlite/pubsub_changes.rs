@@ -5,6 +5,7 @@ use rusqlite::{Connection, params};
 
 use super::pubsub_events::enqueue;
 use super::{all, execute, optional};
+use crate::pubsub::DELETE_NODE;
 use crate::{
     Error, PublishConditions, PublishOutcome, PubsubItem, PubsubNotifications, PubsubRelation,
     Timestamp,
@@ -34,11 +35,7 @@ pub(super) fn node_exists(
 
 /// Deletes a node by renaming its service, which frees its name. Its data is removed once its notifications have been sent.
 pub(super) fn delete(connection: &Connection, node: i64) -> Result<(), Error> {
-    for sql in [
-        "UPDATE pubsub_node SET service = service || '/' || id WHERE id = ?1",
-        "INSERT INTO pubsub_gone (node) VALUES (?1)",
-        "DELETE FROM pubsub_child WHERE collection = ?1",
-    ] {
+    for sql in DELETE_NODE {
         execute(connection, sql, [node])?;
     }
     remove_node_step(connection, Some(node)).map(drop)
