@@ -5,15 +5,12 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use eider_storage::{AccountId, Error, Storage};
+use eider_storage::{AccountId, Error, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Storage};
 use eider_turn::Relay;
 use tokio::time::{Instant, sleep};
 
 /// No credentials last longer, whatever `calls.credential_seconds` was when they were issued.
 pub(super) const CREDENTIAL_AGE_MAX: Duration = Duration::from_hours(31 * 24);
-const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How far each poll looks back beyond the previous one, because a change is dated before its commit.
-const OVERLAP: Duration = Duration::from_secs(60);
 /// Calls are held up while the relay takes in this many accounts.
 const ACCOUNTS_PER_STEP: usize = 10_000;
 
@@ -42,12 +39,12 @@ pub(super) async fn apply(
 /// Applies the changes after `read_at`, for as long as the database is open. A failed poll is covered by the next one.
 pub(super) async fn follow(relay: Relay, storage: Weak<dyn Storage>, mut read_at: Instant) {
     loop {
-        sleep(POLL_INTERVAL).await;
+        sleep(REVOCATION_POLL_INTERVAL).await;
         let Some(storage) = storage.upgrade() else {
             return;
         };
         let began = Instant::now();
-        match apply(&relay, &*storage, read_at.elapsed() + OVERLAP).await {
+        match apply(&relay, &*storage, read_at.elapsed() + REVOCATION_OVERLAP).await {
             Ok(()) => read_at = began,
             Err(error) => {
                 tracing::debug!(%error, "cannot read the accounts that the relay must refuse")
