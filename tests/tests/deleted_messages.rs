@@ -243,6 +243,46 @@ async fn maintenance_applies_the_retractions_of_an_earlier_release() -> Result<(
 }
 
 #[tokio::test]
+async fn an_import_applies_the_retractions_in_chats() -> Result<()> {
+    let message = |from: &str, id: &str, payload: &str| {
+        format!(
+            "<message xmlns='jabber:client' type='chat' from='{from}@far.example/a' to='carl@localhost' id='{id}'>\
+             {payload}</message>"
+        )
+    };
+    let retract = |id: &str| format!("<retract xmlns='urn:xmpp:message-retract:1' id='{id}'/>");
+    let sent = [
+        message("eve", "a", "<body>mistake</body>"),
+        message("eve", "b", "<body>stays</body>"),
+        message("eve", "r", &retract("a")),
+        message("finn", "r", &retract("b")),
+    ];
+    let archive = String::from_iter(sent.iter().enumerate().map(|(index, message)| {
+        format!(
+            "<result xmlns='urn:xmpp:mam:2' id='{index}'><forwarded xmlns='urn:xmpp:forward:0'>\
+             <delay xmlns='urn:xmpp:delay' stamp='2024-03-01T12:00:0{index}Z'/>{message}</forwarded></result>"
+        )
+    }));
+    let offline = message("eve", "c", "<body>mistake</body>") + &message("eve", "s", &retract("c"));
+    let document = format!(
+        "<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'><user name='carl' password='{PASSWORD}'>\
+         <offline-messages>{offline}</offline-messages><archive xmlns='urn:xmpp:pie:0#mam'>{archive}</archive>\
+         </user></host></server-data>"
+    );
+
+    let server = Server::start(Kind::Eider, "")?;
+    let path = server.directory.join("old.xml");
+    std::fs::write(&path, document)?;
+    run(&server, &format!("import {}", path.display())).await?;
+    assert_eq!(copies(&server, "<retracted ")?, 2);
+    assert_eq!(
+        (copies(&server, "mistake")?, copies(&server, ">stays<")?),
+        (0, 1)
+    );
+    Ok(())
+}
+
+#[tokio::test]
 async fn deleted_conversations_do_not_return_by_export_and_import() -> Result<()> {
     let mut server = start("").await?;
     run(

@@ -4,7 +4,7 @@
 
 use eider_base::sealed_ids::{STANZA_ID_KEY, SealedIds};
 use eider_core::conversations::Deletions;
-use eider_core::messages::deletion::retract_again;
+use eider_core::messages::deletion::{retract_again, stored_row};
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_storage::{
     AccountId, ArchiveFilter, DeletedPeers, Direction, Error, LostDeletion, PageRequest, Position,
@@ -72,26 +72,9 @@ async fn retract(
     deleted_at: Timestamp,
     is_kept: bool,
 ) -> Result<bool, Error> {
-    let filter = ArchiveFilter {
-        ids: Some(vec![pos]),
-        ..ArchiveFilter::default()
-    };
-    let mut rows = storage
-        .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
-        .await?
-        .rows;
-    // A message that is stored only until its delivery is not in the archive. Rooms have no such messages.
-    if rows.is_empty() {
-        rows = storage
-            .archive_debts(owner, Position(pos.0 - 1), 1, 0)
-            .await?
-            .rows;
-    }
-    match rows
-        .first()
-        .filter(|row| row.pos == pos && row.at <= latest(deleted_at))
-    {
-        Some(row) => retract_again(storage, owner, row, is_kept).await,
+    let found = stored_row(storage, owner, pos).await?;
+    match found.filter(|row| row.at <= latest(deleted_at)) {
+        Some(row) => retract_again(storage, owner, &row, is_kept).await,
         None => Ok(false),
     }
 }

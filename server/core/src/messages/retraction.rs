@@ -197,7 +197,7 @@ impl Retraction {
 
 /// If a row of an account is a retraction, applies it to that account's earlier rows. Returns whether it is one.
 ///
-/// No revocation is recorded, because a restore also sets back the progress of the maintenance that calls this.
+/// No revocation is recorded, because a restore also sets back the maintenance or the import that calls this.
 pub fn apply_stored<'a>(
     storage: &'a dyn Storage,
     owner: AccountId,

@@ -1,19 +1,19 @@
-//! Applies the retractions (XEP-0424) and moderations (XEP-0425) in a room's imported archive, because an earlier pass may have
-//! stored the messages that the old server has deleted since. Tombstones are left alone, so this can be repeated.
+//! Applies the retractions (XEP-0424) and moderations (XEP-0425) among imported messages. The old server may have kept the texts,
+//! or an earlier pass may have stored them before they were deleted. Tombstones are left alone, so this can be repeated.
 
 use std::collections::{BTreeMap, HashMap};
 
+use eider_core::messages::deletion::stored_row;
+use eider_core::messages::retraction::apply_stored;
 use eider_import::record::{Message, Record};
 use eider_muc::importing;
-use eider_storage::{
-    ArchiveFilter, ArchivedRow, Commit, CommitError, Direction, Error, PageRequest, Position,
-    Timestamp, Tombstone,
-};
+use eider_storage::{ArchivedRow, Commit, CommitError, Error, Position, Timestamp, Tombstone};
 use eider_xmpp::ns;
 use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::convert::{self, address};
+use super::messages::OldMessage;
 use super::owner::{Owner, Values};
 use super::room::RoomValues;
 
@@ -81,29 +81,33 @@ impl Retraction {
     }
 }
 
-async fn row(owner: &Owner<'_>, position: Position) -> Result<Option<ArchivedRow>, Error> {
-    let filter = ArchiveFilter {
-        ids: Some(vec![position]),
-        ..ArchiveFilter::default()
-    };
-    let page = PageRequest {
-        direction: Direction::Forward,
-        anchor: None,
-        limit: 1,
-        bytes_max: 0,
-        count_max: 0,
-    };
-    let mut found = owner
-        .storage
-        .archive_query(owner.id, &filter, &page)
-        .await?;
-    Ok(found.rows.pop())
+/// Applies the retractions in an account's chats, as if they had just arrived.
+async fn apply_in_chats(owner: &mut Owner<'_>, records: &[Record]) -> Result<(), Error> {
+    let mut keys = Vec::new();
+    for record in records {
+        if let Record::Archived(message) | Record::Offline(message) = record
+            && retraction::may_be_in(message.xml.as_bytes())
+        {
+            keys.push(OldMessage::new(0, message, matches!(record, Record::Offline(_))).key);
+        }
+    }
+    if keys.is_empty() {
+        return Ok(());
+    }
+
+    let (storage, keeps_text) = (owner.storage, owner.config.keeps_deleted_text(owner.host));
+    for (_, position) in storage.import_positions(owner.id, &keys).await? {
+        if let Some(row) = stored_row(storage, owner.id, position).await? {
+            owner.is_changed |= apply_stored(storage, owner.id, &row, keeps_text).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Replaces the imported messages that these records retract with tombstones.
 pub(super) async fn apply(owner: &mut Owner<'_>, records: &[Record]) -> Result<(), Error> {
     let Values::Room(room) = &owner.values else {
-        return Ok(());
+        return apply_in_chats(owner, records).await;
     };
     let mut retractions = Vec::new();
     for record in records {
@@ -123,7 +127,7 @@ pub(super) async fn apply(owner: &mut Owner<'_>, records: &[Record]) -> Result<(
     let mut tombstones = BTreeMap::new();
     for one in retractions {
         if let Some(position) = positions.get(&one.target)
-            && let Some(row) = row(owner, *position).await?
+            && let Some(row) = stored_row(owner.storage, owner.id, *position).await?
             && let Some(tombstone) = one.tombstone(owner, row)
         {
             tombstones.entry(position.0).or_insert(tombstone);
