@@ -109,6 +109,33 @@ async fn an_erased_account_stays_erased_after_a_restore() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_room_messages_of_a_removed_account_stay_erased_after_a_restore() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    backup_with_anna(&server).await?;
+    run(&server, "user remove anna@localhost", "").await?;
+    let backup = server.directory.join("without-anna");
+    run(&server, &format!("backup {}", backup.display()), "").await?;
+    let said = run(&server, "user erase anna@localhost --room-messages", "").await?;
+    ensure!(said.contains("(messages: 1, rooms: 1)"), "{said}");
+    server.terminate()?;
+
+    run(
+        &server,
+        &format!("restore --replace {}", backup.display()),
+        "",
+    )
+    .await?;
+    server.run()?;
+    let mut bert = Client::log_in(Transport::Direct, &server, ("bert", PASSWORD), "desk").await?;
+    let (ids, all) = history(&mut bert, ROOM, "").await?;
+    ensure!(
+        !ids.is_empty() && !TRACES.iter().any(|trace| all.contains(trace)),
+        "{all}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_later_account_of_the_same_name_is_kept() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     let users = ["anna", "bert"].map(str::to_owned);

@@ -9,11 +9,12 @@
 //! server accepts connections. `Eraser::run` repeats an attempt that has failed.
 //!
 //! An entry does not contain the erased address, but only a salt and the *digest* (hash) of the address with that salt. To find
-//! the accounts that entries refer to, the digest of every existing account has to be computed.
+//! the accounts that entries refer to, the digest of every existing account and sender in a room has to be computed.
 
 mod files;
 pub mod list;
 pub(crate) mod lookup;
+mod senders;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -206,11 +207,61 @@ impl Eraser {
                 "erased an account again that a restore had brought back"
             );
         }
+        let erasures = DueErasures::parse(&due);
+        if erasures.include_rooms() {
+            for (account, scope) in
+                senders::removed_senders(&*self.storage, config, &erasures).await?
+            {
+                self.delete(config, &account, Some(scope)).await?;
+                tracing::warn!(
+                    account = account.jid(),
+                    "erased the room messages of a removed account again after a restore"
+                );
+            }
+        }
         files::end_kept_of_erased(&*self.storage).await?;
         for entry in &due {
             self.storage.erasure_finish(entry).await?;
         }
         Ok(())
+    }
+}
+
+/// The entries of the list that are due.
+#[derive(Default)]
+struct DueErasures<'a> {
+    /// Entries normally share one salt, so a search usually computes only one digest per address.
+    salts: BTreeSet<&'a str>,
+    by_digest: HashMap<&'a str, Vec<(Timestamp, Option<RoomScope>)>>,
+}
+
+impl<'a> DueErasures<'a> {
+    fn parse(due: &'a [String]) -> DueErasures<'a> {
+        let mut all = DueErasures::default();
+        for entry in due.iter().filter_map(|text| list::Entry::parse(text)) {
+            all.salts.insert(entry.salt);
+            let erasures = all.by_digest.entry(entry.digest).or_default();
+            erasures.push((entry.at, entry.rooms));
+        }
+        all
+    }
+
+    fn include_rooms(&self) -> bool {
+        let mut all = self.by_digest.values().flatten();
+        all.any(|(_, scope)| scope.is_some())
+    }
+
+    /// The time and the scope of each erasure of a bare JID.
+    fn of(&self, jid: &str) -> Vec<(Timestamp, Option<RoomScope>)> {
+        let digests = self.salts.iter().map(|salt| list::digest(salt, jid));
+        let found = digests.filter_map(|digest| self.by_digest.get(digest.as_str()));
+        found.flatten().copied().collect()
+    }
+
+    /// The widest scope among a bare JID's erasures from `since` on, if there are any. The order is `None`, `Host`, `All`.
+    fn widest_since(&self, jid: &str, since: Timestamp) -> Option<Option<RoomScope>> {
+        let later = self.of(jid).into_iter().filter(|(at, _)| *at >= since);
+        later.map(|(_, scope)| scope).max()
     }
 }
 
@@ -225,16 +276,7 @@ async fn restored_accounts(
     if due.is_empty() {
         return Ok(all);
     }
-    // Entries normally share one salt, so the search below usually computes only one digest per account.
-    let mut salts: BTreeSet<&str> = BTreeSet::new();
-    let mut by_digest: HashMap<&str, Vec<(Timestamp, Option<RoomScope>)>> = HashMap::new();
-    for text in due {
-        if let Some(entry) = list::Entry::parse(text) {
-            salts.insert(entry.salt);
-            let erasures = by_digest.entry(entry.digest).or_default();
-            erasures.push((entry.at, entry.rooms));
-        }
-    }
+    let erasures = DueErasures::parse(due);
     // A host that was removed after the backup is not served, but can be added again with its accounts.
     let stored = storage.host_list(u32::MAX).await?.hosts;
     let mut hosts = BTreeSet::from_iter(stored.iter().map(|host| host.name.as_str()));
@@ -251,17 +293,7 @@ async fn restored_accounts(
                     localpart: found.localpart,
                     host: found.host,
                 };
-                let mut scopes = Vec::new();
-                for salt in &salts {
-                    let erasures = by_digest.get(list::digest(salt, &account.jid()).as_str());
-                    let later = erasures
-                        .into_iter()
-                        .flatten()
-                        .filter(|(at, _)| *at >= found.created_at);
-                    scopes.extend(later.map(|(_, scope)| *scope));
-                }
-                // The order of the scopes is `None`, `Host`, `All`. If `scopes` is empty, no entry applies to this account.
-                if let Some(widest) = scopes.into_iter().max() {
+                if let Some(widest) = erasures.widest_since(&account.jid(), found.created_at) {
                     all.push((account, found.id, widest));
                 }
             }

@@ -1,0 +1,77 @@
+//! Finds the erased accounts of which a restored database has only room messages, because they were removed before its backup.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use eider_config::Config;
+use eider_core::account::changes::Account;
+use eider_storage::{AccountId, RoomsListed, Storage};
+use eider_xmpp::jid::BareJid;
+
+use super::{DueErasures, PAGE, RoomScope};
+use crate::protocol::Failure;
+
+/// The senders without an account whose room messages `due` has erased, each with the widest scope of its erasures.
+pub(super) async fn removed_senders(
+    storage: &dyn Storage,
+    config: &Config,
+    due: &DueErasures<'_>,
+) -> Result<Vec<(Account, RoomScope)>, Failure> {
+    let (mut senders, mut later_holders) = (BTreeMap::new(), BTreeSet::new());
+    for host in &config.hosts {
+        let (service, mut after) = (host.rooms_domain(), None);
+        loop {
+            let page = storage.room_list(&service, RoomsListed::All, after.as_deref(), PAGE);
+            let page = page.await?;
+            let Some(last) = page.last() else { break };
+            after = Some(last.name.clone());
+            for room in page {
+                for (sender, scope) in erased_senders(storage, room.id, due).await? {
+                    match scope {
+                        Some(scope) => _ = senders.insert(sender, scope),
+                        None => _ = later_holders.insert(sender),
+                    }
+                }
+            }
+        }
+    }
+
+    let mut removed = Vec::new();
+    for (sender, scope) in senders {
+        if !later_holders.contains(&sender)
+            && let Ok(jid) = BareJid::parse(&sender)
+        {
+            let account = Account::of(&jid);
+            let found = storage.account_login(&account.host, &account.localpart);
+            if found.await?.is_none() {
+                removed.push((account, scope));
+            }
+        }
+    }
+    Ok(removed)
+}
+
+/// A room's senders whom `due` names. Each has no scope if its messages must stay, for example because the last one is newer than
+/// the erasure, and so from a later holder of the name.
+async fn erased_senders(
+    storage: &dyn Storage,
+    room: AccountId,
+    due: &DueErasures<'_>,
+) -> Result<Vec<(String, Option<RoomScope>)>, Failure> {
+    let (mut found, mut after) = (Vec::new(), String::new());
+    loop {
+        let page = storage.archive_peers(room, &after, PAGE).await?;
+        let is_last = page.len() < PAGE as usize;
+        for (sender, wrote_at) in page {
+            if !due.of(&sender).is_empty() {
+                found.push((
+                    sender.clone(),
+                    due.widest_since(&sender, wrote_at).flatten(),
+                ));
+            }
+            after = sender;
+        }
+        if is_last {
+            return Ok(found);
+        }
+    }
+}
