@@ -304,7 +304,7 @@ test("a client that has ended its stream answers nothing more", async (t) => {
 });
 
 for (const address of [BERT, SUBSCRIBED, JOINED]) {
-  test(`a message of ${address} costs no request, and reading it only the mark`, async (t) => {
+  test(`a message of ${address} costs no entry, and reading it only the mark`, async (t) => {
     const { clock, server, chat, row } = await start(t);
     server.write(address, "bert", body("First"));
     await clock.pass(5000);
@@ -315,7 +315,10 @@ for (const address of [BERT, SUBSCRIBED, JOINED]) {
     for (const text of ["Second", "Third"]) server.write(address, "bert", body(text));
     await clock.pass(60_000);
     assert.deepEqual([row(address).latest.text, row(address).unread], ["Third", 2]);
-    assert.deepEqual(server.received, []);
+    assert.deepEqual(
+      server.received.splice(0).map((frame) => frame.match(/<(names) /)?.[1]),
+      address === BERT ? ["names"] : [],
+    );
 
     chat.conversation(address).markRead(row(address).latest);
     await clock.pass(60_000);
