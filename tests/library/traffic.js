@@ -9,7 +9,9 @@ import { createChat, memoryStore } from "../../web/client/index.js";
 import { omemo } from "../../web/client/omemo/index.js";
 
 /** The accounts are u0, u1 and so on. Each even one is a contact of the next. */
-const { url, password, command, messages, sizes, pairs, groups } = JSON.parse(process.argv[2]);
+const { url, password, command, messages, logins, sizes, pairs, groups } = JSON.parse(
+  process.argv[2],
+);
 /** An open timeline checks its messages ten seconds after the first of them, which belongs to their cost. */
 const TAIL_MS = 11_000;
 const WAIT_MS = 300_000;
@@ -140,28 +142,39 @@ async function measureGroup(size) {
   writer.close();
 }
 
-/** A device returns, whose groups are all encrypted and have nothing new. */
-async function measureLogin(number, count, way) {
+/** Devices return one after the other. Their groups are all encrypted, and have nothing new. */
+async function measureLogins(first, count, way) {
+  const numbers = range(logins).map((one) => first + one);
   const flags = way === "subscribed" ? ["--subscribe"] : [];
-  const rooms = range(count).map((one) => createGroup(`u${number}-${one}`, 0, [number], ...flags));
-  const store = memoryStore();
-  const encryption = omemo();
-  const first = await start(number, { store, encryption });
-  for (const room of rooms) await encryption.setEncrypted(room, true);
-  await setTimeout(TAIL_MS);
-  await first.close();
-
-  let chat;
-  const row = { scenario: `login with encryption and ${count} ${way} groups`, kind: "library" };
-  await measure(row, 1, async () => {
-    chat = await start(number, { store, encryption: omemo(), password: undefined });
+  const rooms = range(count).map((one) => createGroup(`u${first}-${one}`, 0, numbers, ...flags));
+  const stores = new Map(numbers.map((number) => [number, memoryStore()]));
+  const earlier = await logIn(numbers, async (number) => {
+    const encryption = omemo();
+    const chat = await start(number, { store: stores.get(number), encryption });
+    for (const room of rooms) await encryption.setEncrypted(room, true);
+    return chat;
   });
-  await chat.close();
+  await setTimeout(TAIL_MS);
+  await Promise.all(earlier.map((chat) => chat.close()));
+  // What the server does after these logouts is no part of a login.
+  await setTimeout(TAIL_MS);
+
+  const chats = [];
+  const row = { scenario: `login with encryption and ${count} ${way} groups`, kind: "library" };
+  await measure(row, logins, async () => {
+    for (const [number, store] of stores)
+      chats.push(await start(number, { store, encryption: omemo(), password: undefined }));
+  });
+  await Promise.all(chats.map((chat) => chat.close()));
 }
 
 if (pairs > 0) for (const kind of Object.keys(KINDS)) await measureChats(kind);
 for (const size of sizes) await measureGroup(size);
-let account = Math.max(2 * pairs, ...sizes);
-for (const count of groups)
-  for (const way of ["subscribed", "joined"]) await measureLogin(++account, count, way);
+let first = Math.max(2 * pairs, ...sizes) + 1;
+for (const count of groups) {
+  for (const way of ["subscribed", "joined"]) {
+    await measureLogins(first, count, way);
+    first += logins;
+  }
+}
 process.exit();

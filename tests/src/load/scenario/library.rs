@@ -31,6 +31,9 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 /// A server that has just started does more than an idle one.
 const START_TIME: Duration = Duration::from_secs(5);
 
+/// The devices that log in for one row. Maintenance that falls into their time then adds little to each.
+const LOGINS: u32 = 20;
+
 /// The options of the scenario `library`.
 #[derive(Debug, Clone, Args)]
 pub struct LibraryOptions {
@@ -149,7 +152,7 @@ fn plan(run: &Run<'_>) -> Plan {
     let options = &run.options.library;
     let members = options.library_members.iter().copied();
     let chatting = members.fold(2 * run.options.pairs, u32::max);
-    let returning = 2 * options.library_groups.len() as u32;
+    let returning = 2 * LOGINS * options.library_groups.len() as u32;
     Plan {
         rosters: Rosters::Groups(1),
         archive: Archive::On,
@@ -164,6 +167,7 @@ fn start_clients(run: &Run<'_>, server: &Server) -> Result<Child> {
         "password": PASSWORD,
         "command": [&run.site.eider, "--config", server.directory().join("eider.toml")],
         "messages": run.options.seconds.max(1),
+        "logins": LOGINS,
         "pairs": run.options.pairs,
         "sizes": run.options.library.library_members,
         "groups": run.options.library.library_groups,
