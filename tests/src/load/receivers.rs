@@ -61,6 +61,14 @@ impl Receivers {
         )
     }
 
+    /// The configuration of a push service whose notifications have a badge. They go to the webhook, and count as its events.
+    pub fn push_service(&self) -> String {
+        format!(
+            "[[push.services]]\nkind = 'webhook'\nurl = 'http://127.0.0.1:{}/'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['badge']\n",
+            self.webhook_port
+        )
+    }
+
     /// Connects the app server to the server on this address, and again whenever that server has restarted.
     pub async fn connect(&mut self, address: Ipv4Addr) -> Result<()> {
         let tls = Arc::unwrap_or_clone(certs::client_config()?);

@@ -17,6 +17,7 @@ pub mod login;
 pub mod pubsub;
 pub mod reconnect;
 pub mod room;
+mod setup;
 pub mod sizes;
 pub mod space;
 pub mod talk;

@@ -3,13 +3,14 @@
 mod meter;
 mod service;
 mod table;
+mod web;
 
 use anyhow::{Context, Result};
 use clap::Args;
 
 use self::meter::{Cost, Meter};
 pub use self::service::Service;
-pub(super) use self::service::{exchange, fill, ping, start_postgres};
+pub(super) use self::service::{exchange, ping};
 pub use self::table::SUBJECTS;
 use self::table::{Step, Subject};
 use super::{Run, failed};

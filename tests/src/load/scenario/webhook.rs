@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -13,14 +12,13 @@ use tokio::sync::mpsc;
 use tokio::task::{JoinSet, block_in_place};
 
 use super::Run;
-use super::features::{exchange, fill, ping, start_postgres};
+use super::features::{exchange, ping};
+use super::setup::{clients_of, fill, start_postgres};
 use crate::harness::{Kind, Server, WEBHOOK_SECRET, free_port};
-use crate::load::certs;
-use crate::load::client::{Clients, Features};
-use crate::load::connection::{Connection, Endpoint};
+use crate::load::client::Features;
+use crate::load::connection::Connection;
 use crate::load::report::Row;
-use crate::load::server::{Engine, HOST, Plan, ROOMS};
-use crate::load::transport::TransportKind;
+use crate::load::server::{Engine, Plan, ROOMS};
 
 const ANSWER_TIME: Duration = Duration::from_millis(100);
 const CONCURRENT_CALLS: u32 = 256;
@@ -58,7 +56,7 @@ async fn rate(engine: Engine) -> Result<f64> {
 
     let config = format!(
         "limits.sessions_per_address = 0
-         [[hooks]]\nname = 'slow'\nevents = ['message']\nurl = 'http://127.0.0.1:{port}/'
+         [[hooks]]\nname = 'slow'\nevents = ['message', 'room_message']\nurl = 'http://127.0.0.1:{port}/'
          secret = '{WEBHOOK_SECRET}'\nconcurrent_calls = {CONCURRENT_CALLS}"
     );
     let server = Server::plan(Kind::Eider, &config)?;
@@ -79,14 +77,7 @@ async fn rate(engine: Engine) -> Result<f64> {
 
 /// The senders, each with the attributes of its messages: one for its room, and one for each recipient.
 async fn log_in(server: &Server) -> Result<Vec<(Connection, Vec<String>)>> {
-    let endpoint = Endpoint {
-        address: (server.address, server.port).into(),
-        host: HOST.to_owned(),
-        transport_kind: TransportKind::StartTls,
-        tls: certs::client_config()?,
-    };
-    let keys = Arc::default();
-    let clients = Clients { endpoint, keys };
+    let clients = clients_of(server)?;
     let token = server.token("load --scope all").await?;
 
     let mut senders = Vec::new();

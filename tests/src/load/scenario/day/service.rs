@@ -2,10 +2,8 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
-use eider_storage::{Config, PostgresConfig, SqliteConfig, Synchronous};
 use sqlx::{Connection as _, PgConnection};
 use tokio::task::block_in_place;
 
@@ -14,13 +12,12 @@ use super::history::History;
 use crate::harness::postgres::Postgres;
 use crate::harness::{Cluster, Kind, Server};
 use crate::load::client::Clients;
-use crate::load::connection::Endpoint;
 use crate::load::postgres::query_number;
+use crate::load::process;
 use crate::load::receivers::Receivers;
+use crate::load::scenario::setup::{clients_of, open_storage, use_postgres};
 use crate::load::server::{HOST, Nodes, Site};
 use crate::load::stats::CpuTime;
-use crate::load::transport::TransportKind;
-use crate::load::{certs, process};
 
 /// How Eider is deployed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -102,24 +99,13 @@ impl Service {
         let mut service = Service::new(history).await?;
         block_in_place(|| service.prepare_servers(setup, &configuration(), settings))?;
         service.fill().await?;
-        let tls = certs::client_config()?;
         for server in &service.servers {
             if let Some(binary) = binary {
                 server.use_binary(binary);
             }
             server.change_config(options)?;
             server.change_config(&service.receivers.sections(server.address))?;
-            let address = (server.address, server.port).into();
-            let endpoint = Endpoint {
-                address,
-                host: HOST.to_owned(),
-                transport_kind: TransportKind::StartTls,
-                tls: tls.clone(),
-            };
-            service.clients.push(Clients {
-                endpoint,
-                keys: Arc::default(),
-            });
+            service.clients.push(clients_of(server)?);
         }
         let first = &service.servers[0];
         block_in_place(|| match &service.cluster {
@@ -161,10 +147,7 @@ impl Service {
         let server = Server::plan(Kind::Eider, config)?;
         if setup == Setup::Postgres {
             let postgres = Postgres::start(settings)?;
-            let url = postgres.database("eider")?;
-            server.change_config(&format!(
-                "storage = {{ engine = 'postgres', dsn = '{url}' }}"
-            ))?;
+            let url = use_postgres(&server, &postgres)?;
             self.database = Some((Arc::new(postgres), url));
         }
         self.servers.push(Arc::new(server));
@@ -172,19 +155,8 @@ impl Service {
     }
 
     async fn fill(&self) -> Result<()> {
-        let config = if let Some((_, url)) = &self.database {
-            let mut config = PostgresConfig::new(url);
-            config.synchronous_commit = Some("off".to_owned());
-            config.deadline = Duration::from_secs(120);
-            Config::Postgres(config)
-        } else {
-            let data = self.servers[0].directory.join("data");
-            std::fs::create_dir_all(&data)?;
-            let mut config = SqliteConfig::new(data.join("eider.sqlite"));
-            config.synchronous = Synchronous::Off;
-            Config::Sqlite(config)
-        };
-        let storage = eider_storage::open(&config).await?;
+        let url = self.database.as_ref().map(|(_, url)| url.as_str());
+        let storage = open_storage(&self.servers[0], url).await?;
         self.history
             .fill(&storage, eider_base::clock::timestamp())
             .await?;

@@ -1,30 +1,31 @@
 //! A server with the accounts of one subject of `features`, and the clients that play its steps.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use eider_storage::{Config, PostgresConfig, SqliteConfig, Synchronous};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::task::{JoinSet, block_in_place};
 
 use super::table::{Call, Step, Subject, Times};
+use super::web;
 use crate::fuzz::Random;
 use crate::harness::postgres::Postgres;
 use crate::harness::{Kind, Server};
-use crate::load::certs;
 use crate::load::client::{Clients, Features, hold, localpart, shown};
-use crate::load::connection::{Connection, Endpoint};
+use crate::load::connection::Connection;
 use crate::load::receivers::{Receivers, enable_push};
 use crate::load::scanner::{attribute, is_error};
+use crate::load::scenario::setup::{clients_of, fill, start_postgres};
 use crate::load::scenario::space::traffic::{text, word};
-use crate::load::server::{Engine, HOST, Plan, ROOMS, add_accounts};
-use crate::load::transport::TransportKind;
+use crate::load::server::{Engine, HOST, Plan, ROOMS};
+use crate::scripts::client::Client;
 
 /// The calls of a step with `Times::Often`, unless the subject is smaller.
 const OFTEN: u32 = 20;
+/// The name of the data directory and of the database into which a backup is restored.
+const RESTORED: &str = "restored";
 const CALL_TIMEOUT: Duration = Duration::from_secs(300);
 const CONFIG: &str =
     "hosts = [{ name = 'localhost', rooms = { subscriptions = true, changes_per_minute = 100000, per_account = 10000 } }]
@@ -40,6 +41,10 @@ pub struct Service {
     cookie: String,
     /// The session of `u0`, during a step that uses XMPP.
     user: Option<Connection>,
+    /// The same, by WebSocket or BOSH.
+    web_user: Option<Client>,
+    /// The URL of the last upload.
+    file: String,
     /// The clients that stay connected until this is dropped.
     online: (watch::Sender<bool>, JoinSet<Result<Connection>>),
     size: u32,
@@ -72,19 +77,11 @@ impl Service {
 
         let mut receivers = Receivers::start().await?;
         server.change_config(&receivers.sections(server.address))?;
+        server.change_config(&receivers.push_service())?;
         block_in_place(|| server.run())?;
         receivers.connect(server.address).await?;
-        let endpoint = Endpoint {
-            address: (server.address, server.port).into(),
-            host: HOST.to_owned(),
-            transport_kind: TransportKind::StartTls,
-            tls: certs::client_config()?,
-        };
         Ok(Self {
-            clients: Clients {
-                endpoint,
-                keys: Arc::default(),
-            },
+            clients: clients_of(&server)?,
             token: server
                 .token("load --scope all --scope archive:read")
                 .await?,
@@ -93,6 +90,8 @@ impl Service {
             postgres,
             _receivers: receivers,
             user: None,
+            web_user: None,
+            file: String::new(),
             online: (watch::Sender::new(false), JoinSet::new()),
             size,
             others,
@@ -100,13 +99,26 @@ impl Service {
         })
     }
 
-    /// Logs `u0` in if the step needs her, and otherwise out.
+    /// Logs `u0` in if the step needs her, and otherwise out. A restore gets its empty database.
     pub async fn prepare(&mut self, step: &Step) -> Result<()> {
         if let Some(user) = self.user.take() {
             user.close().await?;
         }
-        if matches!(step.call, Call::Iq(..) | Call::Send(_)) {
-            self.user = Some(self.clients.login(0, Features::LOGIN).await?);
+        if let Some(mut user) = self.web_user.take() {
+            user.close().await?;
+        }
+
+        match (step.call, &self.postgres) {
+            (Call::Iq(..) | Call::Send(_), _) => {
+                self.user = Some(self.clients.login(0, Features::LOGIN).await?);
+            }
+            (Call::SendBy(transport, _), _) => {
+                self.web_user = Some(web::log_in(&self.server, transport).await?);
+            }
+            (Call::Restore, Some(postgres)) => {
+                block_in_place(|| postgres.database(RESTORED))?;
+            }
+            _ => {}
         }
         Ok(())
     }
@@ -130,16 +142,15 @@ impl Service {
         match call {
             Call::Get(path) => {
                 let path = self.expand(path, turn);
-                self.api(&path, Value::Null).await
+                self.api(&path, Value::Null).await.map(drop)
             }
             Call::Post(name, arguments) => {
                 let arguments = serde_json::from_str(&self.expand(arguments, turn))?;
-                self.api(name, arguments).await
+                self.api(name, arguments).await.map(drop)
             }
             Call::Command(words) => {
                 let words = self.expand(words, turn);
-                let words: Vec<_> = words.split(' ').map(str::to_owned).collect();
-                self.server.command(&words, "").await.map(drop)
+                self.command(&words).await
             }
             Call::Console(path) => {
                 let path = self.expand(path, turn);
@@ -165,18 +176,68 @@ impl Service {
                 tasks.spawn(hold(client, release.subscribe()));
                 Ok(())
             }
-            Call::EnablePush => {
-                let mut phone = self.clients.login(turn, Features::LOGIN).await?;
-                phone.ask(&enable_push()).await?;
-                phone.close().await
+            Call::EnablePush => self.visit(turn, &enable_push()).await,
+            Call::Visit(iq) => {
+                let iq = self.expand(iq, turn);
+                self.visit(turn, &iq).await
             }
+            Call::LogInBy(transport) => web::log_in(&self.server, transport).await?.close().await,
+            Call::SendBy(_, stanzas) => {
+                let stanzas = self.expand(stanzas, turn);
+                web::send(self.web_user.as_mut().context("not logged in")?, &stanzas).await
+            }
+            Call::Upload => self.upload().await,
+            Call::Download => self.download().await,
+            Call::Restore => self.restore().await,
         }
     }
 
-    async fn api(&self, name: &str, arguments: Value) -> Result<()> {
+    async fn api(&self, name: &str, arguments: Value) -> Result<Value> {
         let answer = self.server.api(&self.token, name, arguments).await?;
         ensure!(answer.status == 200, "{}", answer.body);
+        Ok(answer.json()["result"].take())
+    }
+
+    async fn visit(&self, account: u32, iq: &str) -> Result<()> {
+        let mut phone = self.clients.login(account, Features::LOGIN).await?;
+        phone.ask(iq).await?;
+        phone.close().await
+    }
+
+    fn file_bytes(&self) -> usize {
+        self.size as usize * 1024
+    }
+
+    async fn upload(&mut self) -> Result<()> {
+        let bytes = self.file_bytes();
+        let file = json!({ "account": self.clients.jid(0), "name": "file.bin", "bytes": bytes });
+        let slot = self.api("upload-create", file).await?;
+        let url = |name: &str| slot[name].as_str().context("no URL");
+        web::transfer(&self.server, "PUT", url("put")?, vec![1; bytes]).await?;
+        url("get")?.clone_into(&mut self.file);
         Ok(())
+    }
+
+    async fn download(&self) -> Result<()> {
+        let bytes = web::transfer(&self.server, "GET", &self.file, Vec::new()).await?;
+        ensure!(bytes == self.file_bytes(), "the file has {bytes} bytes");
+        Ok(())
+    }
+
+    /// The server keeps running, because the later steps need it.
+    async fn restore(&self) -> Result<()> {
+        let directory = self.server.directory.display();
+        let mut words = format!("--set data_directory={directory}/{RESTORED}");
+        if let Some(postgres) = &self.postgres {
+            words += &format!(" --set storage.dsn={}", postgres.url(RESTORED));
+        }
+        self.command(&format!("{words} restore {directory}/backup"))
+            .await
+    }
+
+    async fn command(&self, words: &str) -> Result<()> {
+        let words: Vec<_> = words.split(' ').map(str::to_owned).collect();
+        self.server.command(&words, "").await.map(drop)
     }
 
     /// Replaces the placeholders that the table's header lists.
@@ -220,34 +281,6 @@ impl Service {
             _ => panic!("the table has the unknown placeholder ${name}"),
         }
     }
-}
-
-pub fn start_postgres() -> Result<Postgres> {
-    let settings = ["fsync=off", "shared_preload_libraries=pg_stat_statements"];
-    let postgres = Postgres::start(&settings)?;
-    postgres.sql("postgres", "CREATE EXTENSION pg_stat_statements")?;
-    Ok(postgres)
-}
-
-/// Gives the server its database, with the plan's accounts.
-pub async fn fill(server: &Server, postgres: Option<&Postgres>, plan: &Plan) -> Result<()> {
-    let config = if let Some(postgres) = postgres {
-        let url = postgres.database("eider")?;
-        server.change_config(&format!(
-            "storage = {{ engine = 'postgres', dsn = '{url}' }}"
-        ))?;
-        Config::Postgres(PostgresConfig::new(url))
-    } else {
-        let data = server.directory.join("data");
-        std::fs::create_dir_all(&data)?;
-        let mut config = SqliteConfig::new(data.join("eider.sqlite"));
-        config.synchronous = Synchronous::Off;
-        Config::Sqlite(config)
-    };
-    let storage = eider_storage::open(&config).await?;
-    add_accounts(storage.clone(), plan).await?;
-    storage.close().await;
-    Ok(())
 }
 
 pub fn ping() -> String {

@@ -8,9 +8,13 @@
 //! | `$text`, `$word` | A random sentence, and one of the most frequent words |
 //! | `$rooms`, `$directory` | The room service, and the server's directory |
 
-use self::Call::{Command, Console, EnablePush, Get, Iq, LogIn, Post, Send, Stay};
+use self::Call::{
+    Command, Console, Download, EnablePush, Get, Iq, LogIn, LogInBy, Post, Restore, Send, SendBy,
+    Stay, Upload, Visit,
+};
 use self::Times::{Each, Often, Once};
 use crate::load::server::Rosters;
+use crate::scripts::client::Transport::{self, Bosh, WebSocket};
 
 pub struct Subject {
     /// What the size counts.
@@ -53,15 +57,29 @@ pub enum Call {
     Stay(&'static str),
     /// Account `$n` logs in, enables push, and logs out.
     EnablePush,
+    /// Account `$n` logs in, sends this request, and logs out.
+    Visit(&'static str),
+    /// Like `LogIn` and `Send`, by a browser's transport.
+    LogInBy(Transport),
+    SendBy(Transport, &'static str),
+    /// `$me` uploads a file of as many KiB as the subject's size.
+    Upload,
+    /// Somebody downloads that file.
+    Download,
+    /// `$directory/backup` is restored into an empty database.
+    Restore,
 }
 
 impl Call {
     pub fn interface(self) -> &'static str {
         match self {
             Get(_) | Post(..) => "API",
-            Command(_) => "command",
+            Command(_) | Restore => "command",
             Console(_) => "console",
-            Iq(..) | Send(_) | LogIn | Stay(_) | EnablePush => "XMPP",
+            Upload | Download => "HTTPS",
+            LogInBy(Bosh) | SendBy(Bosh, _) => "BOSH",
+            LogInBy(_) | SendBy(..) => "WebSocket",
+            Iq(..) | Send(_) | LogIn | Stay(_) | EnablePush | Visit(_) => "XMPP",
         }
     }
 }
@@ -71,7 +89,7 @@ const fn step(times: Times, name: &'static str, call: Call) -> Step {
 }
 
 #[rustfmt::skip]
-pub const SUBJECTS: [Subject; 10] = [
+pub const SUBJECTS: [Subject; 11] = [
     Subject { name: "members", size: 200, others_max: u32::MAX, rosters: Rosters::Empty, steps: &[
         step(Once, "create the group",
             Post("room-create", r#"{"room":"g@$rooms","owner":"$me","affiliations":$members,"subscribe":true}"#)),
@@ -104,6 +122,12 @@ pub const SUBJECTS: [Subject; 10] = [
         step(Once, "create the group",
             Post("room-create", r#"{"room":"g@$rooms","owner":"$me","affiliations":$members,"subscribe":true}"#)),
         step(Often, "write", Post("message-send", r#"{"from":"$me","to":"g@$rooms","body":"$text"}"#)),
+        step(Each, "log in and enable push with badges",
+            Visit("<iq type='set' id='e'><enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'>\
+            <x xmlns='jabber:x:data' type='submit'><field var='service'><value>webhook</value></field>\
+            <field var='device_id'><value>phone$n</value></field></x></enable></iq>")),
+        step(Once, "write with the first badges", Post("message-send", r#"{"from":"$me","to":"g@$rooms","body":"$text"}"#)),
+        step(Often, "write with later badges", Post("message-send", r#"{"from":"$me","to":"g@$rooms","body":"$text"}"#)),
     ] },
     Subject { name: "groups", size: 200, others_max: 20, rosters: Rosters::Empty, steps: &[
         step(Each, "create",
@@ -131,6 +155,11 @@ pub const SUBJECTS: [Subject; 10] = [
     Subject { name: "contacts", size: 200, others_max: u32::MAX, rosters: Rosters::Star, steps: &[
         step(Each, "write", Post("message-send", r#"{"from":"$me","to":"u$n@localhost","body":"$text"}"#)),
         step(Often, "log in", LogIn),
+        step(Often, "log in", LogInBy(WebSocket)),
+        step(Often, "log in", LogInBy(Bosh)),
+        step(Often, "write", Send("<message type='chat' to='$other'><body>$text</body></message>")),
+        step(Often, "write", SendBy(WebSocket, "<message type='chat' to='$other'><body>$text</body></message>")),
+        step(Often, "write", SendBy(Bosh, "<message type='chat' to='$other'><body>$text</body></message>")),
         step(Often, "change presence", Send("<presence><status>$text</status></presence>")),
         step(Once, "first list of chats",
             Iq("get", "$me", "<inbox xmlns='urn:xmpp:inbox:1'><select xmlns='urn:eider:conversations:0' groups='all'>\
@@ -184,6 +213,7 @@ pub const SUBJECTS: [Subject; 10] = [
             </select></inbox>")),
         step(Once, "export the account", Command("export $me $directory/export")),
         step(Once, "back up", Command("backup $directory/backup")),
+        step(Once, "restore", Restore),
         step(Once, "erase the account", Post("user-erase", r#"{"account":"$me"}"#)),
     ] },
     Subject { name: "accounts", size: 1_000, others_max: u32::MAX, rosters: Rosters::Empty, steps: &[
@@ -196,7 +226,12 @@ pub const SUBJECTS: [Subject; 10] = [
         step(Once, "list all", Command("user list")),
         step(Once, "check", Get("check?no_dns=true")),
         step(Once, "back up", Command("backup $directory/backup")),
+        step(Once, "restore", Restore),
         step(Once, "export", Command("export localhost $directory/export")),
+    ] },
+    Subject { name: "kibibytes", size: 5_000, others_max: 1, rosters: Rosters::Empty, steps: &[
+        step(Once, "upload a file", Upload),
+        step(Often, "download it", Download),
     ] },
     Subject { name: "rows", size: 60, others_max: 1, rosters: Rosters::Empty, steps: &[
         step(Once, "import a spreadsheet", Post("user-import", r#"{"host":"localhost","text":$sheet}"#)),
