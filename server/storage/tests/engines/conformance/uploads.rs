@@ -53,11 +53,10 @@ pub async fn upload_life(bench: &mut Bench) {
     assert_eq!(s.upload_get("a1").await.unwrap(), None);
     s.upload_reserve(&upload, LIMITS).await.unwrap();
     assert_eq!(s.upload_get("a1").await.unwrap(), Some(upload.clone()));
-    for is_interrupted in [true, false] {
-        let set = s.upload_set_interrupted("a1", is_interrupted);
-        set.await.unwrap();
+    for flag in [true, false] {
+        s.upload_set_interrupted("a1", flag).await.unwrap();
         let read = s.upload_get("a1").await.unwrap().unwrap();
-        assert_eq!(read.is_interrupted, is_interrupted);
+        assert_eq!(read.is_interrupted, flag);
     }
     let store = |id| s.upload_store(id, Some("image/jpeg"), 100, at_second(1));
     assert!(!store("a2").await.unwrap(), "it was never reserved");
