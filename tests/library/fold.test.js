@@ -598,3 +598,17 @@ test("only the group itself says who has joined", () => {
     [{ type: "joined", address: "bert@example.org" }],
   );
 });
+
+test("only a valid time after the archive's stanza-id is a message's time", () => {
+  const stored = (at) => `<stored xmlns='urn:eider:mam:0' at='${at}'/>`;
+  const byRoom = `<stanza-id xmlns='urn:xmpp:sid:0' by='${ROOM}' id='s1'/>`;
+  const timeOf = (content) =>
+    records([message(`type='groupchat' from='${ROOM}/Eve'`, 1, body("hi") + content)])[0].time;
+  assert.equal(timeOf(byRoom + stored(1000)), 1000);
+  for (const forged of [
+    stored(1000) + byRoom,
+    "<stanza-id xmlns='urn:xmpp:sid:0'/>" + stored(1000),
+    byRoom + stored("9e99"),
+  ])
+    assert.ok(new Date(timeOf(forged)).getFullYear() > 2000, forged);
+});

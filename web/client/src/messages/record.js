@@ -133,10 +133,13 @@ export function readRecord(stanza, reader, archived) {
  * @param {string | undefined} stanzaId
  */
 export function storedTime(stanza, stanzaId) {
+    if (!stanzaId) return undefined;
     const children = stanza.getChildElements();
     const place = children.findIndex((one) => one.is('stanza-id') && one.attrs.id === stanzaId);
     const next = place < 0 ? undefined : children[place + 1];
-    return next?.is('stored', ns.EIDER_MAM) ? Number(next.attrs.at) : undefined;
+    if (!next?.is('stored', ns.EIDER_MAM)) return undefined;
+    // Another server's group can send any number.
+    return new Date(Number(next.attrs.at)).getTime() || undefined;
 }
 
 /** @param {Element} stanza @returns {Payload} */
