@@ -106,6 +106,8 @@ pub(super) struct Content {
     pub follows_other_chat: bool,
     /// Whether it is an edit that stands for a retraction, because the chat has another unread message.
     replaces_retracted: bool,
+    /// Whether the body has the message's text, and not a placeholder.
+    has_text: bool,
     /// Addresses, ids and the operator's own data.
     details: Map<String, Value>,
 }
@@ -149,12 +151,13 @@ impl Content {
         }
     }
 
-    /// RFC 8030 §5.4: the topic by which it replaces an undelivered notification. An edit has the chat's topic too, or no
-    /// retraction could take its text back. A request to connect has none, because the message that it would replace must still
-    /// be shown. Calls have their own, because they expire early.
+    /// RFC 8030 §5.4: the topic by which it replaces an undelivered notification. An edit's text has the chat's topic too,
+    /// or no retraction could take it back. Other edits and requests to connect have none, because the message that they would
+    /// replace must still be shown. Calls have their own, because they expire early.
     pub fn topic(&self) -> Option<String> {
         match self.kind {
             Kind::Sync => None,
+            Kind::Edit if !self.has_text && !self.replaces_retracted => None,
             Kind::Call | Kind::MissedCall | Kind::AnsweredCall | Kind::DeclinedCall => {
                 Some(format!("{}call", self.tag))
             }
@@ -275,6 +278,7 @@ impl Push {
             badge: summary.message.badge.map(u64::from),
             follows_other_chat: false,
             replaces_retracted: summary.message.replaces_retracted,
+            has_text: false,
             details: own_data.collect(),
         };
         if settings.includes(PushDetail::Text) && matches!(kind, Kind::Message | Kind::Edit) {
@@ -283,6 +287,7 @@ impl Push {
                 text = lookups.run(self.archived_text(lookups, id, summary)).await;
             }
             let text = describe(text, summary.message.attachment, &settings.texts);
+            content.has_text = text.is_some();
             content.body = text.or(content.body.take());
         }
         // A `Sync` whose sender is the account itself only asks the app to resume its session, and is about no chat.
@@ -384,6 +389,7 @@ mod tests {
             badge: Some(3),
             follows_other_chat: false,
             replaces_retracted: false,
+            has_text: false,
             details: Map::new(),
         }
     }
@@ -403,6 +409,14 @@ mod tests {
         let badge = content(Kind::Badge);
         assert_eq!(for_apple(&badge), (false, json!({ "badge": 3 })));
         assert_eq!(badge.ttl_seconds(), 0);
+    }
+
+    #[test]
+    fn an_edit_replaces_a_waiting_message_only_with_a_text() {
+        let mut edit = content(Kind::Edit);
+        assert_eq!(edit.topic(), None);
+        edit.has_text = true;
+        assert_eq!(edit.topic(), content(Kind::Message).topic());
     }
 
     #[test]
