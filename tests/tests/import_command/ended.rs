@@ -89,6 +89,12 @@ fn tombstones_of_prosody_hold_names_and_end_what_an_earlier_pass_imported() -> R
             .json_rows(&["room", "affiliations", "tea@conference.localhost"])?
             .is_empty()
     );
+    let tea = server.json_rows(&["room", "show", "tea@conference.localhost"])?;
+    let mut settings = tea[0]["settings"].as_array().into_iter().flatten();
+    ensure!(
+        settings.any(|one| one["name"] == "hidehistory" && one["values"][0] == "1"),
+        "{tea:?}"
+    );
     let database = rusqlite::Connection::open(super::database(&server))?;
     let reserved: String =
         database.query_row("SELECT group_concat(name) FROM room_gone", [], |row| {

@@ -19,11 +19,14 @@ use super::report::warn;
 use super::send::{address, is_refusal, member_entry};
 use super::target::Target;
 
-/// The configuration of a closed room. It must not get a default that deletes messages.
-const CLOSED: [(&str, &str); 4] = [
+/// The configuration of a closed room. It must not get a default that deletes messages, or shows them to more people.
+const CLOSED: [(&str, &str); 7] = [
+    ("muc#roomconfig_allowinvites", "0"),
+    ("muc#roomconfig_enablearchiving", "1"),
     ("muc#roomconfig_membersonly", "1"),
     ("muc#roomconfig_publicroom", "0"),
     ("muc#roomconfig_whois", "moderators"),
+    ("x-muc#roomconfig_hidehistory", "1"),
     ("x-muc#roomconfig_retentiondays", "0"),
 ];
 
