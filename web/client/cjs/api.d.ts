@@ -237,7 +237,10 @@ export interface SendOptions {
      * The text waits for the file, and fails, is retried and is discarded with it.
      */
     separateCaption?: boolean;
-    /** Sends a photo or a video unchanged. By default, it loses the metadata that can tell where it was taken. */
+    /**
+     * Sends a photo or a video unchanged. By default, it loses the metadata that can tell where it was taken, and a video that
+     * cannot be cleaned fails with `cannot-remove-location`.
+     */
     keepsMetadata?: boolean;
 }
 

@@ -18,31 +18,31 @@ var __copyProps = (to, from, except, desc) => {
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
 var index_exports = {};
 __export(index_exports, {
-  ChatError: () => import_chunk_2VTDUUMR.ChatError,
-  createChat: () => import_chunk_VKRKEAAU.createChat,
+  ChatError: () => import_chunk_2F3SHQQW.ChatError,
+  createChat: () => import_chunk_PPPEFEA6.createChat,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_VKRKEAAU.memoryStore,
+  memoryStore: () => import_chunk_PPPEFEA6.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_VKRKEAAU = require("./chunk-VKRKEAAU.js");
-var import_chunk_562XQPE5 = require("./chunk-562XQPE5.js");
-var import_chunk_MFPDDIWB = require("./chunk-MFPDDIWB.js");
-var import_chunk_SLRVXSK6 = require("./chunk-SLRVXSK6.js");
-var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
+var import_chunk_PPPEFEA6 = require("./chunk-PPPEFEA6.js");
+var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
+var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
+var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
+var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_VKRKEAAU.Connection((0, import_chunk_VKRKEAAU.checkOptions)(options));
-  const host = (0, import_chunk_SLRVXSK6.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_SLRVXSK6.export_xml)("query", { xmlns: import_chunk_2VTDUUMR.REGISTER }, content), host);
+  const connection = new import_chunk_PPPEFEA6.Connection((0, import_chunk_PPPEFEA6.checkOptions)(options));
+  const host = (0, import_chunk_S323OLRF.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_SLRVXSK6.form)({
-        FORM_TYPE: import_chunk_2VTDUUMR.REGISTER,
-        username: (0, import_chunk_SLRVXSK6.userOf)(connection.account),
+      (0, import_chunk_S323OLRF.form)({
+        FORM_TYPE: import_chunk_2F3SHQQW.REGISTER,
+        username: (0, import_chunk_S323OLRF.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -52,19 +52,19 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_SLRVXSK6.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_S323OLRF.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
-    throw new import_chunk_2VTDUUMR.ChatError(
+    throw new import_chunk_2F3SHQQW.ChatError(
       "unsupported",
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_SLRVXSK6.export_xml)("ping", { xmlns: import_chunk_2VTDUUMR.PING }), (0, import_chunk_SLRVXSK6.domainOf)(connection.account)).catch(import_chunk_2VTDUUMR.logUnexpected);
+    connection.request("get", (0, import_chunk_S323OLRF.export_xml)("ping", { xmlns: import_chunk_2F3SHQQW.PING }), (0, import_chunk_S323OLRF.domainOf)(connection.account)).catch(import_chunk_2F3SHQQW.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_SLRVXSK6.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_S323OLRF.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };
@@ -90,7 +90,7 @@ function indexedDbStore(name = "eider-client") {
     lock: (key, work) => navigator.locks.request(`${name} ${key}`, work),
     async share(account, onChange) {
       if (!globalThis.indexedDB || !globalThis.navigator?.locks) {
-        throw new import_chunk_2VTDUUMR.ChatError(
+        throw new import_chunk_2F3SHQQW.ChatError(
           "unsupported",
           "indexedDbStore needs a browser, and a page from HTTPS or localhost."
         );

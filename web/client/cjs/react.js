@@ -25,11 +25,11 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_VKRKEAAU = require("./chunk-VKRKEAAU.js");
-var import_chunk_562XQPE5 = require("./chunk-562XQPE5.js");
-var import_chunk_MFPDDIWB = require("./chunk-MFPDDIWB.js");
-var import_chunk_SLRVXSK6 = require("./chunk-SLRVXSK6.js");
-var import_chunk_2VTDUUMR = require("./chunk-2VTDUUMR.js");
+var import_chunk_PPPEFEA6 = require("./chunk-PPPEFEA6.js");
+var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
+var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
+var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
+var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
 var import_react = require("react");
 var NO_VALUE = { get: () => void 0, subscribe: () => () => {
 } };
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_VKRKEAAU.createChat)(
+      chat = (0, import_chunk_PPPEFEA6.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });
@@ -69,7 +69,7 @@ function useChat(options) {
       isWanted = false;
       setResult(void 0);
       if (chat)
-        closing = Promise.all([closing, chat.close().catch(import_chunk_2VTDUUMR.logUnexpected)]).then(doNothing);
+        closing = Promise.all([closing, chat.close().catch(import_chunk_2F3SHQQW.logUnexpected)]).then(doNothing);
     };
   }, [login]);
   if (result?.error) throw result.error;
@@ -125,7 +125,7 @@ function usePeople(chat, addresses, lookUp) {
     const load = async () => {
       const attempt = ++newest;
       const loaded = await lookUp(chat, wanted).catch((error) => {
-        if (!(error instanceof import_chunk_2VTDUUMR.ChatError)) (0, import_chunk_2VTDUUMR.logUnexpected)(error);
+        if (!(error instanceof import_chunk_2F3SHQQW.ChatError)) (0, import_chunk_2F3SHQQW.logUnexpected)(error);
       });
       if (!loaded || attempt !== newest) return;
       const content = JSON.stringify([...loaded]);

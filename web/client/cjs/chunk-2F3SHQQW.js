@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_2VTDUUMR_exports = {};
-__export(chunk_2VTDUUMR_exports, {
+var chunk_2F3SHQQW_exports = {};
+__export(chunk_2F3SHQQW_exports, {
   ATTACH: () => ATTACH,
   BIND: () => BIND,
   BLOCKING: () => BLOCKING,
@@ -110,6 +110,7 @@ __export(chunk_2VTDUUMR_exports, {
   STYLING: () => STYLING,
   TIME: () => TIME,
   UPLOAD: () => UPLOAD,
+  UPLOAD_PURPOSE: () => UPLOAD_PURPOSE,
   VCARD: () => VCARD,
   VCARD_UPDATE: () => VCARD_UPDATE,
   backoff: () => backoff,
@@ -124,7 +125,7 @@ __export(chunk_2VTDUUMR_exports, {
   serial: () => serial,
   skipFailure: () => skipFailure
 });
-module.exports = __toCommonJS(chunk_2VTDUUMR_exports);
+module.exports = __toCommonJS(chunk_2F3SHQQW_exports);
 var ATTACH = "urn:xmpp:message-attaching:1";
 var BIND = "urn:xmpp:bind:0";
 var BLOCKING = "urn:xmpp:blocking";
@@ -215,6 +216,7 @@ var STICKERS = "urn:xmpp:stickers:0";
 var STYLING = "urn:xmpp:styling:0";
 var TIME = "urn:xmpp:time";
 var UPLOAD = "urn:xmpp:http:upload:0";
+var UPLOAD_PURPOSE = "urn:xmpp:http:upload:purpose:0";
 var VCARD = "vcard-temp";
 var VCARD_UPDATE = "vcard-temp:x:update";
 var ChatError = class extends Error {

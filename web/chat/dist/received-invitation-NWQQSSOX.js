@@ -1,5 +1,0 @@
-import"./chunk-JVGOW2UV.js";import{Aa as r,Ib as I,Ka as e,Ma as u,Ra as m,Ua as d,Wa as w,kb as $,qb as p,rb as f,sa as a,sb as l,yb as v}from"./chunk-XCC3MNBQ.js";var A=15e3;function O(i){let t=w(i.uri);if(d(t)){if(t===r().address)return m(e.ownInvitation);v(e.acceptInvitation,n=>a`<${T} inviter=${t} invitation=${i} close=${n} />`)}}var h=i=>p(i)||r().groups.invitations.get().some(t=>t.group===i);async function b(i){let{groups:t,conversations:n}=r(),s=[];return await new Promise(o=>{let c=()=>h(i)&&o(!0);s=[t.invitations.subscribe(c),n.subscribe(c)],setTimeout(o,A),c()}),s.forEach(o=>o()),h(i)}async function S({uri:i,group:t}){let{people:n,groups:s}=r();if(p(t))return f(t);let o=await n.acceptInvitation(i);if(t&&await b(t))return await s.join(t),l(t);f(o),t&&m(e.notAdmitted)}function T({inviter:i,invitation:t,close:n}){let s=I(i),o=t.group?e.acceptGroupHint:e.acceptHint;return a`
-        <${$} action=${e.accept} onCancel=${n} onSubmit=${()=>S(t)}>
-            <p>${u(o,{name:s,address:i})}</p>
-        <//>
-    `}export{O as showReceivedInvitation};
