@@ -230,3 +230,43 @@ async fn the_check_lists_open_rooms_that_have_members() -> Result<()> {
     assert_eq!(rooms.context("no finding")?.1, ROOM);
     Ok(())
 }
+
+/// Says "beta", and then enough to have it trimmed. Returns what the owner reads once the archive is on again.
+async fn left_after_trimming(server: &Server) -> Result<String> {
+    let mut client = Client::log_in(Transport::Direct, server, ("anna", PASSWORD), "bot").await?;
+    let mut stanzas = format!(
+        "<presence to='{ROOM}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    for number in 0..105 {
+        let text = if number == 0 { "beta" } else { "more" };
+        stanzas += &format!(
+            "<message type='groupchat' id='m{number}' to='{ROOM}'><body>{text}</body></message>"
+        );
+    }
+    client.send(stanzas.as_bytes()).await?;
+    client.until(|one| one.attr("id") == Some("m104")).await?;
+    client.close().await?;
+
+    set(server, "enablearchiving=1").await?;
+    read_by(server, "anna", false).await
+}
+
+#[tokio::test]
+async fn switching_the_archive_off_deletes_nothing_earlier() -> Result<()> {
+    let server = with_room("maxhistoryfetch=1").await?;
+    say(&server, "alpha").await?;
+    let backup = server.directory.join("backup").display().to_string();
+    run(&server, &format!("backup {backup}")).await?;
+    set(&server, "enablearchiving=0").await?;
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&server, &new, "export").await?;
+    assert_eq!(left_after_trimming(&new).await?, "alpha", "imported");
+    assert_eq!(left_after_trimming(&server).await?, "alpha", "switched");
+
+    set(&server, "enablearchiving=0").await?;
+    server.terminate()?;
+    run(&server, &format!("restore {backup} --replace")).await?;
+    server.run()?;
+    assert_eq!(left_after_trimming(&server).await?, "alpha", "restored");
+    Ok(())
+}

@@ -82,6 +82,9 @@ pub(crate) async fn read(
         // Read after the rows, so that it covers everything that was deleted before they were read.
         storage.archive_floor(room).await?
     };
+    // An emptied row is as lost as a deleted one.
+    let emptied = rows.iter().rfind(|row| crate::trimming::is_emptied(row));
+    let floor = floor.max(emptied.map(|row| row.pos).unwrap_or_default());
     let skipped_to = if rows.is_empty() {
         storage.archive_watermark(room).await?.acked_up_to
     } else {

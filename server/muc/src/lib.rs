@@ -78,6 +78,7 @@ mod subscriptions;
 mod task;
 #[cfg(test)]
 mod tests;
+mod trimming;
 mod unloading;
 mod unstored;
 mod withheld;

@@ -4,7 +4,7 @@
 use eider_storage::{Position, RoomSettings};
 use serde::{Deserialize, Serialize};
 
-use crate::config::RoomConfig;
+use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::importing::{config_of, stored};
 
 /// The parts of a room's past that were written for fewer readers than its settings admit now.
@@ -22,6 +22,10 @@ pub struct PrivatePast {
     /// In a room without an archive, the host's `rooms.history` at the last message. The room stores more messages than that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host_history: Option<u32>,
+    /// The end of the archive when it was switched off. Messages up to here are not trimmed. A restore stores
+    /// `UNTIL_NEXT_MESSAGE`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archived_up_to: Option<i64>,
 }
 
 impl PrivatePast {
@@ -48,6 +52,10 @@ impl RoomConfig {
         let mut past = self.past;
         if self.archived {
             return past;
+        }
+
+        if past.archived_up_to == Some(UNTIL_NEXT_MESSAGE) {
+            past.archived_up_to = Some(last.0);
         }
 
         let new_limit = host_history.min(self.history_max.unwrap_or(u32::MAX));
@@ -84,6 +92,9 @@ impl RoomConfig {
         self.past = before.past;
         if self.archived {
             self.past.host_history = None;
+            self.past.archived_up_to = None;
+        } else if before.is_open && before.archived {
+            self.past.archived_up_to = Some(last.0).filter(|last| *last > 0);
         }
         if self.opens(before) {
             self.past.private_up_to = Some(last.0);

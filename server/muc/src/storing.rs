@@ -1,5 +1,4 @@
-//! The database writes of a room's task: committing messages, storing persistent changes, and deleting messages that a room
-//! without an archive no longer needs for its history.
+//! The database writes of a room's task: committing messages, and storing persistent changes.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +9,7 @@ use eider_core::conversations;
 use eider_core::hooks::room_members;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
-use eider_storage::{AccountId, ArchiveRetention, Cause};
+use eider_storage::{AccountId, Cause};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::hints;
@@ -25,9 +24,6 @@ use crate::moderation::Redaction;
 use crate::refuse;
 use crate::room::{Effects, Event, Room};
 use crate::task::{Committing, RoomState, Task};
-
-/// Rows deleted in one step.
-const TRIM_ROWS: u32 = 500;
 
 impl Task {
     /// Submits a message, with the tombstones of what it retracts, to the archive writer. The writer commits the messages of all
@@ -262,39 +258,5 @@ impl Task {
             out.refuse(by, &storage_error(&error));
         }
         out
-    }
-
-    /// In a room whose archive is disabled, deletes the stored messages that are no longer needed for the history on joining.
-    /// Does nothing unless more than `after` messages were added since the last time.
-    pub(crate) async fn trim(&mut self, after: u32) {
-        let RoomState::Room(room) = &self.state else {
-            return;
-        };
-        // The host's choice overrides the room's, and forbidding new messages deletes no old ones.
-        if room.limits.stores_nothing || room.limits.keeps_everything {
-            self.since_trim = 0;
-        }
-        if room.config.archived || self.since_trim <= after {
-            return;
-        }
-        let keep = ArchiveRetention {
-            not_before: None,
-            // The history can span more rows than it has messages, because receipts and reactions are stored between them.
-            rows_max: Some(room.history.rows().max(room.history_max() as u64)),
-        };
-        let storage = &self.shared.storage;
-        let mut more = true;
-        while more {
-            let step = storage
-                .archive_retain(
-                    room.id(),
-                    keep,
-                    TRIM_ROWS,
-                    Cause::Rule("muc#roomconfig_enablearchiving"),
-                )
-                .await;
-            more = step.is_ok_and(|step| step.more);
-        }
-        self.since_trim = 0;
     }
 }

@@ -117,6 +117,13 @@ impl StoredRoom {
             }
             None => config[key] = value.into(),
         }
+        // The room keeps what it has archived, and replaces this placeholder with the archive's end at its next message.
+        if key == "archived" {
+            if !config["past"].is_object() {
+                config["past"] = Value::Null;
+            }
+            config["past"]["archived_up_to"] = i64::MAX.into();
+        }
         // Occupant ids depend on this counter.
         if key == "shows_jids" {
             config["anonymity_changes"] =
