@@ -146,7 +146,7 @@ pub(crate) const INHERIT_POLICY: &str = concat!(
      SELECT nullif(coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, ",
     group_policy!(),
     "), 'everyone') FROM invitation i JOIN account a ON a.id = i.account
-     WHERE i.id = $1 AND i.kind = 1 AND coalesce(i.created_by, i.inviter) = i.inviter
+     WHERE i.id = $1 AND i.kind = 1 AND (coalesce(i.created_by, i.inviter) = i.inviter OR i.was_inviters = 1)
      AND NOT EXISTS (SELECT 1 FROM host_policy hp WHERE hp.host = a.host AND hp.contact_policy = 'host')) WHERE id = $2"
 );
 
@@ -289,9 +289,12 @@ pub trait Invitations: Sql {
         self.execute(statement!(sql, creator)).await.map(drop)
     }
 
-    /// Replaces the creator of an unused invitation. Returns false if there is none.
+    /// Replaces the creator of an unused invitation. Returns false if there is none. If the inviter has created it, it still passes
+    /// on her contact policy.
     async fn invitation_adopt(&self, id: &str, creator: &Creator) -> Result<bool, Error> {
-        let sql = "UPDATE invitation SET created_by = $2, creator_account = $3, creator_token = $4 WHERE id = $1 AND state = 0";
+        let sql = "UPDATE invitation SET created_by = $2, creator_account = $3, creator_token = $4,
+                   was_inviters = CASE WHEN coalesce(created_by, inviter) = inviter THEN 1 ELSE was_inviters END
+                   WHERE id = $1 AND state = 0";
         let (name, token) = (creator.name.as_str(), creator.token.as_deref());
         let query = statement!(sql, id, name, creator.account, token);
         Ok(self.execute(query).await? > 0)

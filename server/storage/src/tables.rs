@@ -118,6 +118,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("invitation", "creator_account", "NULL"),
     ("invitation", "creator_token", "NULL"),
     ("invitation", "room", "NULL"),
+    ("invitation", "was_inviters", "0"),
     ("upload", "former_owner", "NULL"),
     ("upload", "is_interrupted", "0"),
 ];

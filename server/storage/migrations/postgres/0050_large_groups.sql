@@ -1,4 +1,5 @@
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
+-- first: LOCK TABLE invitation IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room IN SHARE MODE;
 -- first: LOCK TABLE room_occupant IN ACCESS EXCLUSIVE MODE;
 
@@ -13,6 +14,9 @@ CREATE INDEX room_for_everybody ON room (id) WHERE position('"includes_everybody
 
 -- 1 if the last attempt to send the file of this slot has broken off.
 ALTER TABLE upload ADD COLUMN is_interrupted smallint NOT NULL DEFAULT 0;
+
+-- 1 if the inviter has created this link, and it was adopted later.
+ALTER TABLE invitation ADD COLUMN was_inviters smallint NOT NULL DEFAULT 0;
 
 -- Who has been sent whose presence in a large room: a client knows the occupants whose `known_below` is above its `arrival`.
 ALTER TABLE room_occupant ADD COLUMN arrival bigint NOT NULL DEFAULT 0;

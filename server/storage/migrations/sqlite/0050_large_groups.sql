@@ -19,6 +19,9 @@ END;
 -- 1 if the last attempt to send the file of this slot has broken off.
 ALTER TABLE upload ADD COLUMN is_interrupted INTEGER NOT NULL DEFAULT 0;
 
+-- 1 if the inviter has created this link, and it was adopted later.
+ALTER TABLE invitation ADD COLUMN was_inviters INTEGER NOT NULL DEFAULT 0;
+
 -- Who has been sent whose presence in a large room: a client knows the occupants whose `known_below` is above its `arrival`.
 ALTER TABLE room_occupant ADD COLUMN arrival INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE room_occupant ADD COLUMN known_below INTEGER NOT NULL DEFAULT 1;

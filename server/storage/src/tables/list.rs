@@ -302,6 +302,7 @@ pub const TABLES: &[Table] = &[
             ("creator_account", Integer),
             ("creator_token", Text),
             ("room", Integer),
+            ("was_inviters", Integer),
         ],
     },
     Table {

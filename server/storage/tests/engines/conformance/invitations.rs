@@ -457,6 +457,8 @@ pub async fn an_invitee_inherits_the_contact_policy(bench: &mut Bench) {
         ("looser", ALICE, Server, Host, Host),
         ("exempt", ALICE, Exempt, Server, Server),
         ("by-operator", "system user", Host, Everyone, Everyone),
+        ("adopted", ALICE, Host, Everyone, Host),
+        ("adopted-too", "system user", Host, Everyone, Everyone),
     ] {
         let update = StatusUpdate::ContactPolicy(own);
         s.account_update(alice, &update, &[]).await.unwrap();
@@ -466,6 +468,11 @@ pub async fn an_invitee_inherits_the_contact_policy(bench: &mut Bench) {
             ..invitation(name, alice)
         };
         add(s, &link).await;
+        if name.starts_with("adopted") {
+            for adopter in ["first", "second"].map(Creator::named) {
+                assert!(s.invitation_adopt(name, &adopter).await.unwrap());
+            }
+        }
         assert!(register(s, name, name).await.unwrap());
         let shown = s.account_show(HOST, name).await.unwrap().unwrap();
         assert_eq!(shown.status.contact_policy, expected, "{name}");
