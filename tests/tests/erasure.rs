@@ -136,6 +136,32 @@ async fn the_room_messages_of_a_removed_account_stay_erased_after_a_restore() ->
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_erasure_is_repeated_for_a_host_that_is_not_served_after_the_restore() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let backup = backup_with_anna(&server).await?;
+    run(&server, "user erase anna@localhost --room-messages", "").await?;
+    server.terminate()?;
+    let restore = format!("restore --replace {}", backup.display());
+    run(&server, &restore, "").await?;
+
+    let config = std::fs::read_to_string(server.config_file())?;
+    server.change_config("[[hosts]]\nname = 'other.localhost'")?;
+    server.run()?;
+    ensure!(
+        server.log_of_run().contains(AGAIN),
+        "{}",
+        server.log_of_run()
+    );
+    std::fs::write(server.config_file(), config)?;
+    run(&server, "reload", "").await?;
+    logged(&server, "erased the room messages of a removed account", 1).await?;
+    let left = run(&server, "user list --names", "").await?;
+    ensure!(left == "bert@localhost\n", "{left}");
+    server.terminate()?;
+    has_no_traces(&server.directory.join("data/eider.sqlite"))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_later_account_of_the_same_name_is_kept() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     let users = ["anna", "bert"].map(str::to_owned);

@@ -41,6 +41,9 @@ use crate::protocol::Failure;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The accounts that are read at once in the search after a restore.
 const PAGE: u32 = 1_000;
+/// The key of `meta` with the entries whose messages are in rooms that are not served. They do not stay due, because a starting
+/// member waits for the due ones.
+const WAITING_KEY: &str = "erasures_waiting";
 
 /// The rooms in which an account's messages are erased.
 #[derive(
@@ -177,12 +180,19 @@ impl Eraser {
         }
     }
 
-    /// Applies the entries that are due, whenever the list changes. In a cluster, the keeper runs this.
-    pub fn run(self, config: ConfigWatch) -> BoxFuture<'static, ()> {
+    /// Applies the entries that are due, whenever the list or the hosts may have changed. In a cluster, the keeper runs this.
+    pub fn run(self, mut config: ConfigWatch) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let mut changes = ListWatcher::default();
             loop {
-                changes.next(&*self.storage).await;
+                tokio::select! {
+                    () = changes.next(&*self.storage) => {}
+                    Ok(()) = config.changed() => {
+                        if matches!(self.storage.meta_get(WAITING_KEY).await, Ok(None)) {
+                            continue;
+                        }
+                    }
+                }
                 let current = config.borrow().clone();
                 if let Err(failure) = self.apply_due(&current).await {
                     tracing::warn!(
@@ -200,28 +210,62 @@ impl Eraser {
     /// If the database fails, or a room cannot be reached.
     pub async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {
         let due = list::read(&*self.storage, true).await?;
-        for (account, _, scope) in restored_accounts(&*self.storage, config, &due).await? {
+        for (account, _, scope) in restored_accounts(&*self.storage, &due).await? {
             self.delete(config, &account, scope).await?;
             tracing::warn!(
                 account = account.jid(),
                 "erased an account again that a restore had brought back"
             );
         }
-        let erasures = DueErasures::parse(&due);
-        if erasures.include_rooms() {
-            for (account, scope) in
-                senders::removed_senders(&*self.storage, config, &erasures).await?
-            {
-                self.delete(config, &account, Some(scope)).await?;
-                tracing::warn!(
-                    account = account.jid(),
-                    "erased the room messages of a removed account again after a restore"
-                );
-            }
-        }
+        self.erase_room_messages(config, &due).await?;
         files::end_kept_of_erased(&*self.storage).await?;
         for entry in &due {
             self.storage.erasure_finish(entry).await?;
+        }
+        Ok(())
+    }
+
+    /// Erases the room messages of senders without an account, and stores the entries that have to wait for a room to be served.
+    async fn erase_room_messages(
+        &self,
+        config: &Arc<Config>,
+        due: &[String],
+    ) -> Result<(), Failure> {
+        let stored = self
+            .storage
+            .meta_get(WAITING_KEY)
+            .await?
+            .unwrap_or_default();
+        let stored = String::from_utf8_lossy(&stored);
+        let mut entries = Vec::from_iter(stored.lines().map(str::to_owned));
+        entries.extend_from_slice(due);
+        let erasures = DueErasures::parse(&entries);
+        if !erasures.include_rooms() {
+            return Ok(());
+        }
+
+        let found = senders::find(&*self.storage, config, &erasures).await?;
+        for (account, scope) in found.removed {
+            self.delete(config, &account, Some(scope)).await?;
+            tracing::warn!(
+                account = account.jid(),
+                "erased the room messages of a removed account again after a restore"
+            );
+        }
+
+        let mut digests = BTreeSet::new();
+        for salt in &erasures.salts {
+            digests.extend(found.waiting.iter().map(|jid| list::digest(salt, jid)));
+        }
+        let mut waiting = BTreeSet::from_iter(entries.iter().map(String::as_str));
+        waiting.retain(|text| {
+            list::Entry::parse(text).is_some_and(|entry| digests.contains(entry.digest))
+        });
+        if waiting.is_empty() {
+            self.storage.meta_remove(WAITING_KEY).await?;
+        } else {
+            let lines = Vec::from_iter(waiting).join("\n");
+            self.storage.meta_set(WAITING_KEY, lines.as_bytes()).await?;
         }
         Ok(())
     }
@@ -269,7 +313,6 @@ impl<'a> DueErasures<'a> {
 /// its erasures. An account that was created after the erasure is a new one, and is left out.
 async fn restored_accounts(
     storage: &dyn Storage,
-    config: &Config,
     due: &[String],
 ) -> Result<Vec<(Account, AccountId, Option<RoomScope>)>, Failure> {
     let mut all = Vec::new();
@@ -277,11 +320,8 @@ async fn restored_accounts(
         return Ok(all);
     }
     let erasures = DueErasures::parse(due);
-    // A host that was removed after the backup is not served, but can be added again with its accounts.
-    let stored = storage.host_list(u32::MAX).await?.hosts;
-    let mut hosts = BTreeSet::from_iter(stored.iter().map(|host| host.name.as_str()));
-    hosts.extend(config.hosts.iter().map(|host| host.name.as_str()));
-    for host in hosts {
+    // A host that is not served can be added again with its accounts.
+    for host in &storage.erasure_hosts().await? {
         let mut after = String::new();
         loop {
             let page = storage.account_list(host, Some(&after), None, PAGE);
@@ -303,12 +343,9 @@ async fn restored_accounts(
 }
 
 /// Whether a restore has brought back accounts that have not been erased again yet.
-pub(crate) async fn has_restored_accounts(
-    storage: &dyn Storage,
-    config: &Config,
-) -> Result<bool, Failure> {
+pub(crate) async fn has_restored_accounts(storage: &dyn Storage) -> Result<bool, Failure> {
     let due = list::read(storage, true).await?;
-    Ok(!restored_accounts(storage, config, &due).await?.is_empty())
+    Ok(!restored_accounts(storage, &due).await?.is_empty())
 }
 
 /// Whether an erasure has yet to be repeated, or the database does not answer.
@@ -330,7 +367,7 @@ pub async fn disable_restored_accounts(
 ) -> Result<(), eider_storage::Error> {
     // If the file is damaged, `sync_list` reports that, and the database's entries still apply.
     let _ = list::merge(storage, &config.data_directory).await;
-    if let Err(failure) = disable_due(storage, config).await {
+    if let Err(failure) = disable_due(storage).await {
         let why = format!("cannot disable the accounts that a restore has brought back: {failure}");
         if failure
             .stanza_error
@@ -343,9 +380,9 @@ pub async fn disable_restored_accounts(
     Ok(())
 }
 
-async fn disable_due(storage: &dyn Storage, config: &Config) -> Result<(), Failure> {
+async fn disable_due(storage: &dyn Storage) -> Result<(), Failure> {
     let due = list::read(storage, true).await?;
-    for (_, id, _) in restored_accounts(storage, config, &due).await? {
+    for (_, id, _) in restored_accounts(storage, &due).await? {
         storage.account_set_disabled(id, true, &[]).await?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use crate::sql::{Dialect, Sql, Transaction, statement};
+use crate::sql::{Dialect, Sql, Transaction, Workload, statement};
 use crate::{AccountId, Cause, Error, Position, owners};
 
 /// Storage of the erasure list, whose entries the server encodes without any names. An entry is *due* while its account may still
@@ -37,6 +37,19 @@ pub trait Erasures: Sql {
     async fn erasure_finish(&self, entry: &str) -> Result<(), Error> {
         let sql = "UPDATE erasure SET is_due = 0 WHERE entry = $1";
         self.execute(statement!(sql, entry)).await.map(drop)
+    }
+
+    /// The hosts that have accounts, whether or not they are served.
+    async fn erasure_hosts(&self) -> Result<Vec<String>, Error> {
+        let query = statement!("SELECT host FROM host_size WHERE accounts > 0");
+        self.select(query).await?.all(|row| row.get(0))
+    }
+
+    /// The domains that have rooms, whether or not they are served. This reads all rooms.
+    async fn erasure_room_services(&self) -> Result<Vec<String>, Error> {
+        let query = statement!("SELECT DISTINCT service FROM room");
+        let rows = self.select_as(Workload::FullScan, query).await?;
+        rows.all(|row| row.get(0))
     }
 
     /// Replaces the address `sender` with `instead` in the rows of a room's archive up to a position.

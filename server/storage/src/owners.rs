@@ -127,6 +127,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("deletion_pace"),
     MetaKey::of_server("dialback_secrets"),
     MetaKey::of_server("erasures_version"),
+    MetaKey::of_server("erasures_waiting"),
     MetaKey::of_server("host_erased/"),
     MetaKey::of_server("hosts_version"),
     MetaKey::of_server("local_authority"),

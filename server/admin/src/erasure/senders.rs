@@ -1,4 +1,4 @@
-//! Finds the erased accounts of which a restored database has only room messages, because they were removed before its backup.
+//! Finds the erased accounts of which a restored database has only room messages, for example because they were removed earlier.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +10,24 @@ use eider_xmpp::jid::BareJid;
 use super::{DueErasures, PAGE, RoomScope};
 use crate::protocol::Failure;
 
-/// The senders without an account whose room messages `due` has erased, each with the widest scope of its erasures.
-pub(super) async fn removed_senders(
+/// The senders of room messages that have to be erased again.
+pub(super) struct Senders {
+    /// Those without an account, each with the widest scope of its erasures.
+    pub removed: Vec<(Account, RoomScope)>,
+    /// The addresses of those with messages in a room that is not served. Only a running room can retract them.
+    pub waiting: BTreeSet<String>,
+}
+
+pub(super) async fn find(
     storage: &dyn Storage,
     config: &Config,
     due: &DueErasures<'_>,
-) -> Result<Vec<(Account, RoomScope)>, Failure> {
+) -> Result<Senders, Failure> {
     let (mut senders, mut later_holders) = (BTreeMap::new(), BTreeSet::new());
-    for host in &config.hosts {
-        let (service, mut after) = (host.rooms_domain(), None);
+    let mut waiting = BTreeSet::new();
+    let served = BTreeSet::from_iter(config.hosts.iter().map(|host| host.rooms_domain()));
+    for service in storage.erasure_room_services().await? {
+        let (is_served, mut after) = (served.contains(&service), None);
         loop {
             let page = storage.room_list(&service, RoomsListed::All, after.as_deref(), PAGE);
             let page = page.await?;
@@ -27,7 +36,9 @@ pub(super) async fn removed_senders(
             for room in page {
                 for (sender, scope) in erased_senders(storage, room.id, due).await? {
                     match scope {
-                        Some(scope) => _ = senders.insert(sender, scope),
+                        Some(scope) if is_served => _ = senders.insert(sender, scope),
+                        Some(RoomScope::Host) if !is_of_host(&service, &sender) => {}
+                        Some(_) => _ = waiting.insert(sender),
                         None => _ = later_holders.insert(sender),
                     }
                 }
@@ -47,7 +58,12 @@ pub(super) async fn removed_senders(
             }
         }
     }
-    Ok(removed)
+    Ok(Senders { removed, waiting })
+}
+
+/// Whether a rooms domain belongs to the sender's host.
+fn is_of_host(service: &str, sender: &str) -> bool {
+    service.split_once('.').map(|(_, host)| host) == sender.split_once('@').map(|(_, host)| host)
 }
 
 /// A room's senders whom `due` names. Each has no scope if its messages must stay, for example because the last one is newer than

@@ -41,7 +41,7 @@ impl Operation for ExportWrite {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let selection = select(context, self.only.as_deref()).await?;
-        if erasure::has_restored_accounts(context.storage(), &context.config).await? {
+        if erasure::has_restored_accounts(context.storage()).await? {
             let what = "a restore has brought back erased accounts";
             let hint = "start the server, and wait until it has erased them again";
             return Err(Failure::new(FailureKind::Failed, what).hint(hint));
