@@ -11,7 +11,7 @@
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
 //! | `groups ACCOUNT` | An account's shared groups |
-//! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's block list and privacy lists, and its former contacts |
+//! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's block list and other privacy choices, and its former contacts |
 //! | `room ROOM` | A persistent room and its settings |
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
 //! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
@@ -110,7 +110,7 @@ pub enum Access {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_muted: bool,
     },
-    /// The block list and the privacy lists, encrypted.
+    /// The block list, the privacy lists, the archive preferences and the listing in the user search, encrypted.
     Blocks(String),
     Contacts(FormerContacts),
     Policy(Policy),
@@ -138,6 +138,9 @@ pub struct AccountAccess {
     /// A digest of each of the password's keys. A login can add keys, so one match means the same password.
     pub password: Option<Vec<i64>>,
     pub devices: Option<Devices>,
+    /// The [`Revocations::revocation_disabled_key`] of a source's account that an administrator has disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disabled_key: Option<String>,
 }
 
 /// The devices that can log in or are notified, and those that are kept out.
@@ -167,6 +170,8 @@ pub struct Logout {
 pub enum Revoked {
     ApiToken(String),
     Account(String),
+    /// The host of a disabled account that the database lacks, and that its source would create again.
+    LaterAccount(String),
     Password(String),
     Devices(String),
     /// `of` is the account or the host that it is for.
@@ -347,6 +352,11 @@ pub trait Revocations: Sql {
         self.execute(statement!(sql, subject)).await.map(drop)
     }
 
+    /// The key of `meta` that exists if a restore has lost this account while it was disabled. It has only a digest of the name.
+    async fn revocation_disabled_key(&self, address: &str) -> Result<String, Error> {
+        accounts::disabled_key(self, address).await
+    }
+
     /// Records a deletion in the pubsub node with this id and time of creation.
     async fn revocation_of_pubsub(
         &self,
@@ -478,7 +488,7 @@ pub trait Revocations: Sql {
     }
 
     /// Takes away the access that the subject has beyond that of a newer revocation, and records the revocation's time. It
-    /// grants nothing but the end of a block, and does nothing for an account or a token that does not exist.
+    /// grants nothing but the end of a block, and does nothing for a token or a local account that does not exist.
     async fn revocation_apply(
         &self,
         revocation: &Revocation,
@@ -487,10 +497,14 @@ pub trait Revocations: Sql {
         let mut plan = Plan::default();
         match (Subject::parse(&revocation.subject), &revocation.access) {
             (Some(Subject::Account(Stamp { id, created_at })), Access::Account(access)) => {
-                let Some(found) = accounts::read_account(self, id, created_at).await? else {
-                    return Ok(Vec::new());
-                };
-                plan.reduce_account(found, access);
+                match (
+                    accounts::read_account(self, id, created_at).await?,
+                    &access.disabled_key,
+                ) {
+                    (Some(found), _) => plan.reduce_account(found, access),
+                    (None, Some(key)) => plan.disable_name(key),
+                    (None, None) => return Ok(Vec::new()),
+                }
             }
             (Some(Subject::Token(id)), Access::Nothing) => {
                 let Some(name) = token_name(self, id).await? else {

@@ -224,9 +224,27 @@ async fn a_revocation_outlasts_a_restore() -> Result<()> {
     let backup = server.directory.join("backup").display().to_string();
     run(&server, &format!("backup {backup}"), "").await?;
     run(&server, "user revoke-tokens anna@localhost", "").await?;
+    // The backup has neither Bert nor Carl.
+    let of = |user: &str| {
+        sign(
+            &server,
+            "HS256",
+            &hmac,
+            &json!({ "sub": user, "exp": FUTURE }),
+        )
+    };
+    for user in ["bert", "carl"] {
+        log_in(&server, user, &of(user)?).await?;
+        run(&server, &format!("user disable {user}@localhost"), "").await?;
+    }
+    run(&server, "user enable carl@localhost", "").await?;
     server.terminate()?;
     run(&server, &format!("restore --replace {backup}"), "").await?;
     server.run()?;
+    log_in(&server, "carl", &of("carl")?).await?;
+    refused(&server, "bert", &of("bert")?, "account-disabled", "").await?;
+    run(&server, "user enable bert@localhost", "").await?;
+    log_in(&server, "bert", &of("bert")?).await?;
     refused(&server, "anna", &token, "credentials-expired", "revoked").await
 }
 

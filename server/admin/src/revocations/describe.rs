@@ -11,6 +11,9 @@ pub(super) fn describe(revoked: Revoked) -> String {
             "{account} was disabled or removed after the backup, so it is disabled; unless it was erased, \
              `eider user enable` lets it in again"
         ),
+        Revoked::LaterAccount(host) => format!(
+            "an account of {host} was created and disabled after the backup, so its source will create it disabled"
+        ),
         Revoked::Password(account) => format!(
             "the password of {account} was replaced after the backup, so it needs a new one or a reset link"
         ),
@@ -64,7 +67,7 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::Node(service, node) => describe_node(&service, &node),
         Revoked::DeletedNode(service, node) => describe_deleted("the", &service, &node),
         Revoked::DeletedItems(service, node) => describe_deleted("items of the", &service, &node),
-        Revoked::Blocks(account) => format!("{account} keeps its newest block and privacy lists"),
+        Revoked::Blocks(account) => format!("{account} keeps its newest privacy choices"),
         Revoked::Contacts(account) => format!("former contacts of {account} stay without access"),
     }
 }

@@ -1,6 +1,6 @@
 //! Revocations of an account's logins: its disabling or removal, its password and its devices.
 
-use super::{AccountAccess, Devices, Logout, Plan, Revoked, Stamp, digest_of};
+use super::{AccountAccess, Devices, Logout, Plan, Revoked, Stamp, digest_of, secret_digest};
 use crate::clients::refusing_logouts;
 use crate::codec::{decode_credentials, encode_credentials};
 use crate::sql::{Sql, statement};
@@ -20,14 +20,29 @@ pub(super) async fn read_access<S: Sql + ?Sized>(
         disabled: BY_ADMINISTRATOR,
         password: None,
         devices: None,
+        disabled_key: None,
     };
     let found = read_account(sql, account.id, account.created_at).await?;
-    let access = found.map_or(removed, |found| AccountAccess {
+    let Some(found) = found else {
+        return Ok(removed);
+    };
+    let mut key = None;
+    if found.is_sourced && found.disabled == BY_ADMINISTRATOR {
+        key = Some(disabled_key(sql, &found.address).await?);
+    }
+    Ok(AccountAccess {
         disabled: found.disabled,
         password: Some(digests(&found.credentials)),
         devices: Some(found.devices),
-    });
-    Ok(access)
+        disabled_key: key,
+    })
+}
+
+/// Erasing a host deletes the keys that start with `name/HOST/`.
+pub(super) async fn disabled_key<S: Sql + ?Sized>(sql: &S, address: &str) -> Result<String, Error> {
+    let (_, host) = address.split_once('@').unwrap_or_default();
+    let digest = secret_digest(sql, "disabled account", address).await?;
+    Ok(format!("name/{host}/lost/{digest:016x}"))
 }
 
 /// The parts of an account that decide who can use it.
@@ -35,6 +50,7 @@ pub(super) struct StoredAccount {
     id: AccountId,
     address: String,
     disabled: i16,
+    is_sourced: bool,
     credentials: Credentials,
     device_passwords: Vec<DevicePassword>,
     devices: Devices,
@@ -47,8 +63,8 @@ pub(super) async fn read_account<S: Sql + ?Sized>(
 ) -> Result<Option<StoredAccount>, Error> {
     let text = "SELECT localpart || '@' || host, disabled, credentials, device_passwords,
                 (SELECT string_agg(CAST(first_seen AS text), ' ') FROM client WHERE account = $1 AND token_expiry IS NOT NULL),
-                (SELECT string_agg(CAST(device AS text), ' ') FROM push_registration WHERE account = $1)
-                FROM account WHERE id = $1 AND created_at = $2";
+                (SELECT string_agg(CAST(device AS text), ' ') FROM push_registration WHERE account = $1),
+                source <> 0 FROM account WHERE id = $1 AND created_at = $2";
     let numbers = |list: Option<String>| -> Vec<i64> {
         let list = list.unwrap_or_default();
         list.split(' ').flat_map(str::parse::<i64>).collect()
@@ -65,6 +81,7 @@ pub(super) async fn read_account<S: Sql + ?Sized>(
             id,
             address: row.get(0)?,
             disabled: row.get(1)?,
+            is_sourced: row.get(6)?,
             credentials: decode_credentials(&row.get::<Vec<u8>>(2)?)?,
             devices: Devices {
                 passwords: device_passwords.iter().map(|one| one.id).collect(),
@@ -85,6 +102,13 @@ fn digests(credentials: &Credentials) -> Vec<i64> {
 }
 
 impl Plan {
+    pub(super) fn disable_name(&mut self, key: &str) {
+        let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+        self.add(statement!(sql, key, vec![1_u8]));
+        let host = key.split('/').nth(1).unwrap_or_default();
+        self.revoked.push(Revoked::LaterAccount(host.to_owned()));
+    }
+
     pub(super) fn reduce_account(&mut self, found: StoredAccount, access: &AccountAccess) {
         let id = found.id;
         // A source can enable what it has disabled, so an administrator's decision replaces its own.

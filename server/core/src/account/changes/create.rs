@@ -39,6 +39,19 @@ fn without_password(iterations: u32) -> Credentials {
     .unusable()
 }
 
+/// The key of `meta` which says that a restore has lost this account of a source while it was disabled, if that is so.
+async fn lost_disabling(
+    storage: &dyn Storage,
+    account: &Account,
+    origin: &AccountOrigin,
+) -> Result<Option<String>, Error> {
+    if origin.source == AccountSource::Local {
+        return Ok(None);
+    }
+    let key = storage.revocation_disabled_key(&account.jid()).await?;
+    Ok(storage.meta_get(&key).await?.map(|_| key))
+}
+
 pub(super) async fn create(
     storage: &dyn Storage,
     config: &Config,
@@ -61,6 +74,9 @@ pub(super) async fn create(
             "this account awaits approval, because it would get the rights of a removed one; see `eider user enable`"
         );
     }
+    let lost_key = lost_disabling(storage, account, &origin).await?;
+    // The account must not be usable until it is disabled below.
+    origin.awaits_approval |= lost_key.is_some();
     let name = (&*account.host, &*account.localpart);
     let (now, limit) = (eider_base::clock::timestamp(), account.host_limit(config));
     let created = storage.account_create_within(name, &keys, &origin, now, limit, events);
@@ -69,6 +85,14 @@ pub(super) async fn create(
         eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,
         other => other.into(),
     })?;
+    if let Some(key) = lost_key {
+        storage.account_set_disabled(id, true, &[]).await?;
+        storage.meta_remove(&key).await?;
+        tracing::warn!(
+            account = account.jid(),
+            "this account is disabled, as it was before a restore; see `eider user enable`"
+        );
+    }
     if let Some(name) = &new.display_name
         && let Err(error) = assigned_names::store_profile(storage, id, &profile::named(name)).await
     {
