@@ -48,6 +48,28 @@ async fn blocking(bert: &mut Client, action: &str, jid: &str) -> Result<()> {
     ask(bert, "set", &payload).await.map(drop)
 }
 
+/// Sets whether the user search lists a user, and returns the form with the previous choice.
+async fn set_listed(server: &Server, user: &str, value: u8) -> Result<String> {
+    let mut client = log_in(server, user).await?;
+    let mut command = async |rest: String| {
+        let request = format!(
+            "<iq type='set' id='c' to='localhost'><command xmlns='http://jabber.org/protocol/commands' node='user-search' {rest}</iq>"
+        );
+        client.send(request.as_bytes()).await?;
+        let answer = client.until(|node| node.attr("id") == Some("c")).await?;
+        ensure!(answer.attr("type") == Some("result"), "{answer}");
+        Ok(answer)
+    };
+    let form = command("action='execute'/>".to_owned()).await?;
+    let session = form.children().find_map(|one| one.attr("sessionid"));
+    command(format!(
+        "sessionid='{}'><x xmlns='jabber:x:data' type='submit'><field var='listed'><value>{value}</value></field></x></command>",
+        session.unwrap_or_default()
+    ))
+    .await?;
+    Ok(form.to_string())
+}
+
 pub(super) async fn fill(server: &Server) -> Result<()> {
     let mut bert = log_in(server, "bert").await?;
     let create = "<create node='club'/><configure><x xmlns='jabber:x:data' type='submit'>\
@@ -64,6 +86,7 @@ pub(super) async fn fill(server: &Server) -> Result<()> {
             set(&mut bert, "subscription", user, "subscribed").await?;
         }
     }
+    set_listed(server, "dora", 1).await?;
     blocking(&mut bert, "block", "pardoned.test").await
 }
 
@@ -84,6 +107,11 @@ pub(super) async fn take_away(server: &Server) -> Result<()> {
         blocking(&mut bert, action, jid).await?;
     }
 
+    // Each choice is its user's only one, so that no other change records it.
+    set_listed(server, "dora", 0).await?;
+    let never = "<prefs xmlns='urn:xmpp:mam:2' default='always'><always/><never><jid>doctor@remote.test</jid></never></prefs>";
+    ask(&mut log_in(server, "carl").await?, "set", never).await?;
+
     for (action, jid) in [
         ("mute", "dora@localhost"),
         ("mute", "loud@remote.test"),
@@ -103,6 +131,12 @@ pub(super) async fn check(server: &Server) -> Result<()> {
         blocked.contains("carl@") && !blocked.contains(".test"),
         "{blocked}"
     );
+
+    let form = set_listed(server, "dora", 0).await?;
+    ensure!(form.contains("<value>0</value>"), "{form}");
+    let mut carl = log_in(server, "carl").await?;
+    let preferences = ask(&mut carl, "get", "<prefs xmlns='urn:xmpp:mam:2'/>").await?;
+    ensure!(preferences.contains("doctor@"), "{preferences}");
 
     let roster = bert
         .ask("get", "r", "<query xmlns='jabber:iq:roster'/>")

@@ -94,6 +94,8 @@ BEGIN
         changed := 'token ' || old.id;
     ELSIF TG_NAME = 'revocation_of_blocks' THEN
         changed := 'blocks ' || old.id || ' ' || old.created_at;
+    ELSIF TG_TABLE_NAME = 'search_entry' THEN
+        SELECT 'blocks ' || id || ' ' || created_at INTO changed FROM account WHERE id = old.account;
     ELSIF TG_TABLE_NAME = 'roster' THEN
         SELECT 'contacts ' || id || ' ' || created_at INTO changed FROM account WHERE id = old.account;
     ELSIF TG_TABLE_NAME = 'account' THEN
@@ -148,9 +150,12 @@ CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room FOR EACH ROW
 CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room FOR EACH ROW
     WHEN (old.persistent = 1) EXECUTE FUNCTION record_revocation();
 -- The end of a block counts too, so that an older record cannot bring the block back.
-CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists ON account FOR EACH ROW
-    WHEN (old.blocked <> new.blocked OR old.privacy_lists IS DISTINCT FROM new.privacy_lists)
+CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists, archive_preferences ON account FOR EACH ROW
+    WHEN (old.blocked <> new.blocked OR old.privacy_lists IS DISTINCT FROM new.privacy_lists
+        OR old.archive_preferences IS DISTINCT FROM new.archive_preferences)
     EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_listing AFTER UPDATE OF is_listed ON search_entry FOR EACH ROW
+    WHEN (old.is_listed <> new.is_listed) EXECUTE FUNCTION record_revocation();
 -- Nothing is recorded for the items that go with their account, or that version 0.1 stored for shared groups.
 CREATE TRIGGER revocation_of_contact AFTER DELETE ON roster FOR EACH ROW
     WHEN (old.shared IS NULL) EXECUTE FUNCTION record_revocation();

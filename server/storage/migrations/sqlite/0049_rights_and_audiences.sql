@@ -226,11 +226,18 @@ WHEN NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
 END;
 
 -- The end of a block counts too, so that an older record cannot bring the block back.
-CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists ON account
-WHEN old.blocked <> new.blocked OR old.privacy_lists IS NOT new.privacy_lists BEGIN
+CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists, archive_preferences ON account
+WHEN old.blocked <> new.blocked OR old.privacy_lists IS NOT new.privacy_lists
+    OR old.archive_preferences IS NOT new.archive_preferences BEGIN
     INSERT INTO revocation (subject, at)
         SELECT 'blocks ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
         FROM account WHERE id = old.id ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_listing AFTER UPDATE OF is_listed ON search_entry WHEN old.is_listed <> new.is_listed BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'blocks ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM account WHERE id = old.account ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
 -- Nothing is recorded for the items that go with their account, or that version 0.1 stored for shared groups.

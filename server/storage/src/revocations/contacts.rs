@@ -1,4 +1,4 @@
-//! Revocations that a user makes for herself: her block list and privacy lists, and the contacts whom she has removed.
+//! Revocations that a user makes for herself: her block list, her other privacy choices, and the contacts whom she has removed.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::digest::{SHA256, digest};
@@ -15,14 +15,16 @@ use crate::sql::{Sql, statement};
 /// Limits the size of a revocation, which a user can cause as often as she likes.
 const LISTS_BYTES_MAX: usize = 256 << 10;
 
-/// The columns `blocked` and `privacy_lists` of an account.
-type Lists = (String, Option<String>);
+/// The columns `blocked`, `privacy_lists` and `archive_preferences` of an account, and whether the user search lists it.
+type Lists = (String, Option<String>, Option<String>, bool);
 
 async fn read_lists<S: Sql + ?Sized>(sql: &S, account: Stamp) -> Result<Option<Lists>, Error> {
-    let text = "SELECT blocked, privacy_lists FROM account WHERE id = $1 AND created_at = $2";
+    let text = "SELECT blocked, privacy_lists, archive_preferences,
+                EXISTS (SELECT 1 FROM search_entry WHERE account = $1 AND is_listed = 1)
+                FROM account WHERE id = $1 AND created_at = $2";
     let query = statement!(text, account.id, account.created_at);
     let rows = sql.select(query).await?;
-    rows.first(|row| Ok((row.get(0)?, row.get(1)?)))
+    rows.first(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?, row.get(3)?)))
 }
 
 /// A block must be added again, so a digest would not do. The lists are encrypted instead, with a secret of the database.
@@ -61,7 +63,8 @@ pub(super) async fn read_blocks<S: Sql + ?Sized>(
     Ok(encrypted.map(Access::Blocks))
 }
 
-/// Plans to replace the lists with their newest form, so that a block which was lifted does not return.
+/// Plans to replace the lists with their newest form, so that a block which was lifted does not return. It lists nobody in the
+/// user search, because the backup has an older profile than the user agreed to show.
 pub(super) async fn restore_blocks<S: Sql + ?Sized>(
     sql: &S,
     account: Stamp,
@@ -70,12 +73,26 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
 ) -> Result<(), Error> {
     let secret = meta(sql, SECRET_SALT_KEY).await?;
     let newest: Option<Lists> = secret.and_then(|secret| decrypt(&secret, encrypted));
-    let (Some(newest), Some(address)) = (newest, account.address(sql).await?) else {
+    let (Some(mut newest), Some(address)) = (newest, account.address(sql).await?) else {
         return Ok(());
     };
-    if read_lists(sql, account).await?.as_ref() != Some(&newest) {
-        let text = "UPDATE account SET blocked = $2, privacy_lists = $3, blocked_version = blocked_version + 1 WHERE id = $1";
-        plan.add(statement!(text, account.id, newest.0, newest.1));
+    let stored = read_lists(sql, account).await?.unwrap_or_default();
+    newest.3 &= stored.3;
+    if stored != newest {
+        let (blocked, privacy_lists, preferences, is_listed) = newest;
+        let text = "UPDATE account SET blocked = $2, privacy_lists = $3, archive_preferences = $4,
+                    blocked_version = blocked_version + 1 WHERE id = $1";
+        plan.add(statement!(
+            text,
+            account.id,
+            blocked,
+            privacy_lists,
+            preferences
+        ));
+        if !is_listed {
+            let text = "UPDATE search_entry SET is_listed = 0 WHERE account = $1";
+            plan.add(statement!(text, account.id));
+        }
         plan.revoked.push(Revoked::Blocks(address));
     }
     Ok(())

@@ -22,11 +22,16 @@ const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM accoun
                             WHERE id IN (SELECT account FROM invitation WHERE state = 0)
                         UNION ALL SELECT 'groups ' || id || ' ' || created_at FROM account
                             WHERE id IN (SELECT account FROM group_member)
+                        UNION ALL SELECT 'blocks ' || id || ' ' || created_at FROM account
+                            WHERE id IN (SELECT account FROM search_entry WHERE is_listed = 1)
                         UNION ALL SELECT 'room ' || id || ' ' || created_at FROM room WHERE persistent = 1";
-/// The subjects that are found in the newer database: revoked JWTs, the links that may have been used, blocks and contacts.
+/// The subjects that are found in the newer database: revoked JWTs, disabled accounts of sources, the links that may have been
+/// used, blocks and contacts.
 const LATER_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'
+                              UNION ALL SELECT 'account ' || id || ' ' || created_at FROM account WHERE disabled = 1 AND source <> 0
                               UNION ALL SELECT 'link ' || id FROM invitation WHERE id NOT LIKE '%/%'
-                              UNION ALL SELECT 'blocks ' || id || ' ' || created_at FROM account WHERE blocked_version > 0
+                              UNION ALL SELECT 'blocks ' || id || ' ' || created_at FROM account
+                                  WHERE blocked_version > 0 OR archive_preferences IS NOT NULL
                               UNION ALL SELECT 'contacts ' || id || ' ' || created_at FROM account
                                   WHERE id IN (SELECT account FROM roster UNION SELECT account FROM roster_removed)";
 /// The subjects of the contact policies, and of the nodes that were configured after their creation.
