@@ -213,21 +213,6 @@ fn from_copy(mut version: ReportedVersion) -> Disclosed {
     }
 }
 
-/// Whether an erasure of the writer would find a copy. A private message through a room has only a nickname.
-async fn is_writer_known(storage: &dyn Storage, version: &ReportedVersion) -> Result<bool, Error> {
-    let is_marked_private = Element::parse_stored(version.xml.as_str())
-        .is_ok_and(|message| message.has("x", ns::MUC_USER));
-    if version.is_in_room || !is_marked_private {
-        return Ok(true);
-    }
-
-    // An account can add the mark to its own messages.
-    let Some((name, host)) = version.writer.split_once('@') else {
-        return Ok(false);
-    };
-    Ok(storage.account_id(host, name).await?.is_some())
-}
-
 /// The copies to store with a new report. `decrypted` has the reporter's texts, by stanza-id.
 pub(crate) async fn copies(
     storage: &dyn Storage,
@@ -239,10 +224,6 @@ pub(crate) async fn copies(
     let mut bytes_left = COPIES_BYTES_MAX;
     for found in archived(storage, ids, report).await? {
         let mut version = found.version;
-        if !is_writer_known(storage, &version).await? {
-            continue;
-        }
-
         let was_encrypted = is_encrypted(&version.xml);
         if version.xml.len() > COPY_BYTES_MAX
             && let Some(short) = shortened(&version.xml)
