@@ -1,10 +1,10 @@
 -- first: LOCK TABLE account IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
--- first: LOCK TABLE room_affiliation, metric_history IN ACCESS EXCLUSIVE MODE;
--- first: LOCK TABLE api_token, client, push_registration, invitation, room, group_member, meta IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE room_affiliation, metric_history, client IN ACCESS EXCLUSIVE MODE;
+-- first: LOCK TABLE api_token, push_registration, invitation, room, group_member, meta IN SHARE ROW EXCLUSIVE MODE;
 -- first: LOCK TABLE shared_group IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE host_policy IN SHARE ROW EXCLUSIVE MODE;
--- first: LOCK TABLE roster, pubsub_node, pubsub_subscription, pubsub_affiliation IN SHARE ROW EXCLUSIVE MODE;
+-- first: LOCK TABLE roster, pubsub_node, pubsub_subscription, pubsub_affiliation, search_entry IN SHARE ROW EXCLUSIVE MODE;
 
 INSERT INTO meta (key, value) VALUES ('schema/49/usable_from', '47') ON CONFLICT DO NOTHING;
 
