@@ -192,6 +192,9 @@ impl Shared {
         {
             return Ok(());
         }
+        if crate::trimming::is_emptied(row) {
+            return Ok(());
+        }
         // Imported messages are skipped: the server that they come from has delivered them, or stored them for their recipients.
         let stored = Stanza::parse_stored(row.bytes.clone());
         let is_imported = row.pos.is_imported()
