@@ -55,6 +55,11 @@ pub(super) async fn find(
             let found = storage.account_login(&account.host, &account.localpart);
             if found.await?.is_none() {
                 removed.push((account, scope));
+            } else {
+                tracing::warn!(
+                    account = sender,
+                    "an erased account's room messages stay, because its name has a new holder"
+                );
             }
         }
     }
