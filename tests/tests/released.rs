@@ -275,10 +275,23 @@ async fn databases_open_on_sqlite() -> Result<()> {
         server.terminate()?;
         let file = server.directory.join("data/eider.sqlite");
         std::fs::copy(release.join("eider.sqlite"), file)?;
+        // A log that the first run has left would be applied to the release's file.
+        let _ = std::fs::remove_file(server.directory.join("data/eider.sqlite-wal"));
         copy_uploads(&release, &server)?;
         server.run()?;
-        check(&server, &release, &release).await?;
-        check_occupants(&server, &release, &release).await?;
+        let failed = || {
+            format!(
+                "{}, with this log:\n{}",
+                release.display(),
+                server.log_of_run()
+            )
+        };
+        check(&server, &release, &release)
+            .await
+            .with_context(failed)?;
+        check_occupants(&server, &release, &release)
+            .await
+            .with_context(failed)?;
     }
     Ok(())
 }
