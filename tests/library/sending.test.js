@@ -90,6 +90,7 @@ describe("MP4 and QuickTime", () => {
       fileOf(photo, "a.heic"),
       fileOf("The free world", "a.txt"),
       fileOf("x", "x"),
+      fileOf("<html>Not found</html>", "clip.mp4"),
     ])
       assert.equal(await videoWithoutMetadata(file), file);
   });
@@ -103,6 +104,10 @@ describe("MP4 and QuickTime", () => {
       fileOf(start + movie(track("vide"), track("meta")) + box("moof") + box("mdat")),
       fileOf(start + movie(track("vide"), track("meta", outside + box("stco", words(0, 1, 9999))))),
       fileOf("RIFF....AVI LIST", "clip.avi"),
+      fileOf("FLV\x01\x05", "clip.flv"),
+      fileOf("\0\0\x01\xba", "clip.mpg"),
+      fileOf("\x12\x34\x56\x78G@\0\x10", "clip.mts"),
+      fileOf(box("pnot", "preview") + whole, "clip.mov"),
     ])
       await assert.rejects(videoWithoutMetadata(file));
   });

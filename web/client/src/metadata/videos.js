@@ -11,6 +11,8 @@ const VIDEO = /\.(3gp|avi|flv|m2ts|m4v|mov|mp4|mpe?g|mts|ogv|wmv)$/i;
 const MATROSKA = /\.(mkv|webm)$/i;
 /** Old QuickTime files have no `ftyp`. The zero of the size tells them from a text. */
 const FIRST_BOX = /^\0.{3}(ftyp|free|mdat|moov|skip|wide)/s;
+/** AVI, FLV, Ogg, ASF, MPEG program and transport streams, and any other first box. A name alone does not make a video. */
+const OTHER_CONTAINER = /^(RIFF|FLV|OggS|0&|\0\0[^\0]|G|.{4}(G|[a-z]{4}))/s;
 /** Cameras invent boxes for their data, so these two levels keep only what a player needs. */
 const NEEDED = /ftyp|styp|moov|mdat|moof|mfra|sidx|ssix|mvhd|trak|mvex|iods|pssh/;
 const METADATA = /udta|meta|uuid|free|skip/;
@@ -199,7 +201,8 @@ export async function videoWithoutMetadata(file, name = file.name ?? '') {
     if (FIRST_BOX.test(text) && !PHOTO_BRAND.test(text)) blanks = await blanksInBoxes(file);
     else if (text.length > 4 && header.getUint32(0) === EBML_HEADER)
         blanks = await blanksInElements(file);
-    else if (VIDEO.test(name)) throw new Error('The format is unknown.');
+    else if (VIDEO.test(name) && OTHER_CONTAINER.test(text))
+        throw new Error('The format is unknown.');
 
     if (blanks.length > PARTS_MAX) throw new Error('The video has too many parts.');
     return blanks.length > 0 ? overwrite(file, blanks) : file;
