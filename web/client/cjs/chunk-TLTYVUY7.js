@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_PPPEFEA6_exports = {};
-__export(chunk_PPPEFEA6_exports, {
+var chunk_TLTYVUY7_exports = {};
+__export(chunk_TLTYVUY7_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_PPPEFEA6_exports);
+module.exports = __toCommonJS(chunk_TLTYVUY7_exports);
 var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
 var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
 var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
@@ -4653,6 +4653,7 @@ function checkOptions(options) {
 var VIDEO = /\.(3gp|avi|flv|m2ts|m4v|mov|mp4|mpe?g|mts|ogv|wmv)$/i;
 var MATROSKA = /\.(mkv|webm)$/i;
 var FIRST_BOX = /^\0.{3}(ftyp|free|mdat|moov|skip|wide)/s;
+var OTHER_CONTAINER = /^(RIFF|FLV|OggS|0&|\0\0[^\0]|G|.{4}(G|[a-z]{4}))/s;
 var NEEDED = /ftyp|styp|moov|mdat|moof|mfra|sidx|ssix|mvhd|trak|mvex|iods|pssh/;
 var METADATA = /udta|meta|uuid|free|skip/;
 var LOCATION = /©xyz|loci|location|GPSL/;
@@ -4787,7 +4788,8 @@ async function videoWithoutMetadata(file, name = file.name ?? "") {
   if (FIRST_BOX.test(text) && !PHOTO_BRAND.test(text)) blanks = await blanksInBoxes(file);
   else if (text.length > 4 && header.getUint32(0) === EBML_HEADER)
     blanks = await blanksInElements(file);
-  else if (VIDEO.test(name)) throw new Error("The format is unknown.");
+  else if (VIDEO.test(name) && OTHER_CONTAINER.test(text))
+    throw new Error("The format is unknown.");
   if (blanks.length > PARTS_MAX) throw new Error("The video has too many parts.");
   return blanks.length > 0 ? overwrite(file, blanks) : file;
 }
