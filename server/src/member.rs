@@ -53,7 +53,7 @@ use raft_store::{FatalWatch, Store};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{OnceCell, watch};
 
-use self::autoscaling::Instance;
+pub(crate) use self::autoscaling::Instance;
 use self::certificate_store::SharedRecords;
 use self::client_streams::Redirects;
 use self::commands::MemberCommands;
@@ -119,11 +119,11 @@ struct Member {
 /// termination to the cloud's autoscaling group, if there is one.
 ///
 /// `soft_stop` is cancelled when the shutdown begins, and `hard_stop` when it has finished or run out of time. The caller
-/// completes the termination of the returned instance, which is no part of the stop's time limit.
-pub(crate) async fn run(setup: Setup) -> Result<Option<Instance>, Error> {
+/// completes the termination of `instance`, which is no part of the stop's time limit.
+pub(crate) async fn run(setup: Setup, instance: &Instance) -> Result<(), Error> {
     let config = setup.reloader.current();
     let Some((members, joined)) = join(&setup).await? else {
-        return Ok(None);
+        return Ok(());
     };
     let recovery = auto_recovery::start_heartbeat(&config.cluster, members.clone(), &joined);
     let (member, streams, bound) = build_member(setup, &joined, &members).await?;
@@ -188,11 +188,11 @@ pub(crate) async fn run(setup: Setup) -> Result<Option<Instance>, Error> {
     tracing::info!(ready_ms, "ready");
 
     let cluster_commands: Arc<dyn ClusterCommands> = member.cluster_commands.clone();
-    let instance = Instance::follow(&config.cluster, cluster_commands, &setup.lifecycle);
+    instance.follow(&config.cluster, cluster_commands, &setup.lifecycle);
     let began = setup.lifecycle.until_stopping().await;
     let leaving = member.leave(&election, &rebalancer, joined.store, began);
     leaving.await;
-    Ok(Some(instance))
+    Ok(())
 }
 
 /// Builds the parts of a member, before it has any slots or knows the keeper.

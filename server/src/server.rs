@@ -135,21 +135,20 @@ pub async fn run(start: Start) -> Result<(), Error> {
     let is_member = start.config.cluster.is_on();
     let setup = begin(start).await?;
     let overdue = until_overdue(setup.lifecycle.clone(), setup.reloader.clone());
+    let instance = member::Instance::default();
     let serving = async {
         if is_member {
-            Box::pin(member::run(setup)).await
+            Box::pin(member::run(setup, &instance)).await
         } else {
-            Box::pin(run_standalone(setup)).await.map(|()| None)
+            Box::pin(run_standalone(setup)).await
         }
     };
-    let instance = tokio::select! {
+    tokio::select! {
         biased;
-        () = overdue => None,
+        () = overdue => {}
         stopped = serving => stopped?,
-    };
-    if let Some(instance) = instance {
-        instance.complete_termination().await;
     }
+    instance.complete_termination().await;
     Ok(())
 }
 

@@ -67,21 +67,15 @@ impl Group {
     /// If the request fails.
     pub async fn go_on(&self, hook: &str) -> Result<bool, String> {
         let parameters = [("LifecycleActionResult", "CONTINUE")];
-        match self
-            .call_action("CompleteLifecycleAction", hook, &parameters)
+        self.call_action("CompleteLifecycleAction", hook, &parameters)
             .await
-        {
-            // The hook is not open yet, or was completed earlier.
-            Err(refusal) if refusal.contains("No active Lifecycle Action") => Ok(false),
-            result => result.map(|()| true),
-        }
     }
 
-    /// Extends the timeout of a lifecycle action.
+    /// Extends the timeout of a lifecycle action. Returns false if the hook was not open.
     ///
     /// # Errors
     /// If the request fails.
-    pub async fn wait(&self, hook: &str) -> Result<(), String> {
+    pub async fn wait(&self, hook: &str) -> Result<bool, String> {
         self.call_action("RecordLifecycleActionHeartbeat", hook, &[])
             .await
     }
@@ -91,7 +85,7 @@ impl Group {
         action: &str,
         hook: &str,
         parameters: &[(&str, &str)],
-    ) -> Result<(), String> {
+    ) -> Result<bool, String> {
         let form = Serializer::new(String::new())
             .append_pair("Action", action)
             .append_pair("Version", "2011-01-01")
@@ -107,7 +101,11 @@ impl Group {
             )
             .body(form)
             .map_err(|error| error.to_string())?;
-        SERVICE.call(&self.region, request).await.map(drop)
+        match SERVICE.call(&self.region, request).await {
+            // The hook is not open yet, or was completed earlier.
+            Err(refusal) if refusal.contains("No active Lifecycle Action") => Ok(false),
+            result => result.map(|_| true),
+        }
     }
 }
 

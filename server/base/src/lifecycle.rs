@@ -95,6 +95,7 @@ pub struct Lifecycle {
     /// While this is set, `set_readiness` turns `Ready` into `Degraded`.
     degraded_reason: Arc<Mutex<Option<String>>>,
     phase: Arc<Mutex<String>>,
+    is_leaving: Arc<AtomicBool>,
 }
 
 impl Default for Lifecycle {
@@ -114,6 +115,7 @@ impl Lifecycle {
             readiness: Arc::new(watch::Sender::new(Readiness::Starting)),
             degraded_reason: Arc::default(),
             phase: Arc::default(),
+            is_leaving: Arc::default(),
         }
     }
 
@@ -141,6 +143,16 @@ impl Lifecycle {
     /// The tasks that a drain waits for. Spawn streams, sessions and writers on it.
     pub fn tasks(&self) -> &TaskTracker {
         &self.tasks
+    }
+
+    /// Makes `/readyz` fail for good, while the server goes on serving the clients that a load balancer still sends.
+    pub fn announce_leaving(&self) {
+        self.is_leaving.store(true, Ordering::SeqCst);
+    }
+
+    /// Whether [`Lifecycle::announce_leaving`] was called.
+    pub fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::SeqCst)
     }
 
     /// Begins the drain.

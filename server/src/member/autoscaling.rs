@@ -1,13 +1,14 @@
 //! Lifecycle hooks for a member in an AWS Auto Scaling group.
 //!
-//! The instance counts as launched once the member is ready. When the group terminates it, the member first hands its slots and
-//! its vote to the others.
+//! The instance counts as launched once the member is ready. When the group terminates it, the load balancer goes on sending
+//! clients for minutes. The member therefore serves until the termination hook opens, and then hands its slots and its vote to the
+//! others.
 //!
 //! `BEGINS` and `ENDS` are the names of the launch hook and the termination hook. `Group::go_on` completes a hook, and returns
-//! false if it is not open. `Group::wait` does not wait: it extends the hook's timeout.
+//! false if it is not open. `Group::wait` does not wait: it extends the hook's timeout, and returns the same.
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use eider_admin::commands::ClusterCommands;
@@ -15,77 +16,100 @@ use eider_aws::group::{BEGINS, ENDS, Group};
 use eider_base::lifecycle::Lifecycle;
 use eider_base::{lifecycle, tasks};
 use eider_config::{Cloud, Cluster};
-use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 /// The interval for retrying requests to AWS, and for checking the lifecycle state.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How long to retry completing a hook that AWS has not opened yet. AWS can open the launch hook after the member is ready, and
-/// opens the termination hook only after the load balancer has deregistered the instance.
+/// How long to wait for a hook that AWS has not opened yet. AWS can open the launch hook after the member is ready, and opens the
+/// termination hook only after the load balancer's deregistration delay, which is 300 seconds unless it is set.
 const HOOK_OPENS_WITHIN: Duration = Duration::from_secs(600);
 
-/// Tracks whether the Auto Scaling group is terminating this instance.
+/// Tracks whether the Auto Scaling group is terminating this instance. It outlives the member, whose stop can be cut short.
+#[derive(Default)]
 pub(crate) struct Instance {
-    /// Set once the group is terminating this instance.
-    terminating: watch::Receiver<Option<Arc<Group>>>,
+    /// Set once the member leaves because the group is terminating this instance.
+    terminating: Arc<OnceLock<Group>>,
 }
 
 impl Instance {
     /// Completes the launch hook, and leaves the cluster when the group terminates this instance. Does nothing without a cloud.
     pub fn follow(
+        &self,
         config: &Cluster,
         cluster: Arc<dyn ClusterCommands>,
         lifecycle: &Lifecycle,
-    ) -> Instance {
-        let (sender, terminating) = watch::channel(None);
-        if config.cloud_provider == Some(Cloud::Aws) {
-            let name = config.autoscaling_group.clone().unwrap_or_default();
-            let time_limit = Duration::from_secs(config.leave_seconds.into());
-            let lifecycle = lifecycle.clone();
-            tasks::spawn(async move {
-                let group = retry(|| Group::of_this_machine(&name)).await;
-                let launch = async {
-                    // If only the server was restarted, and not the instance, the launch hook never opens.
-                    if complete(&group, BEGINS).await {
-                        tracing::info!(
-                            "reported this instance as ready to the Auto Scaling group {name}"
-                        );
-                    }
-                    std::future::pending().await
-                };
-                tokio::select! {
-                    () = launch => {}
-                    () = until_terminating(&group) => {}
-                }
-                tracing::info!(
-                    "the Auto Scaling group is terminating this instance: leaving the cluster"
-                );
-                let group = Arc::new(group);
-                sender.send_replace(Some(group.clone()));
-                if !leave_cluster(&group, &*cluster, &lifecycle, time_limit).await {
-                    tracing::warn!(
-                        "no other member took over within cluster.leave_seconds: stopping anyway"
-                    );
-                    lifecycle.stop();
-                }
-                let extending = extend_termination_hook(&group);
-                lifecycle.hard_stop().run_until_cancelled(extending).await;
-            });
+    ) {
+        if config.cloud_provider != Some(Cloud::Aws) {
+            return;
         }
-        Instance { terminating }
+        let name = config.autoscaling_group.clone().unwrap_or_default();
+        let time_limit = Duration::from_secs(config.leave_seconds.into());
+        let (lifecycle, terminating) = (lifecycle.clone(), self.terminating.clone());
+        tasks::spawn(async move {
+            // A member that is stopped meanwhile leaves the termination to its next start.
+            let serving = serve_until_deregistered(&name, &lifecycle);
+            let Some(group) = lifecycle.soft_stop().run_until_cancelled(serving).await else {
+                return;
+            };
+            let group = terminating.get_or_init(|| group);
+
+            tracing::info!("leaving the cluster, because this instance is being terminated");
+            if !leave_cluster(group, &*cluster, &lifecycle, time_limit).await {
+                tracing::warn!(
+                    "no other member took over within cluster.leave_seconds: stopping anyway"
+                );
+                lifecycle.stop();
+            }
+            let extending = extend_termination_hook(group);
+            lifecycle.hard_stop().run_until_cancelled(extending).await;
+        });
     }
 
     /// Completes the termination hook if the instance is being terminated. Call it after the drain.
     pub async fn complete_termination(&self) {
-        let terminating = self.terminating.borrow().clone();
-        let Some(group) = terminating else { return };
-        let completed = timeout(HOOK_OPENS_WITHIN, complete(&group, ENDS));
+        let Some(group) = self.terminating.get() else {
+            return;
+        };
+        let completed = timeout(HOOK_OPENS_WITHIN, complete(group, ENDS));
         if lifecycle::with_watchdog(completed).await != Ok(true) {
             tracing::warn!(
                 "the Auto Scaling group has not accepted the completion of its termination hook"
             );
         }
     }
+}
+
+/// Completes the launch hook, and returns when the group is terminating this instance and its load balancer has let it go.
+async fn serve_until_deregistered(name: &str, lifecycle: &Lifecycle) -> Group {
+    let group = retry(|| Group::of_this_machine(name)).await;
+    let launch = async {
+        // If only the server was restarted, and not the instance, the launch hook never opens.
+        if complete(&group, BEGINS).await {
+            tracing::info!("reported this instance as ready to the Auto Scaling group {name}");
+        }
+        std::future::pending().await
+    };
+    tokio::select! {
+        () = launch => {}
+        () = until_terminating(&group) => {}
+    }
+
+    tracing::info!(
+        "the Auto Scaling group is terminating this instance: serving until the load balancer has deregistered it"
+    );
+    lifecycle.announce_leaving();
+    let opened = async {
+        while !retry(|| group.wait(ENDS)).await {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    if timeout(HOOK_OPENS_WITHIN, opened).await.is_err() {
+        tracing::warn!(
+            seconds = HOOK_OPENS_WITHIN.as_secs(),
+            "the Auto Scaling group has not opened its termination hook in time"
+        );
+    }
+    group
 }
 
 /// Completes a lifecycle hook as soon as it is open. Returns false if it does not open in time.

@@ -30,6 +30,9 @@ fn routes(
 ) -> Router {
     let ready = move || async move {
         let state = lifecycle.readiness().borrow().clone();
+        if lifecycle.is_leaving() && is_ready(&state) {
+            return (StatusCode::SERVICE_UNAVAILABLE, "leaving\n".to_owned());
+        }
         let status = if is_ready(&state) {
             StatusCode::OK
         } else {
@@ -95,6 +98,9 @@ mod tests {
         let metrics = fetch(port, "/metrics").await;
         assert!(metrics.contains("openmetrics-text") && metrics.contains("eider_sessions 0"));
         assert!(fetch(port, "/").await.starts_with("HTTP/1.1 403"));
+        lifecycle.announce_leaving();
+        let answer = fetch(port, "/readyz").await;
+        assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("leaving"));
         lifecycle.stop();
         assert!(fetch(port, "/readyz").await.contains("draining"));
         lifecycle.stop_now();
