@@ -101,6 +101,16 @@ const DEPENDENCIES: &[Dependency] = &[
         reason: "uploads.bucket.name is not set",
     },
     Dependency {
+        keys: "backup.bucket.",
+        is_met: |config| config.backup.bucket.name.is_some(),
+        reason: "backup.bucket.name is not set",
+    },
+    Dependency {
+        keys: "backup.keep backup.hour backup.uploads",
+        is_met: |config| config.backup_place().is_some(),
+        reason: "PostgreSQL is backed up only with backup.directory or backup.bucket.name",
+    },
+    Dependency {
         keys: "uploads.",
         is_met: |config| config.upload_place().is_some(),
         reason: "a cluster needs uploads.directory or uploads.bucket.name",

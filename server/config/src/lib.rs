@@ -18,6 +18,7 @@ mod admin;
 mod advice;
 mod alerts;
 mod archive;
+mod backup;
 mod calls;
 mod cluster;
 mod cluster_wide;
@@ -74,6 +75,7 @@ pub use acme::{Acme, DnsService, Proof};
 pub use admin::Admin;
 pub use alerts::Alerts;
 pub use archive::Archive;
+pub use backup::{Backup, BackupPlace};
 pub use calls::Calls;
 pub use cluster::{Cloud, Cluster};
 pub use commands::CustomCommand;
@@ -197,6 +199,8 @@ section! {
         pub file_proxy: FileProxy = FileProxy::default(),
         /// The database.
         pub storage: Storage = Storage::default(),
+        /// Daily backups, which the server writes, verifies and rotates. In a cluster, one member does that for all.
+        pub backup: Backup = Backup::default(),
         /// Several servers (members) that share one PostgreSQL database and act as one service. Failed logins are counted
         /// across the cluster. Connections, sessions per address and successful logins are counted per member.
         #[option(restart, member_specific, checked_separately)]

@@ -115,7 +115,7 @@ impl Changes {
 }
 
 /// Every secret, by its key.
-fn secrets(config: &Config) -> [(&'static str, &Option<Secret>); 9] {
+fn secrets(config: &Config) -> [(&'static str, &Option<Secret>); 11] {
     let (storage, bucket) = (&config.storage, &config.uploads.bucket);
     let external = &config.acme.external_account_key;
     [
@@ -127,6 +127,8 @@ fn secrets(config: &Config) -> [(&'static str, &Option<Secret>); 9] {
         ("acme.external_account_key", external),
         ("uploads.bucket.access_key", &bucket.access_key),
         ("uploads.bucket.secret_key", &bucket.secret_key),
+        ("backup.bucket.access_key", &config.backup.bucket.access_key),
+        ("backup.bucket.secret_key", &config.backup.bucket.secret_key),
         ("calls.secret", &config.calls.secret),
     ]
 }

@@ -46,12 +46,12 @@ section! {
 section! {
     /// An S3-compatible bucket and its credentials.
     pub struct Bucket {
-        /// The name of the bucket. If unset, files are stored in a directory.
+        /// The name of the bucket. If unset, a directory is used.
         pub name: Option<String> = None,
         /// The region of the bucket.
         pub region: String = "us-east-1".to_owned(),
-        /// The URL of the S3 service, if it is not AWS, for example `https://s3.example.org`. Clients must be able to reach
-        /// it too.
+        /// The URL of the S3 service, if it is not AWS, for example `https://s3.example.org`. For uploads, clients must be
+        /// able to reach it too.
         pub endpoint: Option<String> = None,
         /// Where the bucket's name appears in URLs. If unset, it is "path" when `endpoint` is set, and otherwise
         /// "virtual-hosted".
@@ -105,42 +105,56 @@ impl Config {
 /// The maximum size of one S3 PUT request.
 const PUT_BYTES_MAX: u64 = 5 << 30;
 
+impl Bucket {
+    /// Validates the settings under the key `section`. Each problem is a key, its value, and a message.
+    pub(crate) fn faults(&self, section: &str) -> Vec<(String, String, &'static str)> {
+        let Some(name) = &self.name else {
+            return Vec::new();
+        };
+        let mut found = Vec::new();
+        let mut add = |key: &str, value: &str, what| {
+            found.push((format!("{section}.{key}"), value.to_owned(), what));
+        };
+        if name.is_empty() || name.contains(['/', ':']) {
+            let what = "must be only the bucket's name, for example eider-files; put the URL in the option endpoint";
+            add("name", name, what);
+        }
+        let endpoint = self.endpoint.as_ref();
+        if let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.starts_with("https://")) {
+            let what = "must begin with https://, because private data is sent to it (for uploads, see XEP-0363 §4)";
+            add("endpoint", endpoint, what);
+        }
+        let keys = [
+            ("access_key", &self.access_key),
+            ("secret_key", &self.secret_key),
+        ];
+        let has_own = self.endpoint.is_none() && keys.iter().all(|(_, value)| value.is_none());
+        for (key, value) in keys {
+            if value.is_none() && !has_own {
+                let what = "is missing: set it, or add _file to the key to read it from a file";
+                add(key, "", what);
+            }
+        }
+        found
+    }
+}
+
 /// Validates the bucket's settings. Each problem is a key, its value, and a message.
-pub(crate) fn faults(uploads: &Uploads) -> Vec<(&'static str, String, &'static str)> {
-    let bucket = &uploads.bucket;
-    let Some(name) = &bucket.name else {
-        return Vec::new();
-    };
+pub(crate) fn faults(uploads: &Uploads) -> Vec<(String, String, &'static str)> {
     let mut found = Vec::new();
+    if uploads.bucket.name.is_none() {
+        return found;
+    }
     if let Some(directory) = &uploads.directory {
         let what = "cannot be combined with uploads.bucket.name: remove one of them";
         let directory = directory.display().to_string();
-        found.push(("uploads.directory", directory, what));
+        found.push(("uploads.directory".to_owned(), directory, what));
     }
-    if name.is_empty() || name.contains(['/', ':']) {
-        let what = "must be only the bucket's name, for example eider-files; put the URL in uploads.bucket.endpoint";
-        found.push(("uploads.bucket.name", name.clone(), what));
-    }
-    let endpoint = bucket.endpoint.as_ref();
-    if let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.starts_with("https://")) {
-        let what = "must begin with https://, because clients upload to it directly (XEP-0363 §4)";
-        found.push(("uploads.bucket.endpoint", endpoint.clone(), what));
-    }
-    let keys = [
-        ("uploads.bucket.access_key", &bucket.access_key),
-        ("uploads.bucket.secret_key", &bucket.secret_key),
-    ];
-    let has_own = bucket.endpoint.is_none() && keys.iter().all(|(_, value)| value.is_none());
-    for (key, value) in keys {
-        if value.is_none() && !has_own {
-            let what = "is missing: set it, or add _file to the key to read it from a file";
-            found.push((key, String::new(), what));
-        }
-    }
+    found.extend(uploads.bucket.faults("uploads.bucket"));
     if uploads.file_max_bytes > PUT_BYTES_MAX {
         let what = "must be at most 5368709120 (5 GiB), the largest single upload that S3 accepts";
         let bytes = uploads.file_max_bytes.to_string();
-        found.push(("uploads.file_max_bytes", bytes, what));
+        found.push(("uploads.file_max_bytes".to_owned(), bytes, what));
     }
     found
 }

@@ -53,10 +53,13 @@ pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     }
     let sections = acme::faults(config)
         .into_iter()
-        .chain(first_account::faults(config))
-        .chain(uploads::faults(&config.uploads));
+        .chain(first_account::faults(config));
     for (key, value, what) in sections {
         found.add(key, value, what);
+    }
+    let stores = uploads::faults(&config.uploads).into_iter();
+    for (key, value, what) in stores.chain(crate::backup::faults(config)) {
+        found.add(&key, value, what);
     }
     found.problems
 }
