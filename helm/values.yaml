@@ -81,6 +81,9 @@ service:
     type: LoadBalancer
     externalTrafficPolicy: Local
 
+# With several replicas, a terminating pod serves this much longer, because a load balancer is slow to stop sending it clients.
+stopDelaySeconds: 120
+
 # A ClusterIP Service, NAME-admin, for the console and the API. It serves HTTPS on port 5280.
 admin:
   enabled: false
@@ -146,7 +149,8 @@ pod:
   labels: {}
   annotations: {}
   # Any other field of the pod's spec, for example `nodeSelector` or `imagePullSecrets`. Unless it is set here,
-  # `terminationGracePeriodSeconds` is 15 more than `config.shutdown.grace_seconds`.
+  # `terminationGracePeriodSeconds` is 15 more than the stop delay and `config.shutdown.grace_seconds`. A lower value shortens the
+  # stop delay first.
   spec:
     automountServiceAccountToken: false
     securityContext:

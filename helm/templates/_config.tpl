@@ -60,6 +60,21 @@
 {{- (.Values.config.shutdown).grace_seconds | default $default | int | default 3600 | add 15 -}}
 {{- end -}}
 
+{{- /*
+How long a terminating pod serves before it gets SIGTERM. A single server has no successor meanwhile, so a delay would only prolong
+its outage. The image has no `sleep`, and Kubernetes has its own from 1.30 on. The delay never takes the time that the drain needs.
+*/ -}}
+{{- define "eider.stopDelay" -}}
+{{- $delay := 0 -}}
+{{- if and (gt (int .Values.replicas) 1) (not (.Values.maintenance).enabled) (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) -}}
+{{- $delay = dig "stopDelaySeconds" 120 .Values.AsMap -}}
+{{- end -}}
+{{- if hasKey .Values.pod.spec "terminationGracePeriodSeconds" -}}
+{{- $delay = sub .Values.pod.spec.terminationGracePeriodSeconds (include "eider.stopSeconds" .) | min $delay | max 0 -}}
+{{- end -}}
+{{- int $delay -}}
+{{- end -}}
+
 {{- define "eider.adminPort" -}}
 {{- int ((.Values.config.listeners.http).port | default 5280) -}}
 {{- end -}}

@@ -5,6 +5,7 @@
 {{- $maintenance := (.Values.maintenance).enabled -}}
 {{- $programs := (.Values.programs).image -}}
 {{- $backups := and $maintenance (.Values.backup).volume -}}
+{{- $stopDelay := include "eider.stopDelay" . | int -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -79,7 +80,7 @@ spec:
       shareProcessNamespace: true
       {{- end }}
       {{- if not (hasKey $spec "terminationGracePeriodSeconds") }}
-      terminationGracePeriodSeconds: {{ include "eider.stopSeconds" . }}
+      terminationGracePeriodSeconds: {{ include "eider.stopSeconds" . | add $stopDelay }}
       {{- end }}
       {{- with include "eider.serviceAccount" . }}
       serviceAccountName: {{ quote . }}
@@ -118,6 +119,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          {{- if $stopDelay }}
+          # The pod stays ready meanwhile, because kube-proxy forwards to a terminating pod only while its probe succeeds.
+          lifecycle:
+            preStop: {sleep: {seconds: {{ $stopDelay }}}}
+          {{- end }}
           {{- end }}
           volumeMounts:
             {{- include "eider.volumeMounts" . | nindent 12 }}

@@ -26,6 +26,7 @@ def install(chart: Chart, dsn: str) -> Release:
     acme = {"agree_terms": True, "directory_url": f"https://{CA}/dir", "ca_file": "ca.pem"}
     values: dict[str, object] = {
         "replicas": 3,
+        "stopDelaySeconds": 0,
         "administrator": "you",
         "secrets": dict.fromkeys(content, "cluster"),
         "files": {"ca.pem": chart.ca_certificate},

@@ -9,6 +9,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+from chat import Chat
 from installed import Release, condition
 from kubelet import ZONE
 from kubernetes import GATEWAY, Kubernetes, Object
@@ -79,10 +80,13 @@ def is_waiting(pod: Object) -> bool:
     return not condition(pod, "Ready") and not pod["status"]["containerStatuses"][0]["restartCount"]
 
 
+def events(cluster: Cluster, pod: Object, reason: str) -> list[Object]:
+    selector = f"involvedObject.uid={pod['metadata']['uid']},reason={reason}"
+    return cluster.kubernetes.list(f"/api/v1/namespaces/{cluster.namespace}/events?fieldSelector={selector}")
+
+
 def failed_readiness_probes(cluster: Cluster, pod: Object) -> int:
-    selector = f"involvedObject.uid={pod['metadata']['uid']},reason=Unhealthy"
-    events = cluster.kubernetes.list(f"/api/v1/namespaces/{cluster.namespace}/events?fieldSelector={selector}")
-    return sum(event["count"] for event in events if event["message"].startswith("Readiness"))
+    return sum(event["count"] for event in events(cluster, pod, "Unhealthy") if event["message"].startswith("Readiness"))
 
 
 def check_found(kubernetes: Kubernetes, directory: Path) -> Cluster:
@@ -111,6 +115,13 @@ def check_found(kubernetes: Kubernetes, directory: Path) -> Cluster:
             raise AssertionError("a second one could be evicted")
         except urllib.error.HTTPError as refusal:
             assert refusal.code == 429, refusal
+    with step("the evicted pod still serves the clients that a slow load balancer sends it"):
+        pod = cluster.pods()[2]
+        until("the kubelet stops it", lambda: events(cluster, pod, "Killing"))
+        assert Chat(pod["status"]["podIP"], 5223, 5443, cluster.directory / "certificate.pem").archive() == ["in a cluster"]
+        assert json.loads(cluster.eider(2, "--json", "status"))["state"] == "ready"
+    # Later pods stop at once, which saves minutes.
+    cluster.arguments.append("--set=stopDelaySeconds=0")
     return cluster
 
 
@@ -119,7 +130,7 @@ def check_return(cluster: Cluster) -> None:
     with step("all pods end at once"):
         before = cluster.members(3)
         cluster.scale(0)
-        until("they have ended", lambda: not cluster.pods())
+        until("they have ended", lambda: not cluster.pods(), 300)
     with step("one comes back and cannot catch up: it is not ready, and the kubelet does not restart it"):
         cluster.scale(1)
         [alone] = until("it exists", cluster.pods)

@@ -177,7 +177,7 @@ def check_move_to_cluster(kubernetes: Kubernetes) -> None:
         backup = fetch_backup(release)
         use_new_database(release, "moved")
         release.kubectl("create", "secret", "generic", "join", f"--from-literal=secret={secrets.token_hex()}")
-        release.arguments.append(r"--set=replicas=3,secrets.cluster\.join_secret=join/secret")
+        release.arguments.append(r"--set=replicas=3,stopDelaySeconds=0,secrets.cluster\.join_secret=join/secret")
         enter_maintenance(release)
         restore(release, backup)
         leave_maintenance(release)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from chart import CHART, LEAST, refused
 from deployment import LAST_RELEASE
+from installed import released_chart
 from steps import ROOT, run, step
 
 # Every kind of value, with what each writing could make of it.
@@ -84,15 +85,20 @@ def check_moved_listeners() -> None:
 
 def check_stop_limit() -> None:
     cluster = r"--set=replicas=3,secrets.storage\.dsn=database,secrets.cluster\.join_secret=join"
-    for seconds, arguments in [
-        (35, []),
-        (75, [cluster]),
-        (315, [cluster, "--set=config.shutdown.grace_seconds=300"]),
-        (3615, ["--set=config.shutdown.grace_seconds=5m"]),
-        (90, [cluster, "--set=pod.spec.terminationGracePeriodSeconds=90"]),
+    for delay, limit, arguments in [
+        (0, 35, []),
+        (120, 195, [cluster]),
+        (0, 75, [cluster, "--set=stopDelaySeconds=0"]),
+        (0, 75, [cluster, "--kube-version=1.29.0"]),
+        (0, 75, [cluster, "--set=maintenance.enabled=true"]),
+        (20, 335, [cluster, "--set=stopDelaySeconds=20,config.shutdown.grace_seconds=300"]),
+        (0, 3615, ["--set=config.shutdown.grace_seconds=5m"]),
+        (15, 90, [cluster, "--set=pod.spec.terminationGracePeriodSeconds=90"]),
+        (0, 30, [cluster, "--set=pod.spec.terminationGracePeriodSeconds=30"]),
     ]:
         rendered = run("helm", "template", "eider", CHART, "--show-only=templates/server.yaml", *LEAST, *arguments)
-        assert re.findall(r"terminationGracePeriodSeconds: (\d+)", rendered) == [str(seconds)], (arguments, rendered)
+        assert re.findall(r"terminationGracePeriodSeconds: (\d+)", rendered) == [str(limit)], (arguments, rendered)
+        assert re.findall(r"sleep: \{seconds: (\d+)", rendered) == ([str(delay)] if delay else []), (arguments, rendered)
 
 
 def check_integrations(values: Path) -> None:
@@ -161,8 +167,20 @@ def check_reused_values(chart: Path) -> None:
     cluster = r"--set=replicas=3,secrets.storage\.dsn=database,secrets.cluster\.join_secret=join"
     (chart / "values.yaml").write_text(run("git", "-C", ROOT, "show", f"{LAST_RELEASE}:helm/values.yaml"))
     for more in ([], [cluster]):
-        options = tomllib.loads(file_in(run("helm", "template", "eider", chart, *LEAST, *more)))
-        assert options == tomllib.loads(configuration(*LEAST, *more)), options
+        rendered = run("helm", "template", "eider", chart, *LEAST, *more)
+        assert tomllib.loads(file_in(rendered)) == tomllib.loads(configuration(*LEAST, *more)), rendered
+        assert ("preStop" in rendered) == bool(more), rendered
+
+
+def check_file_of_released_pods(directory: Path) -> None:
+    """An upgrade changes the ConfigMap first. An old pod that restarts then reads the new file, and refuses unknown keys."""
+    directory.mkdir()
+    released = released_chart(directory)
+    cluster = r"--set=replicas=3,secrets.storage\.dsn=database,secrets.cluster\.join_secret=join"
+    backups = "--set=backup.schedule=@daily,backup.volume.persistentVolumeClaim.claimName=backups,backup.uploads=true"
+    for more in ([], [backups], [cluster], [cluster, backups]):
+        before = tomllib.loads(file_in(run("helm", "template", "eider", released, *LEAST, *more)))
+        assert tomllib.loads(configuration(*LEAST, *more)) == before, more
 
 
 def check_manual(eider: Path, directory: Path) -> None:
@@ -188,7 +206,7 @@ def check(eider: Path, directory: Path) -> None:
         secrets = "--set=replicas=3,secrets.storage\\.dsn=database,secrets.cluster\\.join_secret=join"
         first, second = (run("helm", "template", "eider", CHART, *LEAST, secrets) for _ in range(2))
         assert first == second and "kind: Secret" not in first
-    with step("a pod may take as long to stop as its server"):
+    with step("only members delay their stop, and a pod may take as long as the delay and its server's drain"):
         check_stop_limit()
     with step("the autoscaler keeps at least three members"):
         scaled = run("helm", "template", "eider", CHART, *LEAST, secrets, "--set=autoscaling.maxReplicas=7")
@@ -246,6 +264,8 @@ def check(eider: Path, directory: Path) -> None:
         check_subchart(directory / "parent")
     with step("the values of the last release give the same configuration"):
         check_reused_values(directory / "reused")
+    with step("a pod of the last release finds no new key in its file"):
+        check_file_of_released_pods(directory / "released")
     with step("the chart and the server accept the values in the manual"):
         check_manual(eider, directory / "manual")
     with step("the server takes its file, whatever is in the values"):
