@@ -138,8 +138,10 @@ class Chart(Deployment):
                 forwarder.terminate()
 
     def configure(self, settings: Settings) -> None:
-        self.put_secret("settings", settings.secrets)
-        secrets = dict.fromkeys(settings.secrets, "settings")
+        # The key of a Secret cannot contain an @.
+        keys = {option: option.replace("@", "_") for option in settings.secrets}
+        self.put_secret("settings", {keys[option]: value for option, value in settings.secrets.items()})
+        secrets = {option: f"settings/{key}" for option, key in keys.items()}
         self.add_values("settings", {"config": settings.options, "secrets": secrets, "files": settings.files})
         try:
             self.apply()

@@ -1,10 +1,11 @@
 """The acceptance story that every deployment runs: `tell(deployment)`.
 
 A harness implements `Deployment`, and has tests/story, tests/common and tests/appliance on its PYTHONPATH. The story
-needs openssl and slapd.
+needs openssl and slapd. EIDER_TESTS_STORY can name the steps to run, separated by commas.
 """
 
 import json
+import os
 import re
 import socket
 import ssl
@@ -14,12 +15,13 @@ import traceback
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
+from secrets import token_hex
 from typing import TypeVar
 from urllib.request import Request
 
 from deployment import Deployment, LeftOut, Options, Refused, Settings
 from services import Backend, Ldap, OldServer
-from steps import step
+from steps import step, until
 from user import Browser, Chat
 
 Result = TypeVar("Result")
@@ -130,13 +132,16 @@ class Story:
         browser.submit(link, name="guest", new_password=GUEST_PASSWORD, repeat_password=GUEST_PASSWORD)
         self.chat_with(self.as_guest())
 
+    def call_api(self, token: str, message: dict[str, str]) -> None:
+        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        with self.deployment.admin_url() as url:
+            self.browser().fetch(Request(f"{url}/api/v1/message-send", json.dumps(message).encode(), headers))
+
     def api(self) -> None:
         """a backend sends a message through the API"""
         token = self.deployment.eider("token", "add", "backend", "--scope=messages:write").strip()
-        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         message = {"to": self.guest, "body": "Your order has shipped"}
-        with self.deployment.admin_url() as url:
-            self.browser().fetch(Request(f"{url}/api/v1/message-send", json.dumps(message).encode(), headers))
+        self.call_api(token, message)
         with self.as_guest() as guest:
             guest.receive(message["body"])
 
@@ -158,6 +163,44 @@ class Story:
         self.deployment.import_directory(self.old_server.directory)
         self.chat_with(retry(lambda: self.log_in(f"{OldServer.USER}@{self.domain}", OldServer.PASSWORD)))
         assert self.browser().fetch(self.deployment.web_url + OldServer.FILE_PATH) == OldServer.CONTENT
+
+    def declaration(self) -> None:
+        """a declared bot, room and token work, a second apply changes nothing, and a change by hand is undone"""
+        deployment, eider = self.deployment, self.deployment.eider
+        bot, room = f"bot@{self.domain}", f"builds@conference.{self.domain}"
+        password, token = token_hex(), token_hex()
+        options = {
+            "accounts": [{"name": bot}],
+            "rooms": [{"name": room, "owners": [bot], "members": [self.guest], "settings": {"roomname": "Nightly builds"}}],
+            "tokens": [{"name": "ci", "scopes": ["messages:write"]}],
+        }
+        settings = Settings(options, {f"accounts.{bot}.password": password, "tokens.ci.secret": token})
+
+        def is_applied() -> bool:
+            return not json.loads(eider("--json", "config", "plan"))["changes"]
+
+        def audited() -> list[str]:
+            return re.findall(r"(?m)^.*\bconfiguration\b.*$", eider("audit", "--limit=1000"))
+
+        deployment.configure(settings)
+        until("the declaration is applied", is_applied)
+        with retry(lambda: self.log_in(bot, password)) as owner, self.as_guest() as member:
+            owner.join(room)
+            member.join(room)
+            self.call_api(token, {"to": room, "from": bot, "body": "The build has passed"})
+            member.ask("", "The build has passed")
+
+        before = audited()
+        deployment.configure(settings)
+        eider("reload")
+        assert before and len(audited()) == len(before), (before, audited())
+
+        eider("room", "set", room, "roomname=Renamed by hand")
+        eider("reload")
+        until("the change is undone", lambda: "Nightly builds" in eider("room", "show", room))
+        assert len(audited()) > len(before)
+        logs = deployment.explain() + eider("audit", "--limit=1000")
+        assert password not in logs and token not in logs, "a log has a declared secret"
 
     def ldap_login(self) -> None:
         """hooks, push and LDAP are configured with their secrets and files, and an LDAP user logs in"""
@@ -254,6 +297,7 @@ STEPS = [
     Story.api,
     Story.second_domain,
     Story.old_server_moves_in,
+    Story.declaration,
     Story.ldap_login,
     Story.alert,
     Story.webhook,
@@ -267,8 +311,19 @@ STEPS = [
 ]
 
 
+def chosen_steps() -> list[Callable[[Story], None]]:
+    names = set(os.environ.get("EIDER_TESTS_STORY", "").replace(",", " ").split())
+    known = [action.__name__ for action in STEPS]
+    assert names <= set(known), f"EIDER_TESTS_STORY has an unknown step; there are: {', '.join(known)}"
+    # These use the configuration of that step.
+    if names & {"alert", "webhook", "hook_program", "push"}:
+        names.add("ldap_login")
+    return [action for action in STEPS if not names or action.__name__ in names]
+
+
 def tell(deployment: Deployment) -> None:
-    """Runs all steps, also after one has failed, and then raises `AssertionError` if any did."""
+    """Runs the chosen steps, also after one has failed, and then raises `AssertionError` if any did."""
+    steps = chosen_steps()
     with step("story: a new service is installed"):
         deployment.install()
     failed = []
@@ -278,7 +333,10 @@ def tell(deployment: Deployment) -> None:
         closing(Ldap(Path(directory, "ldap"), deployment.services_at)) as ldap,
     ):
         story = Story(deployment, Path(directory), backend, ldap)
-        for action in STEPS:
+        if Story.invitation not in steps:
+            with story.as_administrator():
+                deployment.eider("user", "add", story.guest, said=GUEST_PASSWORD)
+        for action in steps:
             name = f"story: {action.__doc__}"
             try:
                 with step(name):

@@ -36,6 +36,11 @@ class Chat(Client):
         """Goes online, which also delivers the messages that have waited."""
         self.ask("<presence/>", text)
 
+    def join(self, room: str) -> None:
+        """The subject comes last in the room's answer."""
+        nick = secrets.token_hex(4)
+        self.ask(f"<presence to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
+
     def upload(self, browser: Browser, content: bytes) -> str:
         """Returns the file's URL."""
         request = f"<request xmlns='urn:xmpp:http:upload:0' filename='a.txt' size='{len(content)}'/>"
