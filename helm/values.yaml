@@ -27,7 +27,8 @@ autoscaling:
 # Maps secret options to Secrets in this namespace. The key in the Secret is the option's name, unless another follows a slash:
 # `storage.dsn: database/uri`. A gateway's secret is named after its domain: `components.irc.example.org.secret`.
 # So is that of a host's account source: `hosts.example.org.source.ldap.bind_password`.
-# A webhook's secret is named after the hook: `hooks.crm.secret`.
+# A webhook's secret is named after the hook: `hooks.crm.secret`. So is that of a declared token, account or room:
+# `tokens.ci.secret`, `accounts.bot@example.org.password: bot/password`.
 secrets: {}
 
 # All other options of the server; `eider config example` lists them.
@@ -115,9 +116,9 @@ route:
   # The port of the web listener without TLS that the chart adds for the proxy.
   port: 5480
 
-# Scheduled backups.
+# A CronJob for backups. The server's own daily ones, `config.backup`, need none.
 backup:
-  # In cron format, for example "0 3 * * *". If empty, there are none.
+  # In cron format, for example "0 3 * * *". If empty, there is no CronJob.
   schedule: ""
   # Any volume source, for example `persistentVolumeClaim: {claimName: eider-backups}`. It is mounted at /backups in the job, and
   # in maintenance mode.

@@ -39,10 +39,18 @@ let
     command = "${command}/bin/eider";
     install = "${pkgs.coreutils}/bin/install";
   };
-  backupAssertion = {
-    assertion = options.backup.enable && options.backup.uploads -> options.settings.uploads.bucket.name or null == null;
-    message = "services.eider.backup.uploads cannot include files in a bucket. Remove it, and back up the bucket with its provider's tools.";
-  };
+  ownBackup = options.settings.backup or { };
+  hasBackupDestination = ownBackup.directory or null != null || ownBackup.bucket.name or null != null;
+  backupAssertions = lib.optionals options.backup.enable [
+    {
+      assertion = options.backup.uploads -> options.settings.uploads.bucket.name or null == null;
+      message = "services.eider.backup.uploads cannot include files in a bucket. Remove it, or use services.eider.settings.backup instead of the timer.";
+    }
+    {
+      assertion = hasBackupDestination -> ownBackup.enabled or true == false;
+      message = "services.eider.settings.backup has the server schedule its own backups. Remove services.eider.backup.enable, which would write them a second time.";
+    }
+  ];
   canRunProgram = pkgs.stdenv.buildPlatform.canExecute pkgs.stdenv.hostPlatform;
   groups = lib.optional hasCertificate certificate.group;
   # Unlike `types.anything`, this concatenates the lists of several modules.
@@ -102,7 +110,7 @@ in
       description = "Whether to run PostgreSQL on this machine, and use a database there instead of SQLite. Existing data is not moved.";
     };
     backup = {
-      enable = lib.mkEnableOption "scheduled backups of Eider's database";
+      enable = lib.mkEnableOption "a timer for backups, instead of the server's own daily ones";
       startAt = mkOption {
         type = types.str;
         default = "03:00";
@@ -139,7 +147,7 @@ in
 
   config = mkIf options.enable {
     inherit (service) warnings;
-    assertions = service.assertions ++ [ backupAssertion ];
+    assertions = service.assertions ++ backupAssertions;
     environment.etc."eider/eider.toml".text = service.file;
     # The package adds its man pages and shell completions. The command hides its binary.
     environment.systemPackages = [
@@ -166,7 +174,7 @@ in
         }
       ];
     };
-    # With a threshold, the server expects backups even if the timer never fires.
+    # With a threshold, the server expects backups even if the timer never fires, and schedules none itself.
     services.eider.settings = mkIf options.backup.enable {
       alerts.thresholds.backup-overdue = lib.mkDefault (import ./backup-overdue.nix options.backup.startAt);
     };

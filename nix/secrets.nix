@@ -8,6 +8,7 @@
 }:
 let
   inherit (builtins)
+    any
     attrNames
     concatMap
     concatStringsSep
@@ -16,6 +17,7 @@ let
     filter
     fromJSON
     head
+    isAttrs
     isPath
     isString
     match
@@ -50,6 +52,8 @@ let
   secretFiles = filter (
     entry: matches ".*_file" entry.key && elem (credentialOf (head (match "(.*)_file" entry.key))) credentialNames
   ) entries;
+  roomSettings = filter (entry: matches "rooms[.][0-9]+[.]settings" entry.key && isAttrs entry.value) entries;
+  sectionOf = key: head (match "(.*)[.][^.]+" key);
 in
 {
   assertions =
@@ -61,7 +65,15 @@ in
       assertion = !isInStore entry.value;
       message = "services.eider.settings.${entry.key} must name a file outside of ${storeDir}, which everyone can read. Write its absolute path in quotes.";
     }) secretFiles
+    ++ map (entry: {
+      assertion = !any (matches ".*roomsecret") (attrNames entry.value);
+      message = "services.eider.settings.${entry.key}.roomsecret would be readable by everyone in the Nix store. Put it into a file, and name that file in services.eider.secrets.\"${sectionOf (credentialOf entry.key)}.password\".";
+    }) roomSettings
     ++ concatMap (name: [
+      {
+        assertion = matches "[ -9;-~]*" name;
+        message = "services.eider.secrets.\"${name}\" cannot be a credential of systemd, whose names are ASCII without a colon. Set that option with _file in services.eider.settings instead, to a file that the user eider can read.";
+      }
       {
         assertion = elem name credentialNames;
         message = "services.eider.secrets.\"${name}\" is none of the secret options: ${concatStringsSep ", " credentialNames}. The entry of a list, such as a hook, must be listed in services.eider.settings.";

@@ -18,12 +18,22 @@
 {{- if and (include "eider.fileProxy" .) (gt $replicas 1) (not (.Values.pod.spec).hostNetwork) -}}
 {{- fail "both parties of a file transfer must reach the same member, which a Service cannot ensure: set pod.spec.hostNetwork to true, or remove config.file_proxy" -}}
 {{- end -}}
-{{- range $section, $noun := dict "components" "component" "hooks" "hook" -}}
+{{- range $section, $key := dict "components" "secret" "hooks" "secret" "tokens" "secret" "accounts" "password" "rooms" "password" -}}
 {{- $options := list -}}
 {{- range get $.Values.config $section | default list -}}
-{{- $option := printf "%s.%s.secret" $section .name -}}
-{{- if and (or (eq $section "components") .url) (not (or .secret_file (hasKey $.Values.secrets $option))) -}}
-{{- fail (printf "the %s %s has no secret: add `%s: NAME_OF_A_SECRET` to secrets" $noun .name $option) -}}
+{{- $option := printf "%s.%s.%s" $section .name $key -}}
+{{- $entry := printf "the %s %s" (trimSuffix "s" $section) .name -}}
+{{- $cure := printf "add `%s: NAME_OF_A_SECRET%s` to secrets" $option (contains "@" $option | ternary "/KEY" "") -}}
+{{- $file := get . (print $key "_file") -}}
+{{- if and (or (has $section (list "components" "tokens")) .url) (not (or $file (hasKey $.Values.secrets $option))) -}}
+{{- fail (printf "%s has no secret: %s" $entry $cure) -}}
+{{- end -}}
+{{- $isInFiles := and $file (hasKey ($.Values.files | default dict) (clean $file | trimPrefix "/etc/eider/")) -}}
+{{- if or (and $isInFiles (has $section (list "accounts" "rooms" "tokens"))) (keys (.settings | default dict) | join " " | contains "roomsecret") -}}
+{{- fail (printf "the %s of %s would be stored in a ConfigMap: %s instead" $key $entry $cure) -}}
+{{- end -}}
+{{- if and (contains "@" $option) (hasKey $.Values.secrets $option) (not (contains "/" (get $.Values.secrets $option))) -}}
+{{- fail (printf "the key in a Secret cannot contain an @: %s" $cure) -}}
 {{- end -}}
 {{- $options = append $options $option -}}
 {{- end -}}
@@ -45,8 +55,11 @@
 {{- if and (.Values.backup).schedule (not (.Values.backup).volume) -}}
 {{- fail "scheduled backups need a volume: set backup.volume, for example {persistentVolumeClaim: {claimName: eider-backups}}" -}}
 {{- end -}}
+{{- if and (.Values.backup).schedule (include "eider.backupDestination" .) -}}
+{{- fail "config.backup has the server schedule its own backups: remove backup.schedule, which would write them a second time" -}}
+{{- end -}}
 {{- if and (.Values.backup).schedule (.Values.backup).uploads ((.Values.config.uploads).bucket).name -}}
-{{- fail "backups cannot include uploads that are stored in a bucket: set backup.uploads to false, and back up the bucket with its provider's tools" -}}
+{{- fail "backups cannot include uploads that are stored in a bucket: set backup.uploads to false, or replace backup.schedule by config.backup.bucket" -}}
 {{- end -}}
 {{- if and (.Values.maintenance).enabled (ge (int .Values.maintenance.pod) (max $replicas 1)) -}}
 {{- fail (printf "maintenance.pod is the number at the end of a pod's name, and must be less than %d" (max $replicas 1)) -}}
@@ -75,6 +88,12 @@
 {{- fail "a cluster needs at least 3 replicas, because a single remaining member has no majority and cannot serve clients" -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* Not empty if the server has a directory or a bucket for its own backups. */ -}}
+{{- define "eider.backupDestination" -}}
+{{- $backup := .Values.config.backup | default dict -}}
+{{- if and (ne (toString $backup.enabled) "false") (or $backup.directory ($backup.bucket).name) }}true{{ end -}}
 {{- end -}}
 
 {{- /* A Kubernetes quantity in bytes. The API server rewrites quantities, for example 1.5Gi as 1536Mi. */ -}}

@@ -7,10 +7,11 @@ in
 {
   services.eider = {
     enable = true;
-    backup.enable = true;
+    settings.backup.directory = "/var/backup/eider";
     settings.calls.enabled = true;
     settings.listeners.web = [ { port = 443; } ];
   };
+  systemd.tmpfiles.rules = [ "d /var/backup/eider 0700 eider eider" ];
 
   services.openssh = {
     enable = true;

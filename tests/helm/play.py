@@ -74,6 +74,7 @@ def check_releases(kubernetes: Kubernetes, eider: Path, directory: Path, is_shor
         installed.check_failed_upgrades(one)
     recovery.check_restore(one)
     if not is_short:
+        recovery.check_default_backup(one)
         recovery.check_scheduled_backup(one)
         extras.check_ingress(one)
         extras.check_sidecar(one)

@@ -68,6 +68,17 @@ def check_restore(release: Release) -> None:
         assert release.chat().request("GET", url) == (200, b"a file")
 
 
+def check_default_backup(release: Release) -> None:
+    with step("the server's own backup on its volume is restored: only the later message is gone"):
+        messages = release.chat().archive()
+        release.eider(0, "backup")
+        release.chat().send("after the server's own backup")
+        enter_maintenance(release)
+        release.eider(0, "restore", "--adopt", "--replace", "--latest")
+        leave_maintenance(release)
+        assert release.chat().archive() == messages
+
+
 def add_backup_volume(release: Release) -> None:
     release.kubernetes.ask("POST", f"/api/v1/namespaces/{release.namespace}/persistentvolumeclaims", BACKUP_CLAIM)
     release.arguments.append(release.values_file("backup", BACKUP_VALUES))

@@ -120,6 +120,21 @@ def check_integrations(values: Path) -> None:
     refused([*LEAST, "--set=config.hooks[0].name=crm,config.hooks[0].url=http://crm/"], "add `hooks.crm.secret: ")
 
 
+def check_declared_secrets() -> None:
+    def declared(section: str, secrets: dict[str, str] | None = None, **entry: object) -> list[str]:
+        config = json.dumps([{"name": "bot@example.org"} | entry])
+        return [*LEAST, f"--set-json=config.{section}={config}", f"--set-json=secrets={json.dumps(secrets or {})}"]
+
+    for section, key in {"accounts": "password", "rooms": "password", "tokens": "secret"}.items():
+        option = f"{section}.bot@example.org.{key}"
+        assert "hunter2" not in refused(declared(section, **{key: "hunter2"}), f"/config/{section}/0", key)
+        refused([*declared(section, **{f"{key}_file": "/etc/eider/bot"}), "--set=files.bot=hunter2"], "ConfigMap", option)
+    refused(declared("rooms", settings={"roomsecret": "hunter2"}), "ConfigMap")
+    refused(declared("tokens", name="ci"), "add `tokens.ci.secret: ")
+    refused(declared("accounts", {"accounts.bot@example.org.password": "bot"}), "NAME_OF_A_SECRET/KEY")
+    refused(declared("accounts", {"accounts.but@example.org.password": "bot/password"}), "config.accounts has no entry")
+
+
 def check_backup_threshold(eider: Path, file: Path) -> None:
     def threshold(schedule: str, *arguments: str) -> int:
         """The one that the server takes from its file and its environment."""
@@ -239,6 +254,13 @@ def check(eider: Path, directory: Path) -> None:
         refused([*LEAST, "--set=maintenance.enabled=true,maintenance.pod=1"], "less than 1")
         refused([*LEAST, r"--set=pod.labels.app\.kubernetes\.io/name=chat"], "pod.labels cannot change")
         refused([*LEAST, "--set=volume.size=10GB"], "/volume/size")
+    with step("no declared password or token reaches the ConfigMap"):
+        check_declared_secrets()
+    with step("backups are not scheduled twice, and the notes warn if PostgreSQL has none"):
+        bucket = "--set=config.backup.bucket.name=backups"
+        refused([*LEAST, backups, bucket], "remove backup.schedule")
+        cures = (bucket, backups, "--set=config.backup.by_provider=true")
+        assert "no backups" in dry_run(secrets) and not any("no backups" in dry_run(secrets, cure) for cure in cures)
     with step("jobs do not request the server's resources again, and have a deadline"):
         rendered = run("helm", "template", "eider", CHART, *LEAST, backups, "--set=pod.container.resources.requests.memory=7Gi")
         jobs = [one for one in rendered.split("\n---\n") if re.search("(?m)^kind: (Cron)?Job$", one)]

@@ -89,8 +89,7 @@ class Compose(Deployment):
         enter("docker compose run --rm --volume /srv/old-data:/old:ro eider import /old")
 
     def back_up(self) -> None:
-        follow(blocks("Back up")[0])
-        assert Path("eider.backup").stat().st_mode & 0o077 == 0
+        enter("docker compose exec eider eider backup")
 
     def restore(self) -> None:
         follow(blocks("Restore")[0])
@@ -98,11 +97,12 @@ class Compose(Deployment):
     def rotate_database_password(self) -> None:
         """The example uses SQLite, so it first moves to PostgreSQL through a backup."""
         database = Postgres(Path("/srv/postgres"), surroundings.ADDRESS)
-        self.back_up()
+        follow(blocks("Back up")[0])
+        assert Path("eider.backup").stat().st_mode & 0o077 == 0
         self.put_secret("storage.password", database.password)
         storage = Settings({"storage": {"engine": "postgres", "dsn": database.dsn}})
         CONFIG.write_text(toml_file(storage.added_to(CONFIG.read_text())))
-        self.restore()
+        follow(blocks("Restore")[0].replace("--rm", "--rm -T").replace("--latest", "- < eider.backup"))
         database.rotate(lambda password: self.put_secret("storage.password", password))
 
     def install_last_release(self) -> None:

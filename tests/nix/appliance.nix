@@ -42,6 +42,10 @@ in
       map (ports: builtins.fromJSON "[${ports}]") (findAll "TCP [|] ([0-9, ]+)" guide) == [ (sorted ([ 22 ] ++ service.ports)) ];
     "the commands at login are those of the guide" =
       commandsIn system.users.motd != [ ] && all (command: elem command (commandsIn guide)) (commandsIn system.users.motd);
+    "it creates the directory for the server's backups, which the guide copies, and has no timer beside them" =
+      system.systemd.tmpfiles.rules == [ "d ${system.services.eider.settings.backup.directory} 0700 eider eider" ]
+      && findAll "SERVER_IP:(/[^ ]*)" guide == [ system.services.eider.settings.backup.directory ]
+      && !system.services.eider ? backup;
     "it has no temporary IPv6 addresses" = system.networking.tempAddresses or null == "disabled";
     "the guide's installation builds before it erases" = findAll "nixos-anywhere --[^`]*--build-on ([a-z]+)" guide == [ "local" ];
     "it needs the permanent name of a whole disk" =

@@ -16,6 +16,7 @@ from systemd_deployment import SystemdDeployment
 from vps import ACME, CONFIG, SERVER_AT, SERVICES_AT, block, records
 
 GUIDE, BACKUP = "deploy/nixos.md", "Backup, restore and other commands for a stopped server"
+BACKUPS = "/var/backup/eider"
 UNIT = "/etc/systemd/system/eider.service"
 
 
@@ -25,6 +26,9 @@ class NixOS(SystemdDeployment):
     def install(self) -> None:
         self.prepare_machine()
         self.options |= {"administrator": "you", "secrets": {}}
+        # As on the appliance.
+        self.options["settings"]["backup"] = {"directory": BACKUPS}
+        self.vps.type(f"install -d -m 700 -o eider -g eider {BACKUPS}")
         self.add_secret("first_account.password", self.password)
         self.first_options = json.dumps(self.options)
         self.switch()
@@ -91,10 +95,12 @@ class NixOS(SystemdDeployment):
         self.switch()
 
     def back_up(self) -> None:
-        self.vps.type(block(GUIDE, BACKUP))
+        self.vps.type("sudo eider backup")
 
     def restore(self) -> None:
-        self.vps.type(block(GUIDE, BACKUP, index=1))
+        """The uploads are lost too, so they must come from the backup."""
+        stop, *commands = block(GUIDE, "Scheduled backups").splitlines()
+        self.vps.type("\n".join([stop, "rm -r /var/lib/eider/uploads", *commands]))
 
     def rotate_database_password(self) -> None:
         database = Postgres(self.directory / "postgres", SERVICES_AT)
@@ -102,7 +108,7 @@ class NixOS(SystemdDeployment):
         def deliver(password: str) -> None:
             self.add_secret("storage.dsn", database.dsn.replace("@", f":{password}@"))
 
-        self.back_up()
+        self.vps.type(block(GUIDE, BACKUP))
         deliver(database.password)
         # `switch` needs the server to start, but it would refuse the empty database until the restore.
         self.vps.type("rm /var/lib/eider/owner")

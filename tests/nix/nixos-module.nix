@@ -167,6 +167,8 @@ in
     thresholds (eider { inherit backup; }) == { backup-overdue = 8 * 86400; }
     && thresholds (eider { inherit backup; settings.alerts.thresholds = own; }) == own
     && thresholds plain == { };
+  "the timer is refused beside the server's own schedule" =
+    refuses "a second time" (eider { backup.enable = true; settings.backup.directory = "/srv/backups"; });
   "the backup's unit can be extended" = accepts scheduled;
 
   "the build has the server check the settings, unless that is switched off" =

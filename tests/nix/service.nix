@@ -250,6 +250,28 @@ in
     refuses "hooks.crm.secret" (hook { secret = "open"; })
     && refuses "outside of" stored
     && accepts (hook { } // { secrets."hooks.crm.secret" = "/run/keys/crm"; });
+  "declared passwords and tokens are credentials, and are refused in the settings and in the store" =
+    let
+      isGuarded =
+        list: key:
+        let
+          credential = "${list}.bot@example.org.${key}";
+          declared = attrs: { settings.${list} = [ ({ name = "bot@example.org"; } // attrs) ]; };
+        in
+        refuses "everyone.*${credential}" (declared { ${key} = "hunter2"; })
+        && refuses "outside of" (declared { "${key}_file" = ./run; })
+        && accepts (declared { } // { secrets.${credential} = "/run/keys/bot"; });
+    in
+    isGuarded "accounts" "password" && isGuarded "rooms" "password" && isGuarded "tokens" "secret";
+  "a room's password is refused among its settings" =
+    let
+      room = settings: { settings.rooms = [ { name = "team@conference.example.org"; inherit settings; } ]; };
+    in
+    refuses "rooms.team@conference.example.org.password" (room { roomsecret = "hunter2"; }) && accepts (room { roomname = "Team"; });
+  "a credential that systemd would drop is refused" = refuses "with _file" {
+    settings.accounts = [ { name = "机器人@example.org"; } ];
+    secrets."accounts.机器人@example.org.password" = "/run/keys/bot";
+  };
   "the administrator is added to the settings, as a local account if the host has a source" =
     let
       file = fileOf {
