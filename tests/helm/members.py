@@ -13,7 +13,7 @@ from chat import Chat
 from installed import Release, condition
 from kubelet import ZONE
 from kubernetes import GATEWAY, Kubernetes, Object
-from steps import run, step, until
+from steps import ROOT, run, step, until
 
 
 def database(directory: Path) -> None:
@@ -142,6 +142,31 @@ def check_return(cluster: Cluster) -> None:
         again = cluster.members(3)
         assert again.keys() == before.keys() and not set(again.values()) & set(before.values())
         assert cluster.chat().archive() == ["in a cluster"]
+
+
+def check_rotation(cluster: Cluster) -> None:
+    """Follows docs/operate/secrets.md. The pods that `check_changes` adds then join with only the new secret."""
+    section = (ROOT / "docs/operate/secrets.md").read_text().split("## Helm\n")[1].split("\n## ")[0]
+    first, second = re.findall("```sh\n(.*?)```", section, re.DOTALL)
+    functions = first[: first.rindex("}\n") + 2]
+    in_namespace = f'kubectl() {{ command kubectl --namespace={cluster.namespace} "$@"; }}\n'
+
+    def follow(commands: str) -> list[str]:
+        """Returns the secrets afterwards."""
+        return run("bash", "-c", f"{in_namespace}{{ {commands}\n}} >&2 && current").split()
+
+    def has_switched() -> bool:
+        command = ["kubectl", f"--namespace={cluster.namespace}", "exec", "eider-0", "--", "eider", "--json", "check", "--no-dns"]
+        return "join-secret-old-" in subprocess.run(command, capture_output=True, text=True, check=False).stdout
+
+    with step("the join secret is rotated by the manual's commands: the same members and messages"):
+        before = cluster.members(3)
+        new, _ = follow(first)
+        until("the cluster uses the new secret", has_switched)
+        assert follow(functions + second) == [new]
+        assert cluster.members(3).keys() == before.keys()
+        assert cluster.chat().archive() == ["in a cluster"]
+        cluster.steady()
 
 
 def check_changes(cluster: Cluster) -> None:

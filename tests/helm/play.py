@@ -88,6 +88,7 @@ def check_releases(kubernetes: Kubernetes, eider: Path, directory: Path, is_shor
         recovery.check_lost_majority(cluster)
         recovery.check_lost_volumes(cluster)
         recovery.check_cluster_restore(cluster)
+        members.check_rotation(cluster)
         members.check_changes(cluster)
         cluster.helm("uninstall")
         recovery.check_move_to_cluster(kubernetes)

@@ -39,9 +39,9 @@ def until(what: str, condition: Callable[[], object]) -> None:
         time.sleep(0.5)
 
 
-def blocks(heading: str, language: str = "sh") -> list[str]:
+def blocks(heading: str, language: str = "sh", page: str = "deploy/containers.md") -> list[str]:
     """The code blocks in a section of the manual."""
-    sections = re.split(r"^#+ (.*)\n", (CHECKOUT / "docs/deploy/containers.md").read_text(), flags=re.MULTILINE)
+    sections = re.split(r"^#+ (.*)\n", (CHECKOUT / "docs" / page).read_text(), flags=re.MULTILINE)
     text = sections[sections.index(heading) + 1]
     return re.findall(rf"^```{language}\n(.*?)^```$", text, flags=re.MULTILINE | re.DOTALL)
 

@@ -210,6 +210,14 @@ def story() -> None:
         remove_single()
 
 
+def rotate_join_secret() -> None:
+    add_secret, restart = commands(blocks("Compose", page="operate/secrets.md")[0])
+    enter(add_secret, restart)
+    check = "docker compose exec -T eider1 eider --json check --no-dns"
+    until("the cluster uses the new secret", lambda: "join-secret-old-" in subprocess.getoutput(check))
+    enter("sed -i '/^JOIN_SECRET=/s/ .*//' .env", restart)
+
+
 def cluster() -> None:
     def wait_for(pattern: str) -> None:
         status = ("docker", "compose", "exec", "eider3", "eider", "cluster", "status")
@@ -234,6 +242,11 @@ def cluster() -> None:
 
         run("docker", "compose", "up", "--wait")
         wait_for("tolerates +1 failure")
+        rotate_join_secret()
+        wait_for("tolerates +1 failure")
+        chat.check()
+        ok("a chat after the join secret was rotated")
+
         message, file = chat.send(), chat.upload()
         run("docker", "compose", "down")
         enter(prepare)
