@@ -190,11 +190,19 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
         .map(|_| Cloud::start())
         .collect::<Result<_>>()?;
     for (member, cloud) in cluster.members.iter().zip(&clouds) {
-        cloud.open_hooks_late();
+        cloud.close_hook("begins");
+        cloud.close_hook("ends");
         member.environment(cloud.environment());
         member.change_config("[cluster]\ncloud_provider = 'aws'\nautoscaling_group = 'chat'")?;
     }
     cluster.run(&[0, 1, 2, 3])?;
+    for cloud in &clouds {
+        until_within(TIMEOUT, "the member finds the hook closed", async || {
+            Ok(cloud.early_requests("begins") > 0)
+        })
+        .await?;
+        cloud.open_hook("begins");
+    }
     for cloud in &clouds {
         until_within(TIMEOUT, "the machine counts", async || {
             Ok(cloud.hook_requests("CompleteLifecycleAction", "begins") == 1)
@@ -205,14 +213,15 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
 
     // Terminate the keeper, which has the most to hand over.
     let keeper = cluster.await_keeper()?;
-    clouds[keeper].terminate_instance();
-    let member = &cluster.members[keeper];
+    let (member, cloud) = (&cluster.members[keeper], &clouds[keeper]);
+    cloud.terminate_instance();
+    serves_while_the_hook_is_closed(member, cloud).await?;
+    cloud.open_hook("ends");
     until_within(TIMEOUT, "its process has ended", async || {
         member.has_ended()
     })
     .await?;
     ensure!(member.await_exit()? == Some(0), "{}", member.log_of_run());
-    let cloud = &clouds[keeper];
     ensure!(cloud.hook_requests("RecordLifecycleActionHeartbeat", "ends") > 0);
     ensure!(
         cloud.hook_requests("CompleteLifecycleAction", "ends") == 1,
@@ -230,6 +239,21 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
         },
     )
     .await
+}
+
+/// The load balancer still sends clients to a terminated instance until its hook opens.
+async fn serves_while_the_hook_is_closed(member: &Server, cloud: &Cloud) -> Result<()> {
+    until_within(TIMEOUT, "the member has asked again", async || {
+        Ok(cloud.early_requests("ends") > 1)
+    })
+    .await?;
+    let readiness = member.fetch("/readyz").await?;
+    ensure!(
+        readiness.contains(" 503 ") && readiness.contains("leaving"),
+        "{readiness}"
+    );
+    Client::connect(member, "anna", true).await?.open().await?;
+    Ok(())
 }
 
 /// Marks the process that runs in a developer's environment, and every value there that must not reach a server.

@@ -27,10 +27,10 @@ struct CloudState {
     /// Whether the group is terminating the instance.
     is_terminating: bool,
     rejects_hook_requests: bool,
-    /// Whether hooks open only after the first attempt to complete them.
-    opens_late: bool,
-    /// The attempts that were too early.
-    too_early: BTreeSet<String>,
+    /// The hooks that are not open.
+    closed_hooks: BTreeSet<String>,
+    /// The bodies of the requests for a hook that was not open.
+    too_early: Vec<String>,
     secrets: BTreeMap<String, String>,
     /// The domain of its zone, and the command that puts records into a DNS.
     zone: Option<(String, Vec<String>)>,
@@ -98,10 +98,22 @@ impl Cloud {
         cloud.rejects_hook_requests = rejects_hook_requests;
     }
 
-    /// Has each hook open only after the first attempt to complete it.
-    pub fn open_hooks_late(&self) {
+    /// Refuses requests for a hook until [`Cloud::open_hook`] is called.
+    pub fn close_hook(&self, hook: &str) {
         let mut cloud = self.cloud.lock().expect("the lock is not poisoned");
-        cloud.opens_late = true;
+        cloud.closed_hooks.insert(hook.to_owned());
+    }
+
+    pub fn open_hook(&self, hook: &str) {
+        let mut cloud = self.cloud.lock().expect("the lock is not poisoned");
+        cloud.closed_hooks.remove(hook);
+    }
+
+    /// Counts the requests for a hook that came while it was closed.
+    pub fn early_requests(&self, hook: &str) -> usize {
+        let cloud = self.cloud.lock().expect("the lock is not poisoned");
+        let forms = cloud.too_early.iter();
+        forms.filter(|form| names_hook(form, hook)).count()
     }
 
     /// Marks the instance for termination.
@@ -115,13 +127,14 @@ impl Cloud {
     /// Counts the requests for a lifecycle hook, for example `CompleteLifecycleAction` for `begins`.
     pub fn hook_requests(&self, action: &str, hook: &str) -> usize {
         let cloud = self.cloud.lock().expect("the lock is not poisoned");
-        let words = [
-            format!("Action={action}&"),
-            format!("LifecycleHookName={hook}&"),
-        ];
-        let is_match = |form: &&String| words.iter().all(|word| form.contains(word));
+        let action = format!("Action={action}&");
+        let is_match = |form: &&String| form.contains(&action) && names_hook(form, hook);
         cloud.requests.iter().filter(is_match).count()
     }
+}
+
+fn names_hook(form: &str, hook: &str) -> bool {
+    form.contains(&format!("LifecycleHookName={hook}&"))
 }
 
 async fn answer(
@@ -173,11 +186,12 @@ async fn answer(
             let why = "<Error><Code>ValidationError</Code><Message>No hook of this name</Message></Error>";
             (StatusCode::BAD_REQUEST, why).into_response()
         }
-        _ if cloud.opens_late
-            && body.contains("Action=CompleteLifecycleAction")
-            && !cloud.too_early.contains(&body) =>
+        _ if cloud
+            .closed_hooks
+            .iter()
+            .any(|hook| names_hook(&body, hook)) =>
         {
-            cloud.too_early.insert(body);
+            cloud.too_early.push(body);
             let why = "<Error><Code>ValidationError</Code><Message>No active Lifecycle Action found</Message></Error>";
             (StatusCode::BAD_REQUEST, why).into_response()
         }
