@@ -14,11 +14,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use eider_admin::runtime::reload::Reloader;
-use eider_base::lifecycle::Lifecycle;
+use eider_base::lifecycle::{Lifecycle, with_extended_timeout};
 use eider_base::{clock, tasks};
 use eider_config::Config;
 use eider_net::access::Policy;
 use eider_net::web::plain;
+use eider_storage::Storage;
 use eider_tls::acme::{Published, Vault};
 use eider_tls::{Seal, TlsContext, acme};
 
@@ -51,6 +52,7 @@ pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<Tls
 /// Serves and orders certificates on a member, using the cluster's shared records.
 pub async fn share(
     records: &Arc<SharedRecords>,
+    storage: &Arc<dyn Storage>,
     reloader: &Arc<Reloader>,
     tls: &Arc<TlsContext>,
     lifecycle: &Lifecycle,
@@ -58,8 +60,22 @@ pub async fn share(
     // The encryption key is derived from the cluster's secret, so that every member can read the records.
     let seal = Seal::new(reloader.current().cluster.secret(), acme::PURPOSE);
     let vault = Vault::new(records.clone(), seal);
+    take_over(&vault, storage, &reloader.current(), lifecycle).await;
     serve_stored(&vault, reloader, tls).await;
     order(vault, reloader, lifecycle, Some(records.clone()));
+}
+
+/// Takes over the certificates of a single server that has used the same database. If that fails, the cluster orders new ones.
+async fn take_over(
+    vault: &Vault,
+    storage: &Arc<dyn Storage>,
+    config: &Config,
+    lifecycle: &Lifecycle,
+) {
+    let taking = with_extended_timeout(acme::take_over(vault, storage.clone(), config));
+    if let Some(Err(error)) = lifecycle.soft_stop().run_until_cancelled(taking).await {
+        tracing::warn!("cannot take over the single server's certificates: {error}");
+    }
 }
 
 /// Orders and renews certificates until the server stops. In a cluster, `shared` is set, and this first waits for a lock in the

@@ -12,8 +12,10 @@ mod orderer;
 mod orders;
 mod protocol;
 mod published;
+mod reachable;
 mod records;
 mod renewal_time;
+mod takeover;
 
 use std::collections::HashSet;
 
@@ -23,9 +25,13 @@ pub use orderer::run;
 pub use orders::{Answer, Issued, Record};
 pub use published::Published;
 pub use records::{Error, PURPOSE, Records, Rows, Vault, Versioned, own_seal};
+pub use takeover::take_over;
 use url::Url;
 
 use crate::ascii;
+
+/// The ALPN protocol of the `tls-alpn-01` challenge (RFC 8737 §6.2).
+pub(crate) const ALPN_PROTOCOL: &[u8] = b"acme-tls/1";
 
 /// The key prefix of the hosts' records.
 pub const HOSTS: &str = "host/";

@@ -20,7 +20,7 @@ use super::orders::{Answer, Order, OrderAction, Pause, Record, Step};
 use super::protocol::{random, seconds};
 use super::records::{self, Vault};
 use super::renewal_time::Window;
-use super::{dns, host_key, names_of, protocol};
+use super::{dns, host_key, names_of, protocol, reachable};
 
 const FIRST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -316,6 +316,7 @@ impl HostOrderer {
                 fault::reached(Point::AnswersKept);
             }
             OrderAction::ReportReady => {
+                reachable::wait(config, &order.answers).await;
                 self.report_ready(&mut ca_order, &order.answers, acme, &http)
                     .await?;
                 fault::reached(Point::ChallengesTold);

@@ -187,21 +187,28 @@ impl Records for Rows {
 /// # Errors
 /// [`TlsError::Io`] if it cannot be read or written.
 pub fn own_seal(data_directory: &Path) -> Result<Seal, TlsError> {
-    let path = data_directory.join("acme.key");
-    let secret = match fs::read(&path) {
-        Ok(secret) if !secret.is_empty() => secret,
-        Err(source) if source.kind() != io::ErrorKind::NotFound => {
-            return Err(TlsError::Io { path, source });
-        }
-        _ => {
-            let mut fresh = [0u8; 32];
-            aws_lc_rs::rand::fill(&mut fresh).expect("the system has randomness");
-            local::write(&path, fresh, 0o600)?;
-            fresh.to_vec()
-        }
-    };
-    Ok(Seal::new(&secret, PURPOSE))
+    if let Some(seal) = stored_seal(data_directory)? {
+        return Ok(seal);
+    }
+    let mut fresh = [0u8; 32];
+    aws_lc_rs::rand::fill(&mut fresh).expect("the system has randomness");
+    local::write(&data_directory.join(KEY_FILE), fresh, 0o600)?;
+    Ok(Seal::new(&fresh, PURPOSE))
 }
+
+/// Reads a single server's key for its records, if one has used this data directory.
+pub(super) fn stored_seal(data_directory: &Path) -> Result<Option<Seal>, TlsError> {
+    let path = data_directory.join(KEY_FILE);
+    match fs::read(&path) {
+        Ok(secret) if !secret.is_empty() => Ok(Some(Seal::new(&secret, PURPOSE))),
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            Err(TlsError::Io { path, source })
+        }
+        _ => Ok(None),
+    }
+}
+
+const KEY_FILE: &str = "acme.key";
 
 /// The label with which the records' encryption key is derived from a secret.
 pub const PURPOSE: &str = "eider public certificates";

@@ -14,15 +14,13 @@ use tokio::io::AsyncWriteExt as _;
 use tokio_rustls::StartHandshake;
 
 use super::{HandshakeError, refuse};
-use crate::acme::Answer;
+use crate::acme::{ALPN_PROTOCOL, Answer};
 use crate::{ClientSocket, Error, TlsContext};
-
-const PROTOCOL: &[u8] = b"acme-tls/1";
 
 /// Whether the peer is a validating CA, which offers only this ALPN protocol (§3).
 pub fn is_challenge(hello: &ClientHello<'_>) -> bool {
     let protocols = hello.alpn().map(Iterator::collect::<Vec<_>>);
-    protocols.is_some_and(|all| all == [PROTOCOL])
+    protocols.is_some_and(|all| all == [ALPN_PROTOCOL])
 }
 
 /// Presents the challenge certificate and closes. This never results in a usable connection.
@@ -69,6 +67,6 @@ fn config(answer: &Answer) -> Result<ServerConfig, Error> {
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key)));
-    config.alpn_protocols = vec![PROTOCOL.to_vec()];
+    config.alpn_protocols = vec![ALPN_PROTOCOL.to_vec()];
     Ok(config)
 }
