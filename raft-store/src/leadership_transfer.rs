@@ -142,7 +142,7 @@ impl HandOver {
         drop(guard);
         let request = Request::Elect { leader, vote };
         let elected = core.link().call(target, request, ELECT_TIMEOUT).await;
-        tracing::info!(%target, ?elected, "transferring leadership");
+        tracing::info!(%target, answered = elected.is_ok(), "transferring leadership");
         let new_leader = core.wait_leadership(|| {
             let now = core.leadership();
             (now.term >= vote.term && now.leader.is_some()).then_some(now.leader)
@@ -177,7 +177,7 @@ impl HandOver {
             if !leads && waiters.is_idle() {
                 return Ok(());
             }
-            tracing::debug!(?given, "draining");
+            tracing::debug!(error = given.err().map(tracing::field::display), "draining");
             tokio::time::sleep(self.0.core.clock().wait(DRAIN_POLL_INTERVAL)).await;
         }
         Err(HandOverError::Behind)
@@ -194,7 +194,11 @@ impl HandOver {
             {
                 let deadline = Instant::now() + core.clock().wait(TRANSFER_TIMEOUT);
                 let given = self.run(Some(successor), deadline).await;
-                tracing::warn!(?given, heir = %successor, "the disk is full: transferring leadership to another member");
+                tracing::warn!(
+                    error = given.err().map(tracing::field::display),
+                    heir = %successor,
+                    "the disk is full: transferring leadership to another member"
+                );
                 if given.is_err() {
                     pause = TRANSFER_RETRY_DELAY;
                 }

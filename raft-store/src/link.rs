@@ -76,6 +76,21 @@ pub(crate) enum Refused {
     Busy,
 }
 
+impl Refused {
+    /// The reason for the log.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Cluster => "it belongs to another cluster",
+            Self::Certificate => "its certificate names another member",
+            Self::TwoRuns => "two processes have its member id",
+            Self::Removed => "it has been removed",
+            Self::Reverted => "its disk has lost data",
+            Self::Format => "its version is incompatible",
+            Self::Busy => "it must try again",
+        }
+    }
+}
+
 /// Why a request has no reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LinkError {

@@ -357,6 +357,46 @@ fn references_have_one_form() {
     report(findings);
 }
 
+/// The lines on which a log macro begins that formats a value with `Debug`.
+fn debug_formatted_logs(text: &str) -> Vec<usize> {
+    let mut lines = Vec::new();
+    for level in ["trace", "debug", "info", "warn", "error", "span"] {
+        for (at, _) in text.match_indices(&format!("{level}!(")) {
+            let mut depth = 0;
+            let length = text[at..].find(|c| {
+                depth += i32::from(c == '(') - i32::from(c == ')');
+                c == ')' && depth == 0
+            });
+            let call = &text[at..at + length.unwrap_or_default()];
+            let call: String = call.split_whitespace().collect();
+            if ["(?", ",?", "=?", "?}", "debug("]
+                .iter()
+                .any(|sign| call.contains(sign))
+            {
+                lines.push(text[..at].matches('\n').count() + 1);
+            }
+        }
+    }
+    lines
+}
+
+/// Log collectors parse the fields, and operators do not read Rust.
+#[test]
+fn logs_have_no_debug_formatting() {
+    let sample =
+        "info!(%a, b = c()?, \"d?\");\nwarn!(\n    ?a);\ninfo!(a = ?b);\nerror!(\"{a:?}\");";
+    assert_eq!(debug_formatted_logs(sample), [4, 2, 5]);
+
+    let mut findings = Vec::new();
+    for source in sources(".rs") {
+        if source.name.starts_with("server/") || source.name.starts_with("raft-store/src/") {
+            let lines = debug_formatted_logs(&source.text).into_iter();
+            findings.extend(lines.map(|line| format!("{}:{line}", source.name)));
+        }
+    }
+    report(findings);
+}
+
 #[test]
 fn nothing_is_left_undone_or_unsafe() {
     // In parts, so that this file does not find itself.

@@ -106,7 +106,7 @@ impl Search {
         if !source.answered || source.addresses != addresses {
             tracing::info!(
                 way,
-                ?addresses,
+                addresses = addresses.join(", "),
                 left_out,
                 "discovered possible member addresses"
             );

@@ -284,7 +284,7 @@ impl Connection {
             ticks: 0,
         };
         if let Err(error) = reader.run().await {
-            tracing::debug!(peer = %self.peer, class = ?self.class, %error, "a connection has ended");
+            tracing::debug!(peer = %self.peer, class = self.class.as_str(), %error, "a connection has ended");
         }
         self.close();
         context.events.ended(&self);

@@ -206,8 +206,8 @@ impl Shared {
     /// Sends the reason for a refusal, and logs it at most once a minute.
     async fn send_refusal(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
         if reason != CROSSED && peer.refusal_log.allows(self.clock().now()) {
-            let reason = encoding::reason(reason);
-            tracing::warn!(peer = %peer.id, ?reason, "refused a connection from a peer");
+            let reason = encoding::reason(reason).map(Refused::as_str);
+            tracing::warn!(peer = %peer.id, reason, "refused a connection from a peer");
         }
         let sending = async {
             stream.write_all(&Control::Refused(reason).frame()).await?;

@@ -21,6 +21,18 @@ pub(crate) enum ConnectionClass {
     Traffic,
 }
 
+impl ConnectionClass {
+    /// Its name in the log.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Raft => "raft",
+            Self::Calls => "calls",
+            Self::Snapshot => "snapshot",
+            Self::Traffic => "traffic",
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Request {
     /// Raft's `AppendEntries`, with up to 512 KiB of entries. Without entries it is a heartbeat. `previous` is the entry before

@@ -219,7 +219,9 @@ impl Core {
             Verdict::Reverted => {
                 self.peers().bar(member);
                 tracing::error!(
-                    %member, vote = ?hello.vote, last = ?hello.last,
+                    %member,
+                    term = hello.vote.map(|vote| vote.term),
+                    last_index = hello.last.map(|last| last.index),
                     "a member has lost votes or entries that it had acknowledged: it is barred and must be replaced"
                 );
                 Err(Refused::Reverted)

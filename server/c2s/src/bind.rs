@@ -535,7 +535,7 @@ impl Binding {
         tracing::info!(
             jid = %handle.full,
             mechanism = self.identity.mechanism.as_str(),
-            peer = ?peer,
+            peer = peer.map(tracing::field::display),
             "session started"
         );
         let hooks = &self.parts.sessions.hooks;

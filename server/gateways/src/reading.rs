@@ -114,7 +114,7 @@ impl<'a> Reading<'a> {
         let is_own_domain = |from: &Jid| self.component.names().any(|name| name == from.domain());
         if stanza.bad_from() {
             // Keep the stream open, because any user of the gateway's network can cause this by choosing a name.
-            tracing::debug!(?stanza, "refused a stanza with a malformed sender");
+            tracing::debug!(stanza = %stanza.start_tag(), "refused a stanza with a malformed sender");
             let reply =
                 malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_own_domain));
             if let Some(reply) = reply {

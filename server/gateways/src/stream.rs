@@ -248,7 +248,7 @@ async fn run(
         let stanza = &queued.outbound.stanza;
         tracing::warn!(
             name,
-            ?stanza,
+            stanza = %stanza.start_tag(),
             "the component's connection broke {BREAKS_MAX} times at this stanza; it is returned to its sender"
         );
     }

@@ -404,7 +404,7 @@ impl Stream {
         if !(self.is_authenticated() && (stanza.bad_from() || stanza.bad_to())) {
             return Err(StreamCondition::ImproperAddressing.into());
         }
-        tracing::debug!(?stanza, "refused a stanza with a malformed address");
+        tracing::debug!(stanza = %stanza.start_tag(), "refused a stanza with a malformed address");
         if let Some((from, to)) = stanza.nearest_addresses()
             && self.check_domains(&from, &to).is_ok()
             && let Some(reply) = malformed_reply(stanza)

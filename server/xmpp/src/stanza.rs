@@ -566,12 +566,16 @@ impl PartialEq for Stanza {
 
 impl Eq for Stanza {}
 
+impl Stanza {
+    /// What a log may show of a stanza, because it has no message content.
+    pub fn start_tag(&self) -> impl fmt::Display {
+        String::from_utf8_lossy(&self.0.bytes[..self.0.open_end as usize])
+    }
+}
+
 impl fmt::Debug for Stanza {
-    /// Shows only the start tag, so that logs never contain message content.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&String::from_utf8_lossy(
-            &self.0.bytes[..self.0.open_end as usize],
-        ))
+        write!(f, "{}", self.start_tag())
     }
 }
 

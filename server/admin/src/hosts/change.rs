@@ -130,7 +130,8 @@ pub(crate) async fn set(
         }
     };
     let changed = change(context, &name, &edit).await?.result;
-    tracing::info!(host = name, options = ?options.keys(), "host changed by command");
+    let options = Vec::from_iter(options.keys().map(String::as_str)).join(", ");
+    tracing::info!(host = name, options, "host changed by command");
     Ok(changed)
 }
 

@@ -468,7 +468,7 @@ impl Commands {
         Ok(Created {
             info: InvitationInfo {
                 id: created.id,
-                kind: kind_name(created.kind),
+                kind: created.kind.as_str().to_owned(),
                 host: created.host,
                 name: created.name,
                 inviter: created.inviter.map(|inviter| inviter.as_str().to_owned()),
@@ -533,15 +533,6 @@ fn failure(error: Error) -> Failure {
     }
 }
 
-fn kind_name(kind: Kind) -> String {
-    let name = match kind {
-        Kind::Account => "account",
-        Kind::Contact => "contact",
-        Kind::Reset => "reset",
-    };
-    name.to_owned()
-}
-
 /// An invitation's room always belongs to the inviter's host.
 async fn room_address(
     context: &Context,
@@ -567,7 +558,7 @@ fn info(
     InvitationInfo {
         cursor: Some(cursor(record.created_at, &record.id)),
         id: record.id,
-        kind: kind_name(record.kind),
+        kind: record.kind.as_str().to_owned(),
         host: record.host,
         name: record.localpart,
         inviter: record.inviter,

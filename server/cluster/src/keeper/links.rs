@@ -69,7 +69,7 @@ impl KeeperElection {
                     incarnation,
                     addresses,
                 } => {
-                    tracing::info!(%member, run = %incarnation, ?addresses, "a member is up");
+                    tracing::info!(%member, run = %incarnation, addresses = addresses.join(", "), "a member is up");
                     self.up.send_modify(|up| {
                         up.insert(member, incarnation);
                     });

@@ -267,7 +267,7 @@ impl Invitations {
             return Err(Error::TooMany(limit.places));
         }
         let (id, kind, inviter) = (&record.id, record.kind, record.inviter.as_deref());
-        tracing::info!(id, ?kind, inviter, "invitation created");
+        tracing::info!(id, kind = kind.as_str(), inviter, "invitation created");
         Ok(with_token(&config, record, &token))
     }
 

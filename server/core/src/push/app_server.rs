@@ -110,7 +110,14 @@ impl Push {
             }
             None => self.ask_app_server(account, device, summary).await,
         };
-        tracing::debug!(%account, resource = device.resource, service = %device.service(), ?outcome, "push notification sent");
+        tracing::debug!(
+            %account,
+            resource = device.resource,
+            service = %device.service(),
+            outcome = outcome.name(),
+            error = outcome.error().map(tracing::field::display),
+            "push notification sent"
+        );
         self.metrics.push(outcome.name());
         outcome
     }

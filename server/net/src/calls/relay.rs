@@ -155,7 +155,8 @@ impl Calls {
             let public = relay.public_addresses();
             if logged.as_ref() != Some(&public) {
                 if public.iter().any(IpAddr::is_ipv4) {
-                    tracing::info!(addresses = ?public, "calls are relayed")
+                    let addresses = Vec::from_iter(public.iter().map(IpAddr::to_string)).join(", ");
+                    tracing::info!(addresses, "calls are relayed")
                 } else {
                     tracing::warn!(
                         "calls are not relayed, because no public IPv4 address was found; set calls.public_addresses"

@@ -122,7 +122,7 @@ impl MissingKeysCache {
                 let offered: Vec<_> = offered.map(ScramHash::as_str).collect();
                 tracing::info!(
                     host = host.name,
-                    ?offered,
+                    offered = offered.join(", "),
                     accounts_lacking_keys = accounts,
                     "the host's SCRAM mechanisms have changed"
                 );

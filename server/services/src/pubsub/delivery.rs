@@ -199,7 +199,7 @@ impl<'a> Batch<'a> {
             let sent = shared.post.send_again(&addressed, to, repeated, recipient);
             let refused = sent.await.err();
             if let Some(error) = &refused {
-                tracing::debug!(%to, condition = ?error.condition, "a notice was not taken");
+                tracing::debug!(%to, condition = %error.condition, "a notice was not taken");
             }
             // Other errors are about the recipient, so a retry would not help.
             return refused
