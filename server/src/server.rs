@@ -5,6 +5,7 @@
 //! A single server is assembled here. A cluster member is assembled from the same parts in `member.rs`.
 
 mod announcement;
+mod bucket_keys;
 pub(crate) mod certificates;
 mod client_parts;
 pub mod core;
@@ -517,7 +518,8 @@ fn start_paced(
 
 /// Opens the upload store and starts monitoring it. Returns `None` if there is no store.
 pub(crate) async fn open_files(setup: &Setup, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
-    let files = Arc::new(Files::of(&setup.reloader.current())?);
+    let keys = bucket_keys::follow(&setup.reloader);
+    let files = Arc::new(Files::with_keys(&setup.reloader.current(), keys)?);
     let mut problem = files.problem();
     let stop = setup.lifecycle.soft_stop().clone();
     tasks::spawn(files.clone().watch(storage.clone(), stop));

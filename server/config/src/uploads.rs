@@ -60,8 +60,15 @@ section! {
         pub prefix: String = String::new(),
         /// The access key ID. If unset on AWS, this machine's AWS credentials are used.
         pub access_key: Option<Secret> = None,
-        /// The secret access key.
+        /// The secret access key. Keys can be replaced without a restart.
         pub secret_key: Option<Secret> = None,
+    }
+}
+
+impl Bucket {
+    /// Whether both name the same bucket at the same service.
+    pub fn has_same_location(&self, other: &Bucket) -> bool {
+        self.name == other.name && self.endpoint == other.endpoint
     }
 }
 

@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use aws_lc_rs::{digest, rand};
-pub use bucket::Bucket;
+pub use bucket::{Bucket, Keys};
 pub use directory::{Folder, Part};
 use eider_config::{Config, Engine, Host, UploadPlace};
 use eider_storage::disk::Disk;
@@ -126,9 +126,17 @@ pub struct Files {
 impl Files {
     /// The configured store, or `None` if there is none. It is usable once [`Files::check`] has checked it.
     pub fn of(config: &Config) -> Option<Files> {
+        Files::with_keys(config, None)
+    }
+
+    /// Like [`Files::of`]. A bucket uses `keys`, if there are any, instead of the fixed ones in `config`.
+    pub fn with_keys(config: &Config, keys: Option<Keys>) -> Option<Files> {
         let store: Box<dyn BlobStore> = match config.upload_place()? {
             UploadPlace::Folder(path) => Box::new(Folder::new(path)),
-            UploadPlace::Bucket(name, settings) => Box::new(Bucket::new(name, settings)),
+            UploadPlace::Bucket(name, settings) => Box::new(match keys {
+                Some(keys) => Bucket::with_keys(name, settings, keys),
+                None => Bucket::new(name, settings),
+            }),
         };
         let problem = StoreProblem {
             why: "the upload store has not been checked yet".to_owned(),

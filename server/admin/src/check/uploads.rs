@@ -36,7 +36,7 @@ const WRONG_KEY: Kind = Kind {
     symptom: Symptom::Web,
     what: "the bucket {bucket} rejects the access key: {reason}",
     effect: "users can neither upload nor download files",
-    remedy: "correct uploads.bucket.access_key and secret_key and restart the server, or grant the key s3:ListBucket on \
+    remedy: "correct uploads.bucket.access_key and secret_key and run `eider reload`, or grant the key s3:ListBucket on \
              `{bucket}` and s3:GetObject, s3:PutObject and s3:DeleteObject on `{bucket}/*`",
 };
 

@@ -3,6 +3,8 @@
 //! A client uploads to a temporary key under `arrivals/`. The server later finalises the file: it copies it to its permanent
 //! key and records it in the database (see `direct_uploads.rs`).
 
+mod keys;
+
 use std::error::Error as StdError;
 use std::io;
 use std::sync::Arc;
@@ -14,7 +16,7 @@ use eider_aws::MachineCredentials;
 use eider_aws::s3::Client;
 use eider_aws::s3::config::retry::RetryConfig;
 use eider_aws::s3::config::{
-    BehaviorVersion, Config, Credentials, IdentityCache, Region, RequestChecksumCalculation,
+    BehaviorVersion, Config, IdentityCache, Region, RequestChecksumCalculation,
     ResponseChecksumValidation,
 };
 use eider_aws::s3::error::{ProvideErrorMetadata, SdkError};
@@ -23,12 +25,13 @@ use eider_aws::s3::primitives::ByteStream;
 use eider_aws::s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
 use eider_base::clock;
 use eider_base::errors::causes;
-use eider_config::{Addressing, Secret};
+use eider_config::Addressing;
 use eider_storage::UPLOAD_SLOT_SECONDS;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, MutexGuard};
 
+pub use self::keys::Keys;
 use super::directory::Content;
 use super::{Backend, BlobStore, NOTE_BYTES_MAX, if_found, is_id, percent_encoded};
 
@@ -95,17 +98,19 @@ pub struct Arrival {
 impl Bucket {
     /// Creates a client for the named bucket, with the configured keys or else the machine's own AWS credentials.
     pub fn new(name: &str, settings: &eider_config::Bucket) -> Bucket {
-        let key = |key: &Option<Secret>| {
-            let key = key.as_ref().map(Secret::reveal);
-            key.unwrap_or_default().trim().to_owned()
-        };
-        let (access, secret) = (key(&settings.access_key), key(&settings.secret_key));
-        if access.is_empty() {
-            Bucket::with_credentials(name, settings, MachineCredentials)
-        } else {
-            let keys = Credentials::new(access, secret, None, None, "eider");
-            Bucket::with_credentials(name, settings, keys)
+        match keys::configured(settings) {
+            Some(keys) => Bucket::with_credentials(name, settings, keys),
+            None => Bucket::with_credentials(name, settings, MachineCredentials),
         }
+    }
+
+    /// Like [`Bucket::new`], with keys that can be rotated while the client is in use.
+    pub fn with_keys(name: &str, settings: &eider_config::Bucket, keys: Keys) -> Bucket {
+        let mut bucket = Bucket::with_credentials(name, settings, keys.clone());
+        let config = bucket.client.config().to_builder();
+        let config = config.identity_cache(IdentityCache::no_cache());
+        bucket.client = Client::from_conf(config.retry_classifier(keys).build());
+        bucket
     }
 
     fn with_credentials(

@@ -2,6 +2,8 @@
 
 use axum::Router;
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
+use eider_aws::s3::config::Credentials;
+use eider_config::Secret;
 use tokio::net::TcpListener;
 
 use super::*;
