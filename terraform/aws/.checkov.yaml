@@ -20,8 +20,7 @@ skip-check:
   # Files of users: what they remove is to be gone, and is nowhere else.
   - CKV_AWS_21 # versions
   - CKV_AWS_144 # copies in another region
-  - CKV2_AWS_61 # the bucket of one machine has a single file
-  # Secrets: members would refuse each other after a change of the join secret; the first password is the user's to change.
+  # Secrets: the join secret is rotated with the input join_secrets; the first password is the user's to change.
   - CKV2_AWS_57
   # The server logs in to the database with a password, which RDS changes.
   - CKV_AWS_161

@@ -34,7 +34,7 @@ resource "aws_lb_target_group" "admin" {
   vpc_id               = local.vpc_id
   protocol             = "TCP"
   port                 = local.admin_port
-  deregistration_delay = 10
+  deregistration_delay = local.balancer_lag_seconds
   tags                 = merge(var.tags, { Name = "${local.name} admin" })
   # This listener accepts no PROXY header, but login limits and the audit log need the client's address.
   preserve_client_ip = "true"

@@ -1,3 +1,8 @@
+locals {
+  # A Network Load Balancer needs up to three minutes to start sending connections to an instance, and about two to stop.
+  balancer_lag_seconds = 180
+}
+
 resource "aws_lb" "main" {
   name_prefix                      = "eider-"
   load_balancer_type               = "network"
@@ -35,9 +40,11 @@ resource "aws_lb_target_group" "service" {
   proxy_protocol_v2  = each.value.listener != "plain"
   preserve_client_ip = "false"
 
+  # The termination hook opens after this delay, and the member serves until then.
+  deregistration_delay = local.balancer_lag_seconds
+
   # A member that ends lets its clients go by itself, so that they resume elsewhere. Nobody else may cut them off: not when a
   # member is taken out, nor when all of them seem ill at once.
-  deregistration_delay   = 10
   connection_termination = false
   target_health_state {
     enable_unhealthy_connection_termination = false

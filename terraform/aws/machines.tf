@@ -56,7 +56,8 @@ locals {
     "storage.dsn"               = local.database_address
     "storage.password"          = "aws-secret:${local.database_secret}#password"
     "storage.standby"           = var.multi_az ? "managed" : "visible"
-    "cluster.join_secret"       = "aws-secret:${aws_secretsmanager_secret.all["join"].arn}"
+    "backup.by_provider"        = true
+    "cluster.join_secret"       = "aws-secret:${local.join_secret_arn}"
     "cluster.zone"              = "{{ v1.availability_zone }}"
     "cluster.cloud_provider"    = "aws"
     "cluster.autoscaling_group" = local.name
@@ -172,8 +173,9 @@ resource "aws_autoscaling_group" "members" {
   vpc_zone_identifier = local.subnet_ids["machines"]
   target_group_arns   = concat([for group in aws_lb_target_group.service : group.arn], aws_lb_target_group.admin[*].arn)
   # Never the balancer's: an outage that all members share would then destroy the disks of all.
-  health_check_type       = "EC2"
-  default_instance_warmup = 60
+  health_check_type = "EC2"
+  # An old instance is terminated only when the load balancer uses its replacement.
+  default_instance_warmup = local.balancer_lag_seconds
   # No waiting: a failed launch, a timeout or an interrupt would taint the group. The next apply would then replace it, with every
   # member's disk. AWS retries failed launches by itself, and the first launch in a new account often fails.
   wait_for_capacity_timeout = "0"
@@ -243,6 +245,7 @@ resource "aws_autoscaling_group" "members" {
     aws_s3_bucket_server_side_encryption_configuration.main,
     aws_s3_object.machine,
     aws_secretsmanager_secret_version.all,
+    aws_secretsmanager_secret_version.join_pair,
     aws_vpc_endpoint.bucket,
     aws_vpc_security_group_egress_rule.machines,
     aws_vpc_security_group_ingress_rule.inside,

@@ -13,7 +13,7 @@ resource "aws_iam_role_policy" "machine" {
         Effect = "Allow"
         Action = "secretsmanager:GetSecretValue"
         Resource = concat(
-          [for name in ["join", "password"] : aws_secretsmanager_secret.all[name].arn],
+          local.accepted_join_arns, local.join_pair_arns, [aws_secretsmanager_secret.all["password"].arn],
           [local.database_secret], values(local.archive_secrets), var.secret_arns,
         )
       },

@@ -1,12 +1,9 @@
-# Secrets come into being while they are stored: neither the plan nor the state ever has them. A higher version makes new ones;
-# members with another join secret than the rest cannot join, so that all have to be replaced then.
+# Secrets come into being while they are stored: neither the plan nor the state ever has them. Their values never change.
 locals {
   secret_version = 1
   secrets = merge(
-    {
-      join     = "what members of ${local.name} know each other by"
-      password = "the first password of ${var.administrator}@${var.domain}"
-    },
+    { for key in local.join_keys : key => "what members of ${local.name} know each other by" },
+    { password = "the first password of ${var.administrator}@${var.domain}" },
     var.reader ? { database = "the password of the database of ${local.name}" } : {},
     { for name in keys(var.archive_databases) : "archive-${name}" => "the password of archive database ${name} of ${local.name}" },
   )

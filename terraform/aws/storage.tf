@@ -1,6 +1,21 @@
 locals {
   uploads = "uploads/"
 
+  # RDS's backups lack the uploads, and versioning would keep erased files. So only the server may delete them.
+  protections = concat(
+    [{ Sid = "KeepBucket", Effect = "Deny", Principal = "*", Action = "s3:DeleteBucket", Resource = aws_s3_bucket.main.arn }],
+    # A server with keys of its own does not act as the instances' role.
+    can(var.options["uploads.bucket.access_key"]) || can(var.options["uploads.bucket.access_key_file"]) ? [] : [{
+      Sid       = "KeepUploads"
+      Effect    = "Deny"
+      Principal = "*"
+      # The console's "Empty bucket" deletes by version, also without versioning.
+      Action    = ["s3:DeleteObject", "s3:DeleteObjectVersion"]
+      Resource  = "${aws_s3_bucket.main.arn}/${local.uploads}*"
+      Condition = { ArnNotEquals = { "aws:PrincipalArn" = aws_iam_role.machine.arn } }
+    }],
+  )
+
   # What a machine fetches at its first start, before it has any program to prove who it is: from the network's endpoint.
   files = {
     for name, file in merge(module.operations.files, module.binary.local_files, {
@@ -30,7 +45,7 @@ resource "aws_s3_bucket_policy" "main" {
   bucket = aws_s3_bucket.main.id
   policy = jsonencode({
     Version = "2012-10-17"
-    Statement = [
+    Statement = concat([
       {
         Sid       = "MachinesFetch"
         Effect    = "Allow"
@@ -47,7 +62,7 @@ resource "aws_s3_bucket_policy" "main" {
         Resource  = [aws_s3_bucket.main.arn, "${aws_s3_bucket.main.arn}/*"]
         Condition = { Bool = { "aws:SecureTransport" = "false" } }
       },
-    ]
+    ], [for statement in local.protections : statement if var.deletion_protection])
   })
   depends_on = [aws_s3_bucket_public_access_block.main]
 }

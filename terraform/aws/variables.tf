@@ -233,6 +233,23 @@ variable "secret_arns" {
   }
 }
 
+variable "join_secrets" {
+  description = <<-EOT
+    The generations of the join secret that members accept. To rotate it, raise `newest`, and later set `oldest` to the same
+    number: see docs/operate/secrets.md. Never lower `newest`, because that deletes a secret which the cluster may use.
+  EOT
+  type        = object({ newest = number, oldest = optional(number, 1) })
+  default     = { newest = 1 }
+  nullable    = false
+  validation {
+    condition = try(
+      contains(range(1, 1001), var.join_secrets.oldest) && contains([0, 1], var.join_secrets.newest - var.join_secrets.oldest),
+      false,
+    )
+    error_message = "Members accept one or two generations: oldest must be from 1 to 1000, and newest the same or one higher."
+  }
+}
+
 variable "alarm_actions" {
   description = "ARNs, for example of SNS topics, that CloudWatch notifies when an alarm is raised or cleared."
   type        = list(string)
@@ -240,7 +257,7 @@ variable "alarm_actions" {
 }
 
 variable "deletion_protection" {
-  description = "Whether RDS refuses to delete the databases. Apply with false before you destroy the deployment."
+  description = "Whether AWS refuses to delete the databases, the bucket and its uploads. Apply with false before you destroy."
   type        = bool
   default     = true
 }

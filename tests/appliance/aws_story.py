@@ -104,6 +104,9 @@ class Aws(Deployment):
         run("strip", "-o", self.directory / "released", os.environ["EIDER_OLDER"])
         self.remove_data()
         self.stage.variables = self.stage.inputs()
+        # The last release has no such options.
+        options = self.stage.variables["options"]
+        self.stage.variables["options"] = {name: value for name, value in options.items() if not name.startswith("backup.")}
         self.stage.use_modules(LAST_RELEASE)
         self.apply(self.directory / "released")
 
@@ -197,12 +200,33 @@ class Single(Aws):
         self.wait_for_server()
 
     def back_up(self) -> None:
+        self.eider("token", "add", "leaked", "--scope=messages:write")
+        self.eider("backup")
         self.snapshot = self.stage.snapshot_volume()
 
     def restore(self) -> None:
+        """Follows both ways of docs/deploy/aws-one-machine.md. Neither may bring back a token that was removed meanwhile."""
+        bucket = self.stage.bucket
+        before = bucket.read_all("revocations")
+        self.eider("token", "remove", "leaked")
+        until("the bucket has the revocation", lambda: bucket.read_all("revocations") != before)
+
         self.remove_data()
         self.stage.variables["restore_snapshot"] = self.snapshot
         self.apply(self.binary)
+        assert "leaked" not in self.eider("token", "list")
+        assert "earlier@" in self.eider("room", "list")
+
+        self.remove_data()
+        del self.stage.variables["restore_snapshot"]
+        self.apply(self.binary)
+        assert "earlier@" not in self.eider("room", "list")
+        machine = self.stage.machine
+        machine.shell("systemctl", "stop", "eider")
+        self.eider("restore", "--adopt", "--replace", "--latest")
+        machine.shell("systemctl", "start", "eider")
+        self.wait_for_server()
+        assert "leaked" not in self.eider("token", "list")
 
     def rotate_database_password(self) -> None:
         raise LeftOut("the layout uses SQLite, which has no password")

@@ -10,6 +10,8 @@ from machine import Machine
 # Machines that it can know at once.
 PLACES = 40
 ADMIN_PORT = 5280
+# The seconds that a Network Load Balancer has been measured to need until it uses a new target, and until it lets one go.
+REGISTRATION_LAG, DEREGISTRATION_LAG = 150, 120
 
 SETTINGS = """
 global
@@ -36,7 +38,8 @@ listen {port}
 
 class Balancer:
     def __init__(self, directory: Path, address: str, listeners: list[dict[str, Any]], groups: list[dict[str, Any]]) -> None:
-        self.socket = directory / "balancer"
+        self.socket, self.address = directory / "balancer", address
+        self.deregistration_delay = max(int(group["deregistration_delay"]) for group in groups)
         self.ports = [listener["port"] for listener in listeners]
         self.machines: dict[str, int] = {}
         by_arn = {group["arn"]: group for group in groups}
@@ -77,6 +80,14 @@ class Balancer:
     def add(self, machine: Machine) -> None:
         self.machines[machine.name] = min(set(range(1, PLACES + 1)) - set(self.machines.values()))
         self.each(machine, f"addr {machine.address}", "state ready")
+
+    def reaches(self, machine: Machine) -> bool:
+        """Whether it accepts a client that is sent there."""
+        try:
+            socket.create_connection((machine.address, 5222), 5, (self.address, 0)).close()
+        except OSError:
+            return False
+        return True
 
     def take_out(self, machine: Machine) -> None:
         """It gets no new clients; those that it has are its own to send away."""

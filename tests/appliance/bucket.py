@@ -13,12 +13,16 @@ from steps import ROOT, answers, until
 
 # What rights a request needs.
 RIGHTS = {
+    "AbortMultipartUpload": ["s3:AbortMultipartUpload"],
+    "CompleteMultipartUpload": ["s3:PutObject"],
+    "CreateMultipartUpload": ["s3:PutObject"],
     "CopyObject": ["s3:GetObject", "s3:PutObject"],
     "DeleteObject": ["s3:DeleteObject"],
     "GetObject": ["s3:GetObject"],
     "HeadObject": ["s3:GetObject"],
     "ListObjectsV2": ["s3:ListBucket"],
     "PutObject": ["s3:PutObject"],
+    "UploadPart": ["s3:PutObject"],
 }
 
 
@@ -57,6 +61,11 @@ class Bucket:
 
     def put(self, key: str, file: Path) -> None:
         self.client.upload_file(str(file), self.name, key)
+
+    def read_all(self, name: str) -> list[bytes]:
+        """The objects with this name, in any directory."""
+        keys = [one["Key"] for one in self.client.list_objects_v2(Bucket=self.name)["Contents"]]
+        return [self.client.get_object(Bucket=self.name, Key=key)["Body"].read() for key in keys if key.endswith(f"/{name}")]
 
     def requests(self) -> set[Request]:
         """What was asked for with the machines' keys, as policies name it; not what the tests have put there."""

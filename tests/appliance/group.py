@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from balancer import Balancer
+from balancer import DEREGISTRATION_LAG, REGISTRATION_LAG, Balancer
 from machine import Machine
 
 LAUNCHING, TERMINATING = "autoscaling:EC2_INSTANCE_LAUNCHING", "autoscaling:EC2_INSTANCE_TERMINATING"
@@ -29,6 +29,9 @@ class Instance:
     # Whether its hooks open only after the server's first answer, as they may on AWS, and whether the current hook is open.
     late: bool = False
     is_open: bool = True
+    # When it was put in service or told to end. The load balancer follows later.
+    changed: float = 0
+    gets_clients: bool = False
     began: float = field(default_factory=time.monotonic)
 
     @property
@@ -45,6 +48,11 @@ class Group:
         self.name, self.zones, self.launch, self.balancer = planned["name"], zones, launch, balancer
         self.hooks = {hook["lifecycle_transition"]: hook for hook in planned["initial_lifecycle_hook"]}
         self.wanted = planned["min_size"]
+        self.warmup = planned["default_instance_warmup"]
+        # How long a second of the load balancer's lags, its deregistration delay and the warm-up lasts here.
+        self.time_scale = 0.0
+        # The machines that refused clients while the load balancer still sent them.
+        self.left_early: list[str] = []
         self.template = 1
         self.instances: list[Instance] = []
         # What servers are told instead of an answer.
@@ -70,7 +78,9 @@ class Group:
         for instance in self.instances[:]:
             if not instance.machine.is_there:
                 self.forget(instance)
-            elif instance.waits_at:
+                continue
+            self.update_balancer(instance)
+            if instance.waits_at:
                 self.go_on(instance)
             elif instance.ends and time.monotonic() > instance.until:
                 instance.machine.kill()
@@ -80,12 +90,25 @@ class Group:
         surplus = len(there) - self.wanted
         for _ in range(-surplus):
             self.begin()
-        if surplus > 0 and all(instance.serves for instance in there):
+        if surplus > 0 and all(instance.serves and self.has_lasted(instance, self.warmup) for instance in there):
             for instance in sorted(there, key=self.rank)[:surplus]:
                 self.end(instance)
         # New before old, one at a time.
         elif surplus == 0 and old and all(instance.serves for instance in self.instances):
             self.begin()
+
+    def has_lasted(self, instance: Instance, seconds: float) -> bool:
+        return time.monotonic() >= instance.changed + seconds * self.time_scale
+
+    def update_balancer(self, instance: Instance) -> None:
+        if instance.serves and not instance.gets_clients and self.has_lasted(instance, REGISTRATION_LAG):
+            instance.gets_clients = True
+            self.balancer.add(instance.machine)
+        elif instance.ends and instance.gets_clients and self.has_lasted(instance, DEREGISTRATION_LAG):
+            instance.gets_clients = False
+            if not self.balancer.reaches(instance.machine):
+                self.left_early.append(instance.machine.name)
+            self.balancer.take_out(instance.machine)
 
     def rank(self, instance: Instance) -> tuple[bool, int, float]:
         """Who ends first: of an old template, in the zone with most machines, the oldest."""
@@ -101,8 +124,7 @@ class Group:
         self.instances.append(instance)
 
     def end(self, instance: Instance) -> None:
-        instance.ends = True
-        self.balancer.take_out(instance.machine)
+        instance.ends, instance.changed = True, time.monotonic()
         self.wait(instance, TERMINATING)
 
     def wait(self, instance: Instance, transition: str) -> None:
@@ -117,8 +139,7 @@ class Group:
         if result is None:
             return
         if transition == LAUNCHING and result == "CONTINUE":
-            instance.waits_at = None
-            self.balancer.add(instance.machine)
+            instance.waits_at, instance.changed = None, time.monotonic()
         elif transition == LAUNCHING:
             self.forget(instance)
         else:
@@ -133,6 +154,8 @@ class Group:
 
     def forget(self, instance: Instance) -> None:
         self.instances.remove(instance)
+        if instance.ends and instance.gets_clients:
+            self.left_early.append(instance.machine.name)
         self.balancer.forget(instance.machine)
         instance.machine.remove()
 
@@ -148,8 +171,10 @@ class Group:
             completes = form["Action"] == "CompleteLifecycleAction"
             if not waits_at or asked != (self.name, self.hooks[waits_at]["name"]):
                 return no_action
+            if waits_at == TERMINATING and not self.has_lasted(found[0], self.balancer.deregistration_delay):
+                return no_action
             if not found[0].is_open:
-                found[0].is_open = completes
+                found[0].is_open = completes or waits_at == TERMINATING
                 return no_action
             if completes:
                 found[0].told = form["LifecycleActionResult"]
@@ -174,11 +199,11 @@ class Group:
             instance.machine.remove()
 
     def machines(self) -> list[Machine]:
-        """Those that serve."""
-        return [instance.machine for instance in self.instances[:] if instance.serves]
+        """Those that serve, and get clients from the load balancer."""
+        return [instance.machine for instance in self.instances[:] if instance.serves and instance.gets_clients]
 
     def settled(self) -> list[Machine] | None:
         """All machines, once there are as many as wanted, of today's template, and all serve."""
         with self.lock:
-            fine = all(instance.serves and instance.template == self.template for instance in self.instances)
+            fine = all(one.serves and one.gets_clients and one.template == self.template for one in self.instances)
             return [one.machine for one in self.instances] if fine and len(self.instances) == self.wanted else None

@@ -26,7 +26,9 @@ class OneMachine(Stage):
     def inputs(self) -> dict[str, Any]:
         inputs = super().inputs()
         del inputs["database_ca_file"], inputs["auto_recover"]
-        return inputs | {"options": {name: value for name, value in inputs["options"].items() if name.startswith("acme.")}}
+        # Here the bucket has the backups.
+        options = {name.replace("uploads.", "backup."): value for name, value in inputs["options"].items()}
+        return inputs | {"options": {name: value for name, value in options.items() if name.startswith(("acme.", "backup."))}}
 
     def apply(self, eider: Path) -> None:
         """The instance boots on this machine's architecture, so the copy of the module must accept a binary for it."""

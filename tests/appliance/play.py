@@ -119,6 +119,12 @@ def main() -> None:
             play.settle()
             play.log_in()
             lose_all(play)
+        elif sys.argv[3:] == ["rotation"]:
+            play.settle()
+            play.log_in()
+            with play.clients():
+                rotate_join_secret(play)
+            play.stage.check_requests()
         else:
             perform(play, is_short)
     except BaseException:
@@ -145,14 +151,16 @@ def perform(play: Play, is_short: bool) -> None:
         else:
             change_machines(play)
             change_program(play)
+            play.check_rights()
+            rotate_join_secret(play)
     if not is_short:
         lose_all(play)
         begin_anew(play)
-        play.check_rights()
+        play.stage.check_requests()
     assert play.group.answered_late == ({LAUNCHING} if is_short else {LAUNCHING, TERMINATING}), play.group.answered_late
     play.check_names()
     if is_short:
-        print("left out: more and fewer machines, upgrades, none at all, the story; `tests/run appliance` has them")
+        print("left out: more and fewer machines, upgrades, a new join secret, none at all, the story; `tests/run appliance` has them")
 
 
 def lose_the_leader(play: Play) -> None:
@@ -203,6 +211,35 @@ def change_program(play: Play) -> None:
         play.stage.upgrade(later)
         group.lose_patience()
         play.settle(600)
+    assert group.fewest == 3, f"only {group.fewest} served at times"
+
+
+def rotate_join_secret(play: Play) -> None:
+    """Follows docs/operate/secrets.md. Each step replaces all machines, the first behind a slow load balancer."""
+    stage, group = play.stage, play.group
+    group.fewest = 3
+
+    def apply(**generations: int) -> Machine:
+        # The next policy drops secrets that the machines have read so far.
+        stage.check_requests()
+        stage.cloud.requests.clear()
+        stage.variables["join_secrets"] = generations
+        stage.upgrade(Path(stage.variables["binary"]))
+        return play.settle(900)[0]
+
+    def may_drop_old_secret(machine: Machine) -> bool:
+        findings = machine.shell("sh", "-c", "runuser --user=eider -- eider --json check; true")
+        return "join-secret-old-" in findings and "join-secret-rotating" not in findings
+
+    with step("the join secret gets a successor, and old machines serve for as long as the load balancer sends clients"):
+        group.time_scale = 0.125
+        machine = apply(newest=2)
+        group.time_scale = 0
+        assert not group.left_early, f"{group.left_early} refused clients that the load balancer sent"
+        until("the cluster uses the new secret", lambda: may_drop_old_secret(machine))
+    with step("the old join secret is dropped"):
+        apply(newest=2, oldest=2)
+        play.log_in()
     assert group.fewest == 3, f"only {group.fewest} served at times"
 
 

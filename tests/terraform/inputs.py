@@ -93,6 +93,8 @@ class Inputs(unittest.TestCase):
             ({"options": {"archive.retention_days": "long"}}, 'cannot be "long"'),
             ({"options": {"calls.port": 70000}}, "cannot be 70000"),
             ({"options": {"calls.enabled": 1}}, "cannot be 1."),
+            ({"options": {"rooms": [{"name": "a@b"}, {"name": "c@b", "settings": {"roomsecret": "x"}}]}}, "roomsecret would be"),
+            ({"join_secrets": {"newest": 3}}, "one or two generations"),
             ({"members_min": 2}, "at least three instances"),
             ({"members_max": 2}, "at least members_min, which is 3"),
             ({"members_min": 7}, "at least members_min, which is 7"),
@@ -220,6 +222,18 @@ class Inputs(unittest.TestCase):
         read = tomllib.loads(server_options(self.user_data(options=options(f"aws-secret:{ARN}"))))
         del read["public_name"]
         self.assertEqual(read, nested(dict.fromkeys(SECRETS, f"aws-secret:{ARN}")))
+
+    def test_declarations_arrive_with_references_to_their_secrets(self) -> None:
+        bot, settings = "机器人@example.org", {"roomname": "{{ 警报 }}", "moderatedroom": True, "maxusers": 50}
+        declared = {
+            "accounts": [{"name": bot, "password": f"aws-secret:{ARN}#bot"}, {"name": "anna@example.org", "display_name": "Anna"}],
+            "groups": [{"name": "Ops@example.org", "members": [bot]}],
+            "rooms": [{"name": "alerts@conference.example.org", "owners": [bot], "settings": settings}],
+            "tokens": [{"name": "ci", "secret": f"aws-secret:{ARN}#ci", "scopes": ["messages:write"]}],
+        }
+        user_data = self.user_data(options=declared | {"hosts.name": "example.org"}, binary=str(EIDER))
+        read = tomllib.loads(server_options(user_data))
+        self.assertEqual({key: read[key] for key in declared}, declared)
 
     def test_a_copy_without_the_schema_works(self) -> None:
         (self.workspace.folder / "server/options.schema.json").unlink()

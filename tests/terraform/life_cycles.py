@@ -56,6 +56,13 @@ def leaks(workspace: Workspace, plan: dict[str, Any], deployments: list[str]) ->
     return {place for place, text in places.items() if any(secret in text for secret in secrets)}
 
 
+def denied_actions(workspace: Workspace, deployment: str) -> dict[str, Any]:
+    """The actions that the bucket's policy denies, each with its condition."""
+    [policy] = workspace.resources("aws_s3_bucket_policy", deployment).values()
+    statements = [one for one in json.loads(policy["policy"])["Statement"] if one["Effect"] == "Deny"]
+    return {action: one.get("Condition") for one in statements for action in listed(one["Action"])}
+
+
 def delete_database(identifier: str) -> None:
     rds = emulator.client("rds")
     rds.modify_db_instance(DBInstanceIdentifier=identifier, DeletionProtection=False)
@@ -103,6 +110,14 @@ def requests(options: dict[str, Any], inputs: dict[str, Any]) -> tuple[list[Requ
         needed += [Request(action, groups + options["cluster"]["autoscaling_group"]) for action in hooks]
         others += [Request(action, groups + "another") for action in hooks]
         others += [Request("autoscaling:SetDesiredCapacity", groups + options["cluster"]["autoscaling_group"])]
+    else:
+        place = options["backup"]["bucket"]
+        bucket = f"arn:aws:s3:::{place['name']}"
+        files = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
+        needed += [Request(action, f"{bucket}/{place['prefix']}id/first.backup") for action in files]
+        needed += [Request("s3:ListBucket", bucket)]
+        others += [Request(action, f"{bucket}/machine/program") for action in files]
+        others += [Request("s3:PutBucketPolicy", bucket), Request("s3:DeleteBucket", bucket)]
     for secret in secrets:
         arn = secret.removeprefix("aws-secret:").partition("#")[0]
         needed.append(Request("secretsmanager:GetSecretValue", arn))
@@ -130,7 +145,7 @@ class LifeCycles(unittest.TestCase):
             "one": {"source": ONE_MACHINE, "calls": True} | operations(),
         }
         self.clusters = ["default", "everything", "existing"]
-        for step in (self.create, self.upgrade, self.update_debian, self.restore, self.destroy):
+        for step in (self.create, self.upgrade, self.update_debian, self.rotate_join_secret, self.restore, self.destroy):
             print(step.__name__, flush=True)
             step()
 
@@ -157,7 +172,7 @@ class LifeCycles(unittest.TestCase):
         # Newer images are no reason for a change.
         self.newer_images = emulator.publish_newer_images()
         self.assert_settled()
-        for check in (self.check_secrets, self.check_rights, self.check_options):
+        for check in (self.check_secrets, self.check_rights, self.check_options, self.check_backups):
             with self.subTest(check.__name__):
                 check()
 
@@ -194,6 +209,41 @@ class LifeCycles(unittest.TestCase):
             ids = self.workspace.output(name)["vpc"]["load_balancer_subnet_ids"]
             ranges = [one["CidrBlock"] for one in emulator.client("ec2").describe_subnets(SubnetIds=ids)["Subnets"]]
             self.assertCountEqual(self.options(name)["listeners"]["c2s"][0]["proxy_networks"], ranges)
+
+    def check_backups(self) -> None:
+        one, place = self.options("one"), self.options("one")["backup"]["bucket"]
+        self.assertNotIn("uploads", one)
+        self.assertEqual(self.workspace.output("one")["backups"], f"s3://{place['name']}/{place['prefix']}")
+        self.assertEqual(self.options("default")["backup"], {"by_provider": True})
+        denied, outputs = denied_actions(self.workspace, "default"), self.workspace.output("default")
+        self.assertIsNone(denied["s3:DeleteBucket"])
+        self.assertEqual(denied["s3:DeleteObject"], {"ArnNotEquals": {"aws:PrincipalArn": outputs["role"]["arn"]}})
+        self.assertNotIn("Status", emulator.client("s3").get_bucket_versioning(Bucket=outputs["bucket"]["name"]))
+
+    def rotate_join_secret(self) -> None:
+        """Follows the manual."""
+        arns: list[str] = []
+
+        def read_by_new_instances() -> list[str]:
+            """Instances of the previous step must still be able to read their secret too."""
+            arns.append(self.options("default")["cluster"]["join_secret"].removeprefix("aws-secret:"))
+            policy = json.loads(self.workspace.resources("aws_iam_role_policy", "default")["machine"]["policy"])
+            self.assertEqual(refused(policy, [Request("secretsmanager:GetSecretValue", arn) for arn in arns[-2:]]), [])
+            values = [emulator.client("secretsmanager").get_secret_value(SecretId=arn)["SecretString"] for arn in arns[-2:]]
+            return values[-1].split()
+
+        [old] = read_by_new_instances()
+        self.change(["default"], join_secrets={"newest": 2})
+        plan = self.workspace.plan()
+        self.workspace.apply("plan")
+        self.assert_no_leaks(plan)
+        new, previous = read_by_new_instances()
+        self.assertEqual((previous, new == old), (old, False))
+
+        self.change(["default"], join_secrets={"newest": 2, "oldest": 2})
+        self.workspace.apply()
+        self.assertEqual(read_by_new_instances(), [new])
+        self.assertEqual(stored_secrets(self.workspace, "default")["join"], old)
 
     def upgrade(self) -> None:
         self.change([*self.deployments], binary=program(self.workspace.folder / "newer", ARM64, b"newer"))
@@ -242,6 +292,7 @@ class LifeCycles(unittest.TestCase):
     def destroy(self) -> None:
         self.change(self.clusters, deletion_protection=False)
         self.workspace.apply()
+        self.assertEqual(denied_actions(self.workspace, "default").keys(), {"s3:*"})
         final = [self.workspace.output(name)["database"]["final_snapshot"] for name in self.clusters]
         self.workspace.edit(f"{ONE_MACHINE}/main.tf", "prevent_destroy = true", "prevent_destroy = false")
         self.workspace.apply("-destroy")
@@ -498,12 +549,14 @@ class Upgrade(unittest.TestCase):
         deleted = [address for address, actions in changes(plan).items() if "delete" in actions]
         replaceable = r"\.aws_s3_object\.|\.terraform_data\.check$|-one\.aws_(instance\.main|volume_attachment\.data)$"
         self.assertEqual([address for address in deleted if not re.search(replaceable, address)], [], explain(plan))
-        self.assertNotRegex(" ".join(changes(plan)), "security_group|aws_s3_bucket|aws_lb_listener|aws_route", explain(plan))
+        self.assertNotRegex(" ".join(changes(plan)), r"security_group|aws_s3_bucket\.|aws_secrets|aws_ebs|aws_lb_listener|aws_route", explain(plan))
         before = {name: permissions(workspace, name) for name in deployments}
         workspace.apply("plan")
         self.assert_new_instances_find_their_files(workspace, *deployments)
         for name, old in before.items():
-            self.assertEqual(permissions(workspace, name), old)
+            self.assertLessEqual(old, permissions(workspace, name))
+            services = {action.partition(":")[0] for action, _ in permissions(workspace, name) - old}
+            self.assertEqual(services, {"s3"} if name == "old-one" else set())
             # An instance takes its binary and its options from the same user data, so the two change together.
             user_data = workspace.user_data(name)
             self.assertIn(hashlib.sha256((workspace.folder / "newer").read_bytes()).hexdigest(), user_data)
@@ -522,7 +575,7 @@ class Leaks(unittest.TestCase):
         workspace.edit(secrets, f"ephemeral.{kind}", f"data.{kind}")
         workspace.edit(secrets, "secret_string_wo_version = local.secret_version", "")
         workspace.edit(secrets, "secret_string_wo ", "secret_string ")
-        reference = '"aws-secret:${aws_secretsmanager_secret.all["join"].arn}"'
+        reference = '"aws-secret:${local.join_secret_arn}"'
         workspace.edit(f"{CLUSTER}/machines.tf", reference, f'data.{kind}.all["join"].random_password')
         workspace.deploy({"leaky": {}})
         plan = workspace.plan(

@@ -15,6 +15,7 @@ ONLY_SSH = {"ssh_key": EVERYTHING["ssh_key"], "session_manager": False}
 
 CHOICES = {
     "members_min": 5,
+    "join_secrets": {"newest": 3, "oldest": 2},
     "multi_az": False,
     "backup_retention_days": 1,
     "maintenance_window": "sun:03:00-sun:04:00",
@@ -119,6 +120,11 @@ class Plans(unittest.TestCase):
     def test_the_minimum_size_is_an_input(self) -> None:
         self.assertEqual(self.planned("existing", "aws_autoscaling_group")["members"]["min_size"], 5)
 
+    def test_old_join_secrets_are_kept(self) -> None:
+        for deployment, expected in [("default", []), ("existing", ["join-2", "join-3", "join-3-pair"])]:
+            keys = self.planned(deployment, "aws_secretsmanager_secret")
+            self.assertCountEqual([key for key in keys if "join" in key], ["join", *expected])
+
     def test_the_group_scales_by_memory_if_it_sends_logs(self) -> None:
         [tracking] = self.planned("default", "aws_autoscaling_policy")["memory"]["target_tracking_configuration"]
         # Two members must be able to hold the sessions of three.
@@ -136,6 +142,7 @@ class Plans(unittest.TestCase):
         for name, group in self.planned("default", "aws_lb_target_group").items():
             self.assertEqual(group["proxy_protocol_v2"], name != "plain")
             self.assertEqual(group["preserve_client_ip"], "false")
+            self.assertGreaterEqual(int(group["deregistration_delay"]), 120)
             self.assertFalse(group["connection_termination"])
             self.assertFalse(group["target_health_state"][0]["enable_unhealthy_connection_termination"])
             self.assertEqual(group["target_health_state"][0]["unhealthy_draining_interval"], 360000)
@@ -149,6 +156,7 @@ class Plans(unittest.TestCase):
             expected = {"everything": ["login", "shell", "tunnel", "ssh", "console"], "one": ["ssh", "console"]}
             self.assertCountEqual(commands, ["logs", *expected.get(deployment, [])])
         self.assertEqual(self.planned("everything", "aws_lb_listener")["admin"]["port"], 5280)
+        self.assertGreaterEqual(int(self.planned("everything", "aws_lb_target_group")["admin"]["deregistration_delay"]), 120)
 
     def test_logs(self) -> None:
         for deployment, days in [("default", [30]), ("one", [30]), ("existing", [])]:

@@ -81,6 +81,14 @@ locals {
 
   file_proxy_options = { for name, value in { "file_proxy.enabled" = true, "file_proxy.name" = local.chat } : name => value if var.file_proxy }
 
+  # The server refuses a bucket together with a directory.
+  backups = "backups/"
+  backup_options = can(var.options["backup.directory"]) ? {} : {
+    "backup.bucket.name"   = aws_s3_bucket.program.bucket
+    "backup.bucket.region" = data.aws_region.here.region
+    "backup.bucket.prefix" = local.backups
+  }
+
   # With an account source, the server refuses a first account that is not local.
   first_user     = split("@", try(var.options["first_account.address"], var.administrator))[0]
   local_accounts = try(var.options["hosts.source.local_accounts"], [])
@@ -97,7 +105,7 @@ locals {
     })
   }
   user_data = templatefile("${path.module}/../../user-data.yaml.tftpl", {
-    options = merge(module.operations.options, local.calls_options, local.file_proxy_options, {
+    options = merge(module.operations.options, local.calls_options, local.file_proxy_options, local.backup_options, {
       "data_directory"         = "/var/lib/eider"
       "acme.agree_terms"       = var.agree_terms
       "public_name"            = local.chat
@@ -219,6 +227,7 @@ resource "aws_vpc_security_group_egress_rule" "all" {
   tags              = var.tags
 }
 
+# It also has the backups. It cannot be deleted while it has any.
 resource "aws_s3_bucket" "program" {
   bucket_prefix = "eider-"
   tags          = local.tags
@@ -236,14 +245,36 @@ resource "aws_s3_bucket_policy" "program" {
   bucket = aws_s3_bucket.program.id
   policy = jsonencode({
     Version = "2012-10-17"
-    Statement = [{
-      Effect    = "Allow"
-      Principal = "*"
-      Action    = "s3:GetObject"
-      Resource  = "${aws_s3_bucket.program.arn}/machine/*"
-      Condition = { StringEquals = { "aws:SourceVpce" = aws_vpc_endpoint.bucket.id } }
-    }]
+    Statement = [
+      {
+        Effect    = "Allow"
+        Principal = "*"
+        Action    = "s3:GetObject"
+        Resource  = "${aws_s3_bucket.program.arn}/machine/*"
+        Condition = { StringEquals = { "aws:SourceVpce" = aws_vpc_endpoint.bucket.id } }
+      },
+      {
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = "s3:*"
+        Resource  = [aws_s3_bucket.program.arn, "${aws_s3_bucket.program.arn}/*"]
+        Condition = { Bool = { "aws:SecureTransport" = "false" } }
+      },
+    ]
   })
+}
+
+# Nothing expires here, because the server rotates its backups.
+resource "aws_s3_bucket_lifecycle_configuration" "program" {
+  bucket = aws_s3_bucket.program.id
+  rule {
+    id     = "unfinished backups"
+    status = "Enabled"
+    filter {}
+    abort_incomplete_multipart_upload {
+      days_after_initiation = 1
+    }
+  }
 }
 
 resource "aws_s3_object" "machine" {
@@ -312,6 +343,17 @@ resource "aws_iam_role_policy" "machine" {
         Effect   = "Allow"
         Action   = "secretsmanager:GetSecretValue"
         Resource = concat([aws_secretsmanager_secret.password.arn], var.secret_arns)
+      },
+      {
+        Effect   = "Allow"
+        Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
+        Resource = "${aws_s3_bucket.program.arn}/${local.backups}*"
+      },
+      {
+        # Not for the prefix alone: S3 would then answer "forbidden" for a missing file.
+        Effect   = "Allow"
+        Action   = "s3:ListBucket"
+        Resource = aws_s3_bucket.program.arn
       },
       {
         Effect   = "Allow"
@@ -450,8 +492,13 @@ output "console_url" {
 }
 
 output "data_volume" {
-  description = "The ID of the volume with the database and the uploads. A snapshot of it is a backup."
+  description = "The ID of the volume with the database and the uploads."
   value       = aws_ebs_volume.data.id
+}
+
+output "backups" {
+  description = "Where the server stores its daily backups of the database and the uploads."
+  value       = "s3://${aws_s3_bucket.program.bucket}/${local.backups}"
 }
 
 output "first_password" {

@@ -25,6 +25,11 @@ variable "options" {
     error_message = "An option contains null or a control character. To use an option's default, leave it out."
   }
   validation {
+    # The schema does not describe a room's settings, so the check for secrets below misses this one.
+    condition     = !anytrue(try([for room in var.options["rooms"] : can(room.settings.roomsecret)], []))
+    error_message = "roomsecret would be stored in the user data. Set the room's password to \"aws-secret:ARN\" instead."
+  }
+  validation {
     condition     = alltrue([for value in values(var.options) : !can(keys(value))])
     error_message = "Name each key of a table by itself, as { \"web.headers.X-Robots-Tag\" = \"none\" }."
   }
