@@ -205,15 +205,11 @@ impl Task {
         if is_subscriber || self.has_rejoined(&input.from) {
             return out;
         }
-        let original = ArchiveFilter {
-            ids: Some(vec![position]),
-            ..ArchiveFilter::default()
-        };
-        let storage = &self.shared.storage;
-        let page = storage.archive_query(room.id(), &original, &NEWEST).await;
-        match page
+        let original = self.shared.storage.archive_row(room.id(), position).await;
+        match original
             .ok()
-            .and_then(|page| room.for_late_delivery(page.rows.first()?))
+            .flatten()
+            .and_then(|row| room.for_late_delivery(&row))
         {
             Some(reflection) => _ = delivery::answer(&input.from, reflection),
             None => out.refuse(input, &unconfirmed()),

@@ -161,11 +161,7 @@ impl Task {
         let Some(position) = found.get(target).copied() else {
             return Some(Vec::new());
         };
-        let original = ArchiveFilter {
-            ids: Some(vec![position]),
-            ..ArchiveFilter::default()
-        };
-        let mut rows = self.rows(owner, &original, 1).await.ok()?;
+        let mut rows = Vec::from_iter(storage.archive_row(owner, position).await.ok()?);
 
         // The moderator may have named a correction, and its tombstone no longer shows that.
         let mut tombstones = Vec::new();

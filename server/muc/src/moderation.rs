@@ -365,11 +365,8 @@ impl Task {
             return Ok(room.requested_redaction(retraction, &named, &unretracted(found)));
         };
 
-        let filter = ArchiveFilter {
-            ids: Some(vec![position]),
-            ..ArchiveFilter::default()
-        };
-        let row = self.rows(room.id(), &filter, 1).await?.into_iter().next();
+        let row = self.shared.storage.archive_row(room.id(), position).await;
+        let row = row.map_err(|error| storage_error(&error))?;
         let stored = row
             .as_ref()
             .and_then(|row| Stanza::parse_stored(row.bytes.clone()).ok());

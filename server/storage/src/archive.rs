@@ -495,6 +495,20 @@ pub trait Archive: Sync {
         page: &PageRequest,
     ) -> Result<ArchivePage, Error>;
 
+    /// The archived row at a position, if there is one.
+    async fn archive_row(
+        &self,
+        owner: AccountId,
+        position: Position,
+    ) -> Result<Option<ArchivedRow>, Error> {
+        let filter = ArchiveFilter {
+            ids: Some(vec![position]),
+            ..ArchiveFilter::default()
+        };
+        let page = self.archive_query(owner, &filter, &PageRequest::FIRST_ROW);
+        Ok(page.await?.rows.pop())
+    }
+
     /// Like [`Archive::archive_query`], but leaves out the rows of an archive database that is unavailable; the page is then
     /// not `complete`. This is for the server's own lookups, which must not stop logins and messages. Never use it to answer a
     /// client's archive query.

@@ -215,17 +215,11 @@ pub async fn stored_row(
     owner: AccountId,
     pos: Position,
 ) -> Result<Option<ArchivedRow>, Error> {
-    let filter = ArchiveFilter {
-        ids: Some(vec![pos]),
-        ..ArchiveFilter::default()
-    };
-    let page = storage.archive_query(owner, &filter, &PageRequest::FIRST_ROW);
-    let mut rows = page.await?.rows;
-    if rows.is_empty() {
-        let debts = storage.archive_debts(owner, Position(pos.0 - 1), 1, 0);
-        rows = debts.await?.rows;
+    if let Some(row) = storage.archive_row(owner, pos).await? {
+        return Ok(Some(row));
     }
-    Ok(rows.into_iter().find(|row| row.pos == pos))
+    let debts = storage.archive_debts(owner, Position(pos.0 - 1), 1, 0);
+    Ok(debts.await?.rows.into_iter().find(|row| row.pos == pos))
 }
 
 /// Repeats a retraction that a restore has undone, in the archive of an account or a room. Returns whether the row had its text.

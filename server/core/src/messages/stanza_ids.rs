@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 
 use eider_base::sealed_ids::SealedIds;
-use eider_storage::{AccountId, ArchiveFilter, ArchivedRow, Error, PageRequest, Position, Storage};
+use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::{datetime, ns};
@@ -116,15 +116,7 @@ impl StanzaIds {
         let Some((owner, position)) = self.locate(id) else {
             return Ok(None);
         };
-        let filter = ArchiveFilter {
-            ids: Some(vec![Position(position)]),
-            ..ArchiveFilter::default()
-        };
-        let row = storage
-            .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
-            .await?
-            .rows
-            .pop();
+        let row = storage.archive_row(owner, Position(position)).await?;
         Ok(row.map(|row| (owner, row)))
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::clock;
-use eider_storage::{AccountId, ArchiveFilter, PageRequest, Position};
+use eider_storage::{AccountId, Position};
 use quick_cache::sync::Cache;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -84,14 +84,8 @@ impl Push {
             return Some(false);
         }
 
-        let filter = ArchiveFilter {
-            ids: Some(vec![Position(row.position)]),
-            ..ArchiveFilter::default()
-        };
-        let reading = self
-            .storage
-            .archive_query(row.owner, &filter, &PageRequest::FIRST_ROW);
-        let message = reading.await.ok()?.rows.first().and_then(Version::parse);
+        let reading = self.storage.archive_row(row.owner, Position(row.position));
+        let message = reading.await.ok()?.as_ref().and_then(Version::parse);
         Some(message.is_none_or(|message| message.is_retracted()))
     }
 }

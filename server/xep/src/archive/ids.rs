@@ -48,14 +48,8 @@ async fn id_at(
 ) -> Result<String, StanzaError> {
     let mut row = None;
     if position.is_imported() {
-        let filter = ArchiveFilter {
-            ids: Some(vec![position]),
-            ..ArchiveFilter::default()
-        };
-        let found = storage
-            .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
-            .await;
-        row = found.map_err(|error| storage_error(&error))?.rows.pop();
+        let found = storage.archive_row(owner, position).await;
+        row = found.map_err(|error| storage_error(&error))?;
     }
     Ok(match row {
         Some(row) => row_id(ids, owner, by, &row),

@@ -4,7 +4,7 @@ use eider_base::clock;
 use eider_core::destination::Destination;
 use eider_core::spec::Component;
 use eider_muc::is_withdrawn_mention;
-use eider_storage::{ArchiveFilter, MembershipFilter, PageRequest, Timestamp};
+use eider_storage::{MembershipFilter, Timestamp};
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -69,12 +69,8 @@ impl Search<'_> {
         let subject = self.subject.clone();
         let own = ids.find(storage, subject.owner, std::slice::from_ref(&self.id));
         if let Some(position) = own.await?.into_values().next() {
-            let filter = ArchiveFilter {
-                ids: Some(vec![position]),
-                ..ArchiveFilter::default()
-            };
-            let page = storage.archive_query(subject.owner, &filter, &PageRequest::FIRST_ROW);
-            return match page.await?.rows.pop().and_then(Found::parse) {
+            let row = storage.archive_row(subject.owner, position).await?;
+            return match row.and_then(Found::parse) {
                 Some(found) if self.is_room => Ok(Some(in_room(&subject.address, &found))),
                 Some(found) => self.of_subject(found).await.map(Some),
                 None => Ok(None),
