@@ -27,6 +27,24 @@ pub struct ImportMark {
     pub digest: Vec<u8>,
 }
 
+impl ImportMark {
+    /// A mark that records only that it exists.
+    pub fn seen(key: String) -> Self {
+        ImportMark {
+            key,
+            digest: vec![1],
+        }
+    }
+
+    /// Storing this deletes the mark with this key.
+    pub fn cleared(key: String) -> Self {
+        ImportMark {
+            key,
+            digest: Vec::new(),
+        }
+    }
+}
+
 /// The position of an owner's next imported row, and the range of times that it may have: times must not decrease with positions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ImportPlace {

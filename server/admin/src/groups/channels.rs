@@ -96,10 +96,11 @@ pub(crate) async fn set_importing(
     room: AccountId,
     is_importing: bool,
 ) -> Result<(), Error> {
-    let mark = ImportMark {
-        key: importing_key(room),
-        // An empty digest deletes the mark.
-        digest: Vec::from_iter(is_importing.then_some(1)),
+    let key = importing_key(room);
+    let mark = if is_importing {
+        ImportMark::seen(key)
+    } else {
+        ImportMark::cleared(key)
     };
     storage.import_mark(NO_OWNER, 0, &[mark]).await
 }

@@ -145,12 +145,8 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
     Ok(outcome.deduplicated())
 }
 
-fn is_channel(record: &Record) -> bool {
-    let Record::Room(room) = record else {
-        return false;
-    };
-    let mut fields = room.config.iter();
-    fields.any(|(name, values)| eider_muc::is_channel_setting(name) && *values != ["0"])
+fn is_channel(value: &merge::Value) -> bool {
+    value.key == merge::Key::Configuration && eider_muc::importing::is_channel(&value.text)
 }
 
 async fn store(
@@ -188,7 +184,7 @@ async fn store(
             },
         }
     }
-    if batch.is_room && batch.records.iter().any(is_channel) {
+    if values.iter().any(is_channel) {
         channels::set_importing(owner.storage, owner.id, true).await?;
     }
     merge::values(owner, batch.pass, values, outcome).await?;

@@ -38,17 +38,11 @@ pub async fn get(storage: &dyn Storage, request: ImportGroupMarked) -> Result<Ve
 /// # Errors
 /// If the database fails.
 pub async fn put(storage: &dyn Storage, request: ImportGroupMark) -> Result<(), Error> {
-    let mut digests = BTreeMap::new();
-    // An empty digest deletes its mark.
-    for (entries, digest) in [(&request.clear, Vec::new()), (&request.set, vec![1])] {
-        for entry in entries {
-            digests.insert(key(&request.host, &request.name, entry), digest.clone());
-        }
-    }
-    let marks = digests
-        .into_iter()
-        .map(|(key, digest)| ImportMark { key, digest });
-    storage
-        .import_mark(NO_OWNER, 0, &Vec::from_iter(marks))
-        .await
+    let key_of = |entry: &String| key(&request.host, &request.name, entry);
+    let cleared = request.clear.iter().map(key_of).map(ImportMark::cleared);
+    let seen = request.set.iter().map(key_of).map(ImportMark::seen);
+    // Each key is written once, and an entry in both lists is set.
+    let marks = BTreeMap::from_iter(cleared.chain(seen).map(|mark| (mark.key.clone(), mark)));
+    let marks = Vec::from_iter(marks.into_values());
+    storage.import_mark(NO_OWNER, 0, &marks).await
 }

@@ -96,10 +96,7 @@ pub async fn held_names(
         match hold(context, domain, held).await {
             Ok(()) => {
                 outcome.stored.push(index);
-                marks.push(ImportMark {
-                    key,
-                    digest: vec![1],
-                });
+                marks.push(ImportMark::seen(key));
             }
             Err(Problem::Skip(reason)) => outcome.skip(index, reason),
             Err(Problem::Storage(error)) => return Err(failure(error)),
