@@ -5,6 +5,7 @@
 //! `DisabledBySource(true)`, which also revokes its devices, or with `Suspend`, which keeps them in case the source is mistaken.
 
 mod create;
+mod hashed_marks;
 mod invited;
 mod names;
 mod restrict;
@@ -26,7 +27,8 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, watch};
 
 use self::create::create;
-pub use self::names::{HashedMark, Mark};
+pub use self::hashed_marks::HashedMark;
+pub use self::names::Mark;
 pub use self::rooms::{ChangedRoom, exclude_from_links};
 use crate::account::cache::AccountCache;
 use crate::account::leftovers;

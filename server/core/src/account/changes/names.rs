@@ -33,9 +33,7 @@ pub enum Mark<'a> {
     HostErased(&'a str),
 }
 
-const SALT_BYTES: usize = 16;
-/// Each salt adds a key to every lookup of a mark.
-const IMPORTED_SALTS_MAX: usize = 16;
+pub(super) const SALT_BYTES: usize = 16;
 
 async fn own_salt(storage: &dyn Storage) -> Result<Vec<u8>, Error> {
     let fresh = random::bytes::<SALT_BYTES>();
@@ -43,12 +41,15 @@ async fn own_salt(storage: &dyn Storage) -> Result<Vec<u8>, Error> {
 }
 
 /// The key of the salts with which other servers have hashed the marks that a host has imported from them.
-fn imported_salts_key(host: &str) -> String {
+pub(super) fn imported_salts_key(host: &str) -> String {
     format!("name/{host}/salts")
 }
 
 /// This server's salt if it has one, and the imported salts of these hosts.
-async fn salts(storage: &dyn Storage, hosts: BTreeSet<&str>) -> Result<Vec<Vec<u8>>, Error> {
+pub(super) async fn salts(
+    storage: &dyn Storage,
+    hosts: BTreeSet<&str>,
+) -> Result<Vec<Vec<u8>>, Error> {
     let mut keys = Vec::from_iter(hosts.into_iter().map(imported_salts_key));
     keys.push(SALT_KEY.to_owned());
     let mut salts = Vec::new();
@@ -62,9 +63,14 @@ async fn salts(storage: &dyn Storage, hosts: BTreeSet<&str>) -> Result<Vec<Vec<u
     Ok(salts)
 }
 
-fn time_of(value: Vec<u8>) -> Option<Timestamp> {
+pub(super) fn time_of(value: Vec<u8>) -> Option<Timestamp> {
     let bytes = <[u8; 8]>::try_from(value).ok()?;
     Some(Timestamp(i64::from_be_bytes(bytes)))
+}
+
+/// The key of an account's mark. Erasing a host deletes the keys that start with `name/HOST/`.
+pub(super) fn account_key(host: &str, kind: &str, hash: &str) -> String {
+    format!("name/{host}/{kind}/{hash}")
 }
 
 fn salted_hash(salt: &[u8], name: &str) -> String {
@@ -91,19 +97,17 @@ impl<'a> Mark<'a> {
         Ok(salts.iter().map(|salt| self.key(salt)).collect())
     }
 
-    /// The mark's key in the database. Erasing a host deletes the keys that start with `name/HOST/`.
+    /// The mark's key in the database.
     fn key(self, salt: &[u8]) -> String {
-        let (prefix, name) = match self {
-            Mark::Held(account) => (format!("name/{}/held", account.host), account.jid()),
-            Mark::Disabled(account) => (format!("name/{}/disabled", account.host), account.jid()),
-            Mark::TokensRevoked(account) => {
-                (format!("name/{}/tokens", account.host), account.jid())
-            }
-            Mark::Banned(account) => (format!("name/{}/banned", account.host), account.jid()),
-            Mark::FirstLink(account) => (format!("name/{}/first", account.host), account.jid()),
-            Mark::HostErased(host) => ("host_erased".to_owned(), host.to_owned()),
+        let (kind, account) = match self {
+            Mark::Held(account) => ("held", account),
+            Mark::Disabled(account) => ("disabled", account),
+            Mark::TokensRevoked(account) => ("tokens", account),
+            Mark::Banned(account) => ("banned", account),
+            Mark::FirstLink(account) => ("first", account),
+            Mark::HostErased(host) => return format!("host_erased/{}", salted_hash(salt, host)),
         };
-        format!("{prefix}/{}", salted_hash(salt, &name))
+        account_key(&account.host, kind, &salted_hash(salt, &account.jid()))
     }
 
     /// Records that the event happens now.
@@ -174,94 +178,6 @@ impl<'a> Mark<'a> {
             has_existed |= storage.meta_remove(&key).await?;
         }
         Ok(has_existed)
-    }
-}
-
-/// A [`Mark`] as an export has it. Its name is unknown, so it can be used only together with the salt that has hashed it.
-#[derive(Debug)]
-pub struct HashedMark {
-    /// One of [`HashedMark::KINDS`].
-    pub kind: String,
-    pub hash: String,
-    pub at: Timestamp,
-}
-
-impl HashedMark {
-    /// The marks that refuse something after their account is gone, as their keys name them.
-    pub const KINDS: [&str; 3] = ["banned", "held", "tokens"];
-
-    /// The salts of a host's marks.
-    ///
-    /// # Errors
-    /// If the database fails.
-    pub async fn salts(storage: &dyn Storage, host: &str) -> Result<Vec<Vec<u8>>, Error> {
-        salts(storage, BTreeSet::from([host])).await
-    }
-
-    /// A host's first `limit` marks of one kind whose hashes follow `after`.
-    ///
-    /// # Errors
-    /// If the database fails.
-    pub async fn page(
-        storage: &dyn Storage,
-        host: &str,
-        kind: &str,
-        after: &str,
-        limit: u32,
-    ) -> Result<Vec<HashedMark>, Error> {
-        // In ASCII, `0` follows `/`.
-        let (first, last) = (
-            format!("name/{host}/{kind}/{after}"),
-            format!("name/{host}/{kind}0"),
-        );
-        let rows = storage.meta_between(&first, &last, limit).await?;
-        let mark = |(key, value): (String, Vec<u8>)| HashedMark {
-            kind: kind.to_owned(),
-            hash: key.rsplit('/').next().unwrap_or_default().to_owned(),
-            at: time_of(value).unwrap_or_default(),
-        };
-        Ok(rows.into_iter().map(mark).collect())
-    }
-
-    /// Makes a host recognise the marks that another server has hashed with this salt.
-    ///
-    /// # Errors
-    /// `Impossible` if the salt is invalid, or one too many. Others if the database fails.
-    pub async fn add_salt(storage: &dyn Storage, host: &str, salt: &[u8]) -> Result<(), Error> {
-        if salt.len() != SALT_BYTES {
-            return Err(Error::Impossible("the salt is invalid"));
-        }
-        let known = HashedMark::salts(storage, host).await?;
-        if known.iter().any(|one| one == salt) {
-            return Ok(());
-        }
-
-        let key = imported_salts_key(host);
-        let mut imported = storage.meta_get(&key).await?.unwrap_or_default();
-        if imported.len() >= IMPORTED_SALTS_MAX * SALT_BYTES {
-            return Err(Error::Impossible(
-                "the host has held names from too many servers",
-            ));
-        }
-        imported.extend_from_slice(salt);
-        storage.meta_set(&key, &imported).await
-    }
-
-    /// Stores the mark, unless a later time is stored.
-    ///
-    /// # Errors
-    /// `Impossible` if the mark is invalid. Others if the database fails.
-    pub async fn store(&self, storage: &dyn Storage, host: &str) -> Result<(), Error> {
-        let is_hash =
-            self.hash.len() == 32 && self.hash.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if !is_hash || !HashedMark::KINDS.contains(&self.kind.as_str()) {
-            return Err(Error::Impossible("the kind or the hash is invalid"));
-        }
-        let key = format!("name/{host}/{}/{}", self.kind, self.hash);
-        if storage.meta_get(&key).await?.and_then(time_of) < Some(self.at) {
-            storage.meta_set(&key, &self.at.0.to_be_bytes()).await?;
-        }
-        Ok(())
     }
 }
 

@@ -1,0 +1,96 @@
+//! Exports and imports the marks of names, of which only salted hashes are known.
+
+use std::collections::BTreeSet;
+
+use eider_storage::{Error, Storage, Timestamp};
+
+use super::names::{SALT_BYTES, account_key, imported_salts_key, salts, time_of};
+
+/// Each salt adds a key to every lookup of a mark.
+const IMPORTED_SALTS_MAX: usize = 16;
+
+/// A [`Mark`](super::Mark) as an export has it. Its name is unknown, so it can be used only together with the salt that has hashed it.
+#[derive(Debug)]
+pub struct HashedMark {
+    /// One of [`HashedMark::KINDS`].
+    pub kind: String,
+    pub hash: String,
+    pub at: Timestamp,
+}
+
+impl HashedMark {
+    /// The marks that refuse something after their account is gone, as their keys name them.
+    pub const KINDS: [&str; 3] = ["banned", "held", "tokens"];
+
+    /// The salts of a host's marks.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn salts(storage: &dyn Storage, host: &str) -> Result<Vec<Vec<u8>>, Error> {
+        salts(storage, BTreeSet::from([host])).await
+    }
+
+    /// A host's first `limit` marks of one kind whose hashes follow `after`.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn page(
+        storage: &dyn Storage,
+        host: &str,
+        kind: &str,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<HashedMark>, Error> {
+        // In ASCII, `0` follows `/`.
+        let first = account_key(host, kind, after);
+        let last = format!("{}0", account_key(host, kind, "").trim_end_matches('/'));
+        let rows = storage.meta_between(&first, &last, limit).await?;
+        let mark = |(key, value): (String, Vec<u8>)| HashedMark {
+            kind: kind.to_owned(),
+            hash: key.rsplit('/').next().unwrap_or_default().to_owned(),
+            at: time_of(value).unwrap_or_default(),
+        };
+        Ok(rows.into_iter().map(mark).collect())
+    }
+
+    /// Makes a host recognise the marks that another server has hashed with this salt.
+    ///
+    /// # Errors
+    /// `Impossible` if the salt is invalid, or one too many. Others if the database fails.
+    pub async fn add_salt(storage: &dyn Storage, host: &str, salt: &[u8]) -> Result<(), Error> {
+        if salt.len() != SALT_BYTES {
+            return Err(Error::Impossible("the salt is invalid"));
+        }
+        let known = HashedMark::salts(storage, host).await?;
+        if known.iter().any(|one| one == salt) {
+            return Ok(());
+        }
+
+        let key = imported_salts_key(host);
+        let mut imported = storage.meta_get(&key).await?.unwrap_or_default();
+        if imported.len() >= IMPORTED_SALTS_MAX * SALT_BYTES {
+            return Err(Error::Impossible(
+                "the host has held names from too many servers",
+            ));
+        }
+        imported.extend_from_slice(salt);
+        storage.meta_set(&key, &imported).await
+    }
+
+    /// Stores the mark, unless a later time is stored.
+    ///
+    /// # Errors
+    /// `Impossible` if the mark is invalid. Others if the database fails.
+    pub async fn store(&self, storage: &dyn Storage, host: &str) -> Result<(), Error> {
+        let is_hash =
+            self.hash.len() == 32 && self.hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if !is_hash || !HashedMark::KINDS.contains(&self.kind.as_str()) {
+            return Err(Error::Impossible("the kind or the hash is invalid"));
+        }
+        let key = account_key(host, &self.kind, &self.hash);
+        if storage.meta_get(&key).await?.and_then(time_of) < Some(self.at) {
+            storage.meta_set(&key, &self.at.0.to_be_bytes()).await?;
+        }
+        Ok(())
+    }
+}
