@@ -155,11 +155,15 @@ fn success(endpoint: &Endpoint, named: &mut Components) -> Value {
     {
         fields.remove("next");
     }
+    // oapi-codegen gives the name `OPERATIONResponse` to a type of its own. Other generators ignore this key.
+    schema["x-go-name"] = type_name(endpoint.name(), "Body").into();
     named.add(&type_name(endpoint.name(), "Response"), schema)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::HashSet;
+
     use super::*;
     use crate::operations::Schemas;
 
@@ -170,6 +174,21 @@ mod tests {
         let last = named.by_name();
         for (name, schema) in named.0 {
             assert_eq!(schema, last[&name], "two types are named {name}");
+        }
+    }
+
+    /// oapi-codegen declares all of these in one package.
+    #[test]
+    fn no_two_go_types_have_the_same_name() {
+        let mut taken =
+            HashSet::from(["Client", "ClientOption", "ClientInterface"].map(str::to_owned));
+        for endpoint in Endpoint::all() {
+            let suffixes = ["Response", "Params", "JSONBody", "JSONRequestBody"];
+            taken.extend(suffixes.map(|suffix| type_name(endpoint.name(), suffix)));
+        }
+        for (name, schema) in document()["components"]["schemas"].as_object().unwrap() {
+            let in_go = schema["x-go-name"].as_str().unwrap_or(name);
+            assert!(taken.insert(in_go.to_owned()), "Go has two types {in_go}");
         }
     }
 
