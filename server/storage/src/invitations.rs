@@ -31,6 +31,15 @@ pub enum InvitationKind {
 }
 
 impl InvitationKind {
+    /// Its name in the API and the log.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            InvitationKind::Account => "account",
+            InvitationKind::Contact => "contact",
+            InvitationKind::Reset => "reset",
+        }
+    }
+
     fn decode(number: i16) -> Result<InvitationKind, Error> {
         match number {
             0 => Ok(InvitationKind::Account),
