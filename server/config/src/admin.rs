@@ -12,6 +12,7 @@ section! {
         pub accounts: Vec<String> = Vec::new(),
         /// Additional DNS names, without a port, under which the API and the console are reached. IP addresses, `localhost`,
         /// `public_name` and the names of the hosts are always accepted. Requests with any other `Host` header are refused.
+        #[option(member_specific)]
         pub host_names: Vec<String> = Vec::new(),
         /// Hours after which a console session expires.
         #[option(range(1..=30 * 24))]

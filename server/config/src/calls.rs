@@ -43,22 +43,23 @@ section! {
         #[option(member_specific)]
         pub public_addresses: Vec<String> = Vec::new(),
         /// The first of the UDP ports that relay calls.
-        #[option(range(1_024..=65_535))]
+        #[option(range(1_024..=65_535), member_specific)]
         pub first_relay_port: u16 = 49_152,
         /// The last of the UDP ports that relay calls.
+        #[option(member_specific)]
         pub last_relay_port: u16 = 65_535,
         /// Private networks that the relay may send to, although they are not on the internet. Every user can then reach their
         /// UDP ports. This machine's own ports are never reachable.
         pub allowed_networks: Vec<IpNet> = Vec::new(),
         /// The maximum number of relay ports (allocations) in use, and of TCP and TLS connections. A client allocates about
         /// ten while it sets up a call.
-        #[option(counted_per_member, range(1..=65_535))]
+        #[option(counted_per_member, range(1..=65_535), member_specific)]
         pub allocations: u32 = 4_000,
         /// The maximum number of relay ports that one account uses.
         #[option(counted_per_member, range(1..=65_535))]
         pub allocations_per_account: u32 = 64,
         /// The maximum rate of relayed traffic, in both directions together. Additional packets are dropped.
-        #[option(counted_per_member, at_least(10_000))]
+        #[option(counted_per_member, at_least(10_000), member_specific)]
         pub bytes_per_second: u64 = 100 << 20,
         /// The maximum rate of relayed traffic for one account. A video call needs up to 1 MiB.
         #[option(counted_per_member, at_least(10_000))]

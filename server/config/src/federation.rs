@@ -58,7 +58,7 @@ section! {
         #[option(counted_per_cluster, range(1..=1_000_000))]
         pub domain_queue_stanzas: u32 = 10_000,
         /// Maximum bytes queued in memory for all remote domains together.
-        #[option(counted_per_member)]
+        #[option(counted_per_member, member_specific)]
         pub queue_bytes: u64 = 256 * 1024 * 1024,
         /// Maximum messages and subscription requests per minute from one remote domain to accounts that do not have the
         /// sender in their roster. Stanzas to rooms do not count.
@@ -72,7 +72,7 @@ section! {
         pub networks: Vec<IpNet> = Vec::new(),
         /// The DNS resolver for looking up remote servers, for example `192.0.2.53:53`. If unset, the system's resolvers are
         /// used.
-        #[option(restart)]
+        #[option(restart, member_specific)]
         pub name_server: Option<String> = None,
         /// A PEM file of CA certificates to trust for remote servers, in addition to the system's. It may also contain a
         /// remote server's self-signed certificate. Each entry is trusted to certify any domain.

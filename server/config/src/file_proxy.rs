@@ -27,7 +27,7 @@ section! {
         /// Load balancers in these networks must send a PROXY protocol header with the client's address.
         pub proxy_networks: Vec<IpNet> = Vec::new(),
         /// Maximum connections that wait for their transfer to be activated.
-        #[option(counted_per_member, range(2..=1_000_000))]
+        #[option(counted_per_member, range(2..=1_000_000), member_specific)]
         pub pending_connections: u32 = 2_000,
         /// Maximum waiting connections from one IP address. 0 means no limit.
         #[option(counted_per_member)]
@@ -36,7 +36,7 @@ section! {
         #[option(range(1..=86_400))]
         pub pending_seconds: u32 = 1_800,
         /// Maximum transfers at the same time.
-        #[option(counted_per_member, range(1..=100_000))]
+        #[option(counted_per_member, range(1..=100_000), member_specific)]
         pub transfers: u32 = 500,
         /// Maximum transfers of one account at the same time.
         #[option(counted_per_member, range(1..=100_000))]

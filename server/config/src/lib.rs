@@ -144,6 +144,7 @@ section! {
         pub hosts: Vec<Host> = vec![Host::named("localhost")],
         /// An account that is created at the very first start, for unattended installations. It is an ordinary account, and
         /// is not created again if you remove it.
+        #[option(member_specific)]
         pub first_account: FirstAccount = FirstAccount::default(),
         /// The addresses and ports on which the server accepts connections.
         pub listeners: Listeners = Listeners::default(),

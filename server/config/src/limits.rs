@@ -23,7 +23,7 @@ section! {
         #[option(counted_per_item, range(16..=4_096))]
         pub attributes_per_element: u32 = 128,
         /// Maximum connections that have not logged in yet, on all listeners together.
-        #[option(counted_per_member, at_least(1))]
+        #[option(counted_per_member, at_least(1), member_specific)]
         pub connections_before_login: u32 = 50_000,
         /// Maximum connections from one IP address (IPv6: one /64) that have not logged in yet. 0 means no limit.
         #[option(counted_per_member)]
@@ -36,7 +36,7 @@ section! {
         #[option(counted_per_member)]
         pub bytes_before_login_per_address: u64 = 64 * 1024 * 1024,
         /// Maximum bytes received from all connections that have not logged in yet. 0 means no limit.
-        #[option(counted_per_member)]
+        #[option(counted_per_member, member_specific)]
         pub bytes_before_login_total: u64 = 256 * 1024 * 1024,
         /// Maximum sessions per account, including disconnected ones that can be resumed. A new session replaces the one that
         /// has been disconnected longest. If all are connected, it is refused with `resource-constraint`.
@@ -131,18 +131,18 @@ section! {
         #[option(counted_per_cluster)]
         pub preferences_bytes: u32 = 64 * 1024,
         /// Maximum entries in the cache of entity capabilities (XEP-0115).
-        #[option(restart, counted_per_member, at_least(1))]
+        #[option(restart, counted_per_member, at_least(1), member_specific)]
         pub caps_cache_entries: u32 = 20_000,
         /// Maximum accounts whose block list, preferences and subscriptions are cached in memory.
-        #[option(restart, counted_per_member, at_least(1))]
+        #[option(restart, counted_per_member, at_least(1), member_specific)]
         pub account_cache_entries: u32 = 100_000,
         /// Maximum messages from all sessions that are waiting to be written to the database. Additional messages are refused
         /// with `resource-constraint`.
-        #[option(restart, counted_per_member, at_least(1))]
+        #[option(restart, counted_per_member, at_least(1), member_specific)]
         pub archive_queue_stanzas: u32 = 20_000,
         /// Maximum total size of the messages that are waiting to be written to the database. Additional messages are refused
         /// with `resource-constraint`.
-        #[option(restart, counted_per_member)]
+        #[option(restart, counted_per_member, member_specific)]
         pub archive_queue_bytes: u64 = 128 * 1024 * 1024,
         /// Maximum unfinished ad-hoc commands (XEP-0050) kept per session. An additional one replaces the oldest.
         #[option(counted_per_connection)]

@@ -38,7 +38,7 @@ section! {
         /// The listener for load balancer health checks and Kubernetes probes: `/healthz` (liveness) and `/readyz`
         /// (readiness). It stays ready during a database outage, because all members would otherwise be taken out of service.
         /// It accepts an optional PROXY protocol header.
-        #[option(restart)]
+        #[option(restart, member_specific)]
         pub health: HealthListener = HealthListener::default(),
     }
 }
@@ -67,10 +67,10 @@ macro_rules! listener {
                 /// Unix socket, the proxy's address is used.
                 pub proxy_networks: Vec<IpNet> = Vec::new(),
                 /// Maximum open connections on this listener. Additional connections are closed immediately.
-                #[option(counted_per_member, at_least(1))]
+                #[option(counted_per_member, at_least(1), member_specific)]
                 pub max_connections: u32 = 100_000,
                 /// Maximum new connections per second. Additional connections wait in the kernel's backlog.
-                #[option(counted_per_member, at_least(1))]
+                #[option(counted_per_member, at_least(1), member_specific)]
                 pub connections_per_second: u32 = $per_second,
                 /// Maximum new connections per second from one IP address (IPv6: one /64). Additional connections are closed
                 /// immediately. 0 means no limit.

@@ -24,7 +24,7 @@ section! {
         pub dsn: Option<Secret> = None,
         /// The database password, if `dsn` has none. It also applies to `reader_dsn`. It is read again when PostgreSQL
         /// rejects it, because managed services rotate passwords.
-        #[option(restart)]
+        #[option(restart, member_specific)]
         pub password: Option<Secret> = None,
         /// Tells `eider check` where to expect a synchronous standby, which has every commit before clients see it.
         #[option(restart)]
@@ -36,14 +36,14 @@ section! {
         #[option(restart)]
         pub reader_staleness_ms: u32 = 1_000,
         /// Size of the connection pool for logins and other requests that a client waits for.
-        #[option(restart, counted_per_member, range(1..=1_000))]
+        #[option(restart, counted_per_member, range(1..=1_000), member_specific)]
         pub login_connections: u32 = 4,
         /// Size of the connection pool for archive queries. It is separate so that they cannot delay logins.
-        #[option(restart, counted_per_member, range(1..=1_000))]
+        #[option(restart, counted_per_member, range(1..=1_000), member_specific)]
         pub archive_connections: u32 = 4,
         /// Size of the PostgreSQL connection pool for administration commands. With SQLite, each command opens its own
         /// connection.
-        #[option(restart, counted_per_member, range(1..=1_000))]
+        #[option(restart, counted_per_member, range(1..=1_000), member_specific)]
         pub console_connections: u32 = 1,
         /// Timeout of a database request, in milliseconds, from 100 to 4,500. After it, the client gets `resource-constraint`.
         /// The wait for a free connection does not count, except for writes to SQLite.

@@ -29,7 +29,7 @@ section! {
         #[option(restart)]
         pub client_ca_file: Option<PathBuf> = None,
         /// Maximum TLS sessions cached for resumption.
-        #[option(restart, counted_per_member)]
+        #[option(restart, counted_per_member, member_specific)]
         pub session_cache_entries: u32 = 16_384,
     }
 }
