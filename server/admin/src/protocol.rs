@@ -275,6 +275,20 @@ pub struct Status {
     /// Why the configured read replica is not used.
     #[serde(default)]
     pub replica_problem: Option<String>,
+    /// The edits of its configuration file that are not in effect.
+    #[serde(default)]
+    pub pending_changes: PendingChanges,
+}
+
+/// How a server's configuration file differs from the configuration that it runs with.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct PendingChanges {
+    /// The options that have been edited since the start or the last reload.
+    pub reload: Vec<String>,
+    /// The options that have been reloaded, but need a restart.
+    pub restart: Vec<String>,
+    /// Whether the file has become invalid or unreadable.
+    pub is_invalid: bool,
 }
 
 /// Wrong passwords for one account from one address.

@@ -7,6 +7,7 @@ use eider_config::{Config, Mechanism, Problem, SECRET_REFERENCE, host_secret_key
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::permissions;
+use crate::protocol::Status;
 
 const INVALID: Kind = Kind {
     id: "configuration-invalid",
@@ -15,6 +16,24 @@ const INVALID: Kind = Kind {
     what: "the configuration is invalid: {problem}",
     effect: "the server does not start; a running server keeps its old configuration",
     remedy: "correct it, then run `eider config check`; `eider config example` lists all options",
+};
+
+const NOT_RELOADED: Kind = Kind {
+    id: "configuration-not-reloaded",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "the configuration file of {server} has been edited, but not reloaded: {changes}",
+    effect: "the server runs with the old settings until its next reload or start",
+    remedy: "run `eider config check` on that machine, then `eider reload`, or `eider reload --all` in a cluster",
+};
+
+const NEEDS_RESTART: Kind = Kind {
+    id: "configuration-needs-restart",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "{server} has reloaded options that take effect only after a restart: {changes}",
+    effect: "the server runs with their old values",
+    remedy: "run `systemctl restart eider` on that machine",
 };
 
 const IGNORED: Kind = Kind {
@@ -112,6 +131,8 @@ const PROXY_HEADER_UNSET: Kind = Kind {
 
 pub(crate) const KINDS: &[&Kind] = &[
     &INVALID,
+    &NOT_RELOADED,
+    &NEEDS_RESTART,
     &IGNORED,
     &DSN_PARAMETER,
     &FILE_READABLE,
@@ -172,6 +193,30 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     if !login.plain && !login.mechanisms.iter().any(|m| common.contains(m)) {
         let names: Vec<_> = login.mechanisms.iter().map(|m| m.as_str()).collect();
         findings.push(NEW_MECHANISMS_ONLY.finding(&[("mechanisms", &names.join(", "))]));
+    }
+    findings
+}
+
+/// Reports the edits of a running server's file that are not in effect.
+pub(super) fn check_pending(status: &Status) -> Vec<Finding> {
+    let server = match &status.member {
+        Some(member) => format!("the member {member}"),
+        None => "this server".to_owned(),
+    };
+    let pending = &status.pending_changes;
+    let edited = if pending.is_invalid {
+        "it is now invalid or unreadable".to_owned()
+    } else {
+        pending.reload.join(", ")
+    };
+    let mut findings = Vec::new();
+    for (kind, changes) in [
+        (&NOT_RELOADED, edited),
+        (&NEEDS_RESTART, pending.restart.join(", ")),
+    ] {
+        if !changes.is_empty() {
+            findings.push(kind.finding(&[("server", &server), ("changes", &changes)]));
+        }
     }
     findings
 }

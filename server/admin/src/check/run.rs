@@ -167,6 +167,10 @@ async fn service_findings(
     if config.calls.is_on() {
         findings.extend(call_findings(server, config, check).await);
     }
+    let statuses = server
+        .call_members(&others, |member| ServerStatus { member })
+        .await;
+    findings.extend(statuses.iter().flat_map(configuration::check_pending));
     findings.extend(super::backlogs::check(server, &others).await);
     findings.extend(super::queues::check(server, config, &others).await);
     findings.extend(super::spam::check(server, config).await);

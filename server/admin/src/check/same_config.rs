@@ -24,8 +24,8 @@ const CONFIGURATION: Kind = Kind {
     symptom: Symptom::Members,
     what: "the configuration of {members} differs from the other members in these sections: {sections}",
     effect: "the settings that apply to a user depend on which member serves them",
-    remedy: "copy the configuration file from another member, then run `eider reload`, which lists the options that need a \
-             restart",
+    remedy: "make these sections the same in every member's file, then run `eider reload --all`, which lists the options that \
+             need a restart",
 };
 
 const CERTIFICATE: Kind = Kind {

@@ -119,7 +119,10 @@ impl Operation for ServerStatus {
             .pools()
             .into_iter()
             .find(|pool| pool.name == "reader");
+        let reloader = live.reloader.clone();
+        let pending = tokio::task::spawn_blocking(move || reloader.pending()).await;
         Ok(Status {
+            pending_changes: pending.unwrap_or_default(),
             member: seen.map(|seen| seen.member),
             state: readiness.as_str().to_owned(),
             reason: readiness.reason().map(str::to_owned),

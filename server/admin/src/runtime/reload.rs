@@ -3,11 +3,15 @@
 
 use std::sync::Arc;
 
-use eider_config::{Changes, Config, ConfigWatch, Error, ExternalComponent, Problem, Sources};
+use eider_config::{
+    Changes, Config, ConfigWatch, Error, ExternalComponent, Problem, Secrets, Sources,
+};
 use eider_log::LogControl;
 use eider_storage::{StoredHostList, StoredHostState};
 use parking_lot::Mutex;
 use tokio::sync::watch;
+
+use crate::protocol::PendingChanges;
 
 /// Applies a configuration, and returns warnings.
 type ReloadCallback = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
@@ -17,6 +21,23 @@ pub struct Reload {
     pub changes: Changes,
     /// Warnings that do not invalidate the configuration, such as an unreadable certificate.
     pub findings: Vec<String>,
+}
+
+/// What the start or the last successful reload has read.
+struct LastRead {
+    /// The result of [`load_without_secrets`].
+    config: Option<Config>,
+    /// The options in it that wait for a restart.
+    restart: Vec<String>,
+}
+
+/// Reads no secret, so that it neither asks a secret store nor depends on one.
+fn load_without_secrets(sources: &Sources) -> Option<Config> {
+    let sources = Sources {
+        secrets: Secrets::None,
+        ..sources.clone()
+    };
+    sources.load().ok()
 }
 
 /// Holds the running configuration, and replaces it on a reload or when stored hosts or components change.
@@ -35,6 +56,7 @@ pub struct Reloader {
     pub(crate) loading_hosts: tokio::sync::Mutex<()>,
     /// Serialises reloads, so that an older file cannot be installed last.
     reloading: Mutex<()>,
+    last_read: Mutex<LastRead>,
     /// Whether federation was enabled at startup. If not, `listeners.s2s` were never opened.
     opened_s2s: bool,
 }
@@ -43,6 +65,10 @@ impl Reloader {
     /// Starts with a configuration that was loaded from `sources`.
     pub fn new(sources: Sources, config: Config, log: LogControl) -> Self {
         Self {
+            last_read: Mutex::new(LastRead {
+                config: load_without_secrets(&sources),
+                restart: Vec::new(),
+            }),
             sources,
             opened_s2s: config.federation.enabled,
             config: watch::Sender::new(Arc::new(config)),
@@ -116,6 +142,8 @@ impl Reloader {
     /// Every problem found.
     pub fn reload(&self) -> Result<Reload, Error> {
         let _guard = self.reloading.lock();
+        // This comes first, so that an edit between the two reads is reported as pending.
+        let read = load_without_secrets(&self.sources);
         let new = match self.sources.load().and_then(|new| self.with_stored(new)) {
             Ok(new) => new,
             Err(e) => {
@@ -145,7 +173,30 @@ impl Reloader {
                 changes.restart.join(", ")
             );
         }
+        *self.last_read.lock() = LastRead {
+            config: read,
+            restart: changes.restart.clone(),
+        };
         Ok(Reload { changes, findings })
+    }
+
+    /// The edits of the configuration file that are not in effect. It blocks briefly on that file.
+    pub fn pending(&self) -> PendingChanges {
+        let now = load_without_secrets(&self.sources);
+        let last = self.last_read.lock();
+        let mut pending = PendingChanges {
+            restart: last.restart.clone(),
+            ..PendingChanges::default()
+        };
+        match (&last.config, &now) {
+            (Some(last), Some(now)) => {
+                let changes = Changes::between(last, now);
+                pending.reload = [changes.applied, changes.restart].concat();
+            }
+            (Some(_), None) => pending.is_invalid = true,
+            (None, _) => {}
+        }
+        pending
     }
 
     /// Adds the stored components and hosts to a newly loaded configuration. Fails if a served host would become invalid, for
