@@ -126,7 +126,7 @@ enum Command {
     #[command(subcommand)]
     Metric(crate::metric::Metric),
     /// Reload the configuration and certificates, like SIGHUP
-    Reload(crate::member::OnMember),
+    Reload(crate::status::ReloadArguments),
     /// Write a verified backup of the database; the server may be running
     Backup(crate::backup::Backup),
     /// Restore a backup into an empty database; the server must be stopped
@@ -278,7 +278,7 @@ fn dispatch(global: &Global, command: Command) -> LocalBoxFuture<'_, Result<(), 
         Command::Cluster(command) => Box::pin(crate::cluster::run(global, command)),
         Command::Dev(command) => Box::pin(crate::dev::run(global, command)),
         Command::Status(member) => Box::pin(crate::status::run(global, member)),
-        Command::Reload(member) => Box::pin(crate::status::reload(global, member)),
+        Command::Reload(arguments) => Box::pin(crate::status::reload(global, arguments)),
         Command::Export(command) => Box::pin(crate::export::run(global, command)),
         Command::Backup(command) => Box::pin(crate::backup::run(global, command)),
         Command::Restore(command) => Box::pin(crate::restore::run(global, command)),

@@ -1,7 +1,10 @@
 //! `eider status` shows the state of the running server. `eider reload` makes it read its configuration and certificates again.
 
+use clap::Args;
+use eider_admin::operations::cluster::ClusterShow;
 use eider_admin::operations::server::{Reload, ServerStatus};
 use eider_admin::protocol::{Failure, FailureKind, Reloaded, Status};
+use serde_json::json;
 
 use crate::member::OnMember;
 use crate::request::ask;
@@ -55,13 +58,31 @@ pub async fn run(global: &Global, member: OnMember) -> Result<(), Failure> {
     Ok(())
 }
 
+/// The members that reload.
+#[derive(Debug, Clone, Args)]
+pub struct ReloadArguments {
+    #[command(flatten)]
+    member: OnMember,
+    /// Reload every running cluster member, each from its own file
+    #[arg(long, conflicts_with = "member")]
+    all: bool,
+}
+
 /// Makes the server reload its configuration and certificates.
 ///
 /// # Errors
 /// If the server is not running, or the configuration is invalid, in which case the server keeps the old one.
 /// `FailureKind::Findings` if there are other problems, for example with a certificate.
-pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
-    let member = member.id(global).await?;
+pub async fn reload(global: &Global, arguments: ReloadArguments) -> Result<(), Failure> {
+    if arguments.all
+        && ask(global, ServerStatus { member: None })
+            .await?
+            .member
+            .is_some()
+    {
+        return reload_all(global).await;
+    }
+    let member = arguments.member.id(global).await?;
     let given = global.config.as_deref().filter(|_| member.is_none());
     let reloaded: Reloaded = ask(global, Reload { member }).await?;
     if let Some((given, read)) = given.zip(reloaded.file.as_deref())
@@ -74,8 +95,44 @@ pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
     }
     if global.json {
         output::json(&reloaded);
-        return fail_on_findings(&reloaded);
+    } else {
+        print_reloaded(&reloaded);
     }
+    fail_on_findings(&reloaded)
+}
+
+/// Reloads the members one by one. A failure does not keep the others from reloading, and the first one sets the exit code.
+async fn reload_all(global: &Global) -> Result<(), Failure> {
+    let (mut first_kind, mut failed) = (None, Vec::new());
+    for one in ask(global, ClusterShow { seen_here: true }).await?.members {
+        let name = format!("member {} ({})", one.member, one.address);
+        if !one.up {
+            output::warn(format_args!(
+                "{name} is down, and reads its file when it starts"
+            ));
+            continue;
+        }
+        let member = Some(one.member.clone());
+        let outcome = ask(global, Reload { member }).await.and_then(|reloaded| {
+            if global.json {
+                let mut row = json!(reloaded);
+                row["member"] = json!(one.member);
+                output::json(&row);
+            } else {
+                output::line(format_args!("{name}:"));
+                print_reloaded(&reloaded);
+            }
+            fail_on_findings(&reloaded)
+        });
+        if let Err(failure) = outcome {
+            first_kind.get_or_insert(failure.kind);
+            failed.push(format!("{name}: {}", failure.what));
+        }
+    }
+    first_kind.map_or(Ok(()), |kind| Err(Failure::new(kind, failed.join("\n"))))
+}
+
+fn print_reloaded(reloaded: &Reloaded) {
     match reloaded.applied.as_slice() {
         [] => output::line("certificates reloaded; no options were applied"),
         keys => output::line(format_args!("changed: {}", keys.join(", "))),
@@ -92,7 +149,6 @@ pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
     for finding in &reloaded.findings {
         output::line(format_args!("problem: {finding}"));
     }
-    fail_on_findings(&reloaded)
 }
 
 /// Makes the command fail if the reload found problems. The server keeps running regardless.
