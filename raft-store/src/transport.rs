@@ -23,6 +23,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::ids::MemberId;
+pub use join::MAX_SECRETS;
 pub use registry::Registry;
 pub use secret::JoinSecret;
 pub use tcp::{Counters, TcpParts, TcpSettings, TcpTransport};

@@ -24,7 +24,7 @@ use crate::random::Random;
 /// The maximum size of a message body.
 const MESSAGE_BYTES: usize = 4096;
 /// Maximum number of secrets that are valid at once.
-pub(crate) const MAX_SECRETS: usize = 2;
+pub const MAX_SECRETS: usize = 2;
 const FORMAT: u8 = 1;
 /// Label of the TLS exporter value that the proofs cover.
 pub(crate) const EXPORTER: &[u8] = b"EXPORTER-raft-store-join";

@@ -234,6 +234,29 @@ impl TcpTransport {
         self.shared.wake_maintenance.notify_one();
     }
 
+    /// Replaces [`TcpSettings::secrets`], but leaves the CA encrypted as it is, also at the start if this is called before the
+    /// store is opened. For a caller that decides by itself when to call [`TcpTransport::set_secrets`].
+    pub fn accept_secrets(&self, secrets: Vec<JoinSecret>) {
+        let new = &self.shared.new_secrets;
+        new.store(false, std::sync::atomic::Ordering::SeqCst);
+        *self.shared.secrets.write() = secrets;
+    }
+
+    /// The position in `secrets` of the one that decrypts this member's copy of the CA. Until a founder has stored its CA, that
+    /// is the first.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn authority_secret(&self, secrets: &[JoinSecret]) -> io::Result<Option<usize>> {
+        let registry = self.shared.registry.get();
+        let registry = registry.ok_or_else(|| io::Error::other("the store is not open"))?;
+        let Some((sealed, _)) = registry.authority()? else {
+            return Ok(Some(0));
+        };
+        let opens = |secret| authority::open(&sealed, std::slice::from_ref(secret)).is_ok();
+        Ok(secrets.iter().position(opens))
+    }
+
     /// Connection counters since startup.
     pub fn counters(&self) -> Counters {
         let read = |counter: &std::sync::atomic::AtomicU64| {
