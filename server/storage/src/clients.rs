@@ -328,6 +328,35 @@ pub trait Clients: Sql {
         let sql = "UPDATE account SET oidc_grant = $3 WHERE id = $1 AND oidc_grant = $2";
         Ok(self.execute(statement!(sql, account, old, new)).await? > 0)
     }
+
+    /// That state for the first `limit` accounts after `after` that have one, in the order of their ids.
+    async fn oidc_grants_after(
+        &self,
+        after: AccountId,
+        limit: u32,
+    ) -> Result<Vec<(AccountId, Vec<u8>)>, Error> {
+        let sql = "SELECT id, oidc_grant FROM account WHERE id > $1 AND length(oidc_grant) > 0 ORDER BY id LIMIT $2";
+        let rows = self.select(statement!(sql, after, limit)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
+    /// The latest expiry of any client's token.
+    async fn client_tokens_end(&self) -> Result<Option<Timestamp>, Error> {
+        let sql = "SELECT max(token_expiry), max(previous_expiry) FROM client";
+        let rows = self.select(statement!(sql)).await?;
+        let ends: Option<[Option<Timestamp>; 2]> =
+            rows.first(|row| Ok([row.get(0)?, row.get(1)?]))?;
+        Ok(ends.into_iter().flatten().flatten().max())
+    }
+
+    /// The number of clients with a token that expires after `after`, but not after `until`.
+    async fn client_tokens_count(&self, after: Timestamp, until: Timestamp) -> Result<u64, Error> {
+        let sql = "SELECT count(*) FROM client
+                   WHERE (token_expiry > $1 AND token_expiry <= $2) OR (previous_expiry > $1 AND previous_expiry <= $2)";
+        let rows = self.select(statement!(sql, after, until)).await?;
+        let count: Option<i64> = rows.first(|row| row.get(0))?;
+        Ok(count.unwrap_or(0).cast_unsigned())
+    }
 }
 
 const SELECT: &str =

@@ -100,6 +100,24 @@ impl Dsn {
         self.urls.iter().filter_map(|url| host(url)).collect()
     }
 
+    /// Whether the URLs differ in nothing but the user and the password.
+    pub fn is_same_except_login(&self, other: &Dsn) -> bool {
+        // The options cannot be compared directly. Without a name, the database is called like the user.
+        let describe = |server: PgConnectOptions| {
+            let database = server
+                .get_database()
+                .unwrap_or(server.get_username())
+                .to_owned();
+            format!("{:?}", server.database(&database).username("").password(""))
+        };
+        let all = |dsn: &Dsn| {
+            Some(Vec::from_iter(
+                dsn.servers().ok()?.into_iter().map(describe),
+            ))
+        };
+        all(self).is_some_and(|own| Some(own) == all(other))
+    }
+
     /// The options for connecting to each server. There is at least one.
     pub(crate) fn servers(&self) -> Result<Vec<PgConnectOptions>, sqlx::Error> {
         let server = |url: &String| -> Result<PgConnectOptions, sqlx::Error> {

@@ -130,6 +130,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("erasures_waiting"),
     MetaKey::of_server("host_erased/"),
     MetaKey::of_server("hosts_version"),
+    MetaKey::of_server("join_secret_rotation"),
     MetaKey::of_server("local_authority"),
     MetaKey::of_server("name_salt"),
     MetaKey::of_server("occupant_id_key"),

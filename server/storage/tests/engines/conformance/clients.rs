@@ -120,6 +120,9 @@ pub async fn device_passwords_and_grants_are_replaced_only_if_unchanged(bench: &
     assert!(s.oidc_grant_swap(alice, b"", b"one").await.unwrap());
     assert!(!s.oidc_grant_swap(alice, b"", b"two").await.unwrap());
     assert_eq!(s.oidc_grant_get(alice).await.unwrap(), b"one");
+    let grants = s.oidc_grants_after(eider_storage::AccountId(0), 9).await;
+    assert_eq!(grants.unwrap(), [(alice, b"one".to_vec())]);
+    assert!(s.oidc_grants_after(alice, 9).await.unwrap().is_empty());
 }
 
 pub async fn a_source_ends_logins_only_with_a_later_time(bench: &mut Bench) {
