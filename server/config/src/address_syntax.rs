@@ -65,6 +65,31 @@ impl Config {
             domains.for_each(domain);
         }
         self.registration.reserved.iter_mut().for_each(localpart);
+        self.normalise_declarations();
+    }
+
+    fn normalise_declarations(&mut self) {
+        for one in &mut self.accounts {
+            account(&mut one.name);
+        }
+        for group in &mut self.groups {
+            // A group's name is not a localpart, and keeps its case.
+            if let Some((name, host)) = group.name.trim().rsplit_once('@')
+                && let Ok(host) = prepare_domain(host).map(String::from)
+            {
+                group.name = format!("{name}@{host}");
+            }
+            let members = group.members.iter_mut().flatten();
+            members.chain(&mut group.room).for_each(account);
+        }
+        for room in &mut self.rooms {
+            account(&mut room.name);
+            let lists = [&mut room.owners, &mut room.admins, &mut room.members];
+            lists.into_iter().flatten().flatten().for_each(account);
+        }
+        for token in &mut self.tokens {
+            token.hosts.iter_mut().for_each(domain);
+        }
     }
 }
 

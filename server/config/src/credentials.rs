@@ -5,17 +5,30 @@
 use std::path::Path;
 
 use crate::layers::ReadSecret;
-use crate::{Config, Host, Secret};
+use crate::{Config, Host, Problem, Secret};
 
 impl Config {
-    /// Fills the secrets that are not set otherwise. A file that cannot be read counts as missing.
-    pub(crate) fn read_named_credentials(&mut self, directory: &Path, read: ReadSecret) {
-        let fill = |name: String, secret: &mut Option<Secret>| {
-            let file = directory.join(name);
+    /// Fills the secrets that are not set otherwise. A file that cannot be read counts as missing, except for a declared entry,
+    /// which must not be applied without its secret. Those files are returned as problems.
+    pub(crate) fn read_named_credentials(
+        &mut self,
+        directory: &Path,
+        read: ReadSecret,
+    ) -> Vec<Problem> {
+        let try_fill = |name: String, secret: &mut Option<Secret>| {
+            let file = directory.join(&name);
             if secret.is_none() && file.exists() {
-                *secret = read(&file).ok().map(|text| Secret::new(text.trim_end()));
+                let text = read(&file).map_err(|what| Problem {
+                    place: format!("credentials in {}", directory.display()),
+                    key: name,
+                    value: String::new(),
+                    what,
+                })?;
+                *secret = Some(Secret::new(text.trim_end()));
             }
+            Ok::<_, Problem>(())
         };
+        let fill = |name: String, secret: &mut Option<Secret>| drop(try_fill(name, secret));
         for component in &mut self.components {
             fill(
                 format!("components.{}.secret", component.name),
@@ -48,5 +61,20 @@ impl Config {
                 fill(format!("hosts.{name}.source.{key}"), secret);
             }
         }
+
+        let mut declared = Vec::new();
+        for one in &mut self.accounts {
+            declared.push((format!("accounts.{}.password", one.name), &mut one.password));
+        }
+        for one in &mut self.rooms {
+            declared.push((format!("rooms.{}.password", one.name), &mut one.password));
+        }
+        for one in &mut self.tokens {
+            declared.push((format!("tokens.{}.secret", one.name), &mut one.secret));
+        }
+        let filled = declared
+            .into_iter()
+            .map(|(name, secret)| try_fill(name, secret));
+        filled.filter_map(Result::err).collect()
     }
 }

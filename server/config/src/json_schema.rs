@@ -52,6 +52,9 @@ fn of_shape(shape: &Shape) -> Value {
         }
         Shape::Text | Shape::Network | Shape::Path => json!({ "type": "string" }),
         Shape::AnyOf => json!({ "type": ["array", "string"], "items": of_shape(&Shape::Text) }),
+        Shape::FormValue => {
+            json!({ "type": ["array", "boolean", "integer", "string"], "items": of_shape(&Shape::Text) })
+        }
         Shape::Secret => json!({ "type": "string", "writeOnly": true }),
         Shape::Choice(choices) => {
             let words: Vec<_> = choices.iter().map(|(word, _)| word).collect();

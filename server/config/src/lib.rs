@@ -26,6 +26,7 @@ mod commands;
 mod compatibility;
 mod components;
 mod credentials;
+mod declared;
 mod federation;
 mod file_proxy;
 mod first_account;
@@ -83,6 +84,7 @@ pub use compatibility::Compatibility;
 pub use components::{
     Balancing, ExternalComponent, Permission, name_fault as component_name_fault,
 };
+pub use declared::{DeclaredAccount, DeclaredGroup, DeclaredRoom, DeclaredToken};
 pub use eider_aws::secrets::REFERENCE as SECRET_REFERENCE;
 pub use federation::{
     Direction, Federation, FederationDomain, FederationRule, ServerProof, is_within,
@@ -146,6 +148,15 @@ section! {
         /// is not created again if you remove it.
         #[option(member_specific)]
         pub first_account: FirstAccount = FirstAccount::default(),
+        /// Accounts that the server creates, and keeps as declared. Keys that are left out are not managed, and removing an
+        /// entry deletes nothing.
+        pub accounts: Vec<DeclaredAccount> = Vec::new(),
+        /// Shared groups that the server creates, and keeps as declared.
+        pub groups: Vec<DeclaredGroup> = Vec::new(),
+        /// Rooms that the server creates, and keeps as declared.
+        pub rooms: Vec<DeclaredRoom> = Vec::new(),
+        /// API tokens whose values you choose. A token stops working when its entry is removed or its value changes.
+        pub tokens: Vec<DeclaredToken> = Vec::new(),
         /// The addresses and ports on which the server accepts connections.
         pub listeners: Listeners = Listeners::default(),
         /// Settings for browsers: allowed origins, response headers and the web client.

@@ -221,10 +221,9 @@ fn merge(
     config.normalise();
     let overridden = layers.iter().flat_map(|layer| &layer.overridden_secrets);
     config.overridden_secrets = overridden.cloned().collect();
-    if let Some(directory) = credentials {
-        config.read_named_credentials(directory, read);
-    }
-    let mut problems = validate::problems(&config, |key| place(&layers, key));
+    let unreadable = credentials.map(|directory| config.read_named_credentials(directory, read));
+    let mut problems = unreadable.unwrap_or_default();
+    problems.extend(validate::problems(&config, |key| place(&layers, key)));
     problems.extend(missing_engine(&config, &layers));
     if problems.is_empty() {
         Ok(config)

@@ -101,6 +101,15 @@ impl Changes {
         if old.hooks != new.hooks {
             keys.insert("hooks".to_owned());
         }
+        for (key, differs) in [
+            ("accounts", old.accounts != new.accounts),
+            ("rooms", old.rooms != new.rooms),
+            ("tokens", old.tokens != new.tokens),
+        ] {
+            if differs {
+                keys.insert(key.to_owned());
+            }
+        }
         let fields = Config::fields();
         let (restart, applied) = keys
             .into_iter()

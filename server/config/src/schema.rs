@@ -17,6 +17,8 @@ pub enum Shape {
     Text,
     /// A text, or a list of texts. Unlike in a `List`, a single text is not split at commas.
     AnyOf,
+    /// The value of a field in a data form: a text, a number, true or false, or a list. It becomes a list of texts.
+    FormValue,
     /// An address or a network.
     Network,
     /// A path. In a file, a relative path starts from that file's directory.
@@ -43,6 +45,7 @@ impl Shape {
             Self::Number(_) => "number".to_owned(),
             Self::Text => "text".to_owned(),
             Self::AnyOf => "text, or list of text".to_owned(),
+            Self::FormValue => "text, number, true | false, or list".to_owned(),
             Self::Network => "address or network".to_owned(),
             Self::Path => "path".to_owned(),
             Self::Secret => "secret text".to_owned(),

@@ -31,6 +31,7 @@ pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     crate::sources::validate(config, &mut found);
     crate::hooks::validate(config, &mut found);
     crate::commands::validate(config, &mut found);
+    crate::declared::validate(config, &mut found);
     crate::alerts::validate(config, &mut found);
     found.accounts("spam.open_accounts", &config.spam.open_accounts);
     limits(config, &mut found);

@@ -20,6 +20,7 @@ pub(crate) fn coerce(key: &str, value: Value, shape: &Shape) -> Result<Value, St
         Shape::Number(max) => number(key, value, *max),
         Shape::Choice(choices) => choice(value, choices.iter().map(|(word, _)| *word)),
         Shape::Network => network(&value),
+        Shape::FormValue => form_value(value),
         Shape::Text | Shape::AnyOf | Shape::Path => text(value),
         Shape::Secret => text(value).map_err(|_| "must be a string, in quotes".to_owned()),
         Shape::List(of) => Err(format!("must be a list of {}, in [ ]", of.words())),
@@ -85,6 +86,20 @@ fn text(value: Value) -> Result<Value, String> {
             unquoted(&other)
         )),
     }
+}
+
+fn form_value(value: Value) -> Result<Value, String> {
+    let single = |value: Value| match value {
+        Value::Bool(_, on) => Ok(u8::from(on).to_string()),
+        Value::String(..) | Value::Num(..) => Ok(unquoted(&value)),
+        _ => Err("must be a string, a number, true or false, or a list of strings".to_owned()),
+    };
+    let items = match value {
+        Value::Array(_, items) => items,
+        other => vec![other],
+    };
+    let texts: Result<Vec<String>, String> = items.into_iter().map(single).collect();
+    texts.map(Value::from)
 }
 
 fn choice<'a>(value: Value, words: impl Iterator<Item = &'a str> + Clone) -> Result<Value, String> {
