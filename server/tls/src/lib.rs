@@ -37,7 +37,7 @@ use eider_config::Config;
 pub use handshake::{HandshakeError, Hello, TlsInfo, TlsKind, accept, answer};
 pub use local::{Authority, authority_file};
 use parking_lot::RwLock;
-pub use seal::Seal;
+pub use seal::{KeyRing, Seal};
 pub use servers::{PeerChain, ServerAuthorities, ServerTls};
 pub use socket::ClientSocket;
 
