@@ -3,6 +3,7 @@
 //! An `Authority` is pebble together with the DNS server that it queries, whose records a test can set.
 
 mod failed_requests;
+mod growing;
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -79,7 +80,15 @@ async fn certificate(
     name: &str,
     tls_config: &Arc<ClientConfig>,
 ) -> Result<CertificateDer<'static>> {
-    let socket = TcpStream::connect((server.address, server.direct_port)).await?;
+    certificate_at((server.address, server.direct_port), name, tls_config).await
+}
+
+async fn certificate_at(
+    address: (Ipv4Addr, u16),
+    name: &str,
+    tls_config: &Arc<ClientConfig>,
+) -> Result<CertificateDer<'static>> {
+    let socket = TcpStream::connect(address).await?;
     let connector = TlsConnector::from(tls_config.clone());
     let stream = connector.connect(ServerName::try_from(name.to_owned())?, socket);
     let stream = tokio::time::timeout(Duration::from_secs(10), stream).await??;

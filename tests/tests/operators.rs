@@ -1,9 +1,11 @@
-//! Tests that operators get the same view of a cluster from every member.
+//! Tests that operators get the same view of a cluster from every member, and learn of edits that are not in effect.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{Cluster, Server};
+use eider_tests::harness::{Cluster, Kind, Server};
+use eider_tests::scripts::client::{Client, Transport};
+use eider_tests::scripts::run::PASSWORD;
 use serde_json::Value;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
@@ -13,7 +15,7 @@ const SEEN: Duration = Duration::from_secs(60);
 /// The polling interval.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// Waits until the findings of `eider check` about members are exactly `wanted`.
+/// Waits until the findings of `eider check` about members and reloads are exactly `wanted`.
 fn finds(server: &Server, wanted: &[&str]) -> Result<()> {
     let began = Instant::now();
     loop {
@@ -21,7 +23,9 @@ fn finds(server: &Server, wanted: &[&str]) -> Result<()> {
         let found: Vec<_> = all
             .iter()
             .filter_map(|finding| finding["id"].as_str())
-            .filter(|id| id.contains("member") || *id == "nobody-serves")
+            .filter(|id| {
+                id.contains("member") || id.starts_with("configuration-n") || *id == "nobody-serves"
+            })
             .collect();
         if found == wanted {
             return Ok(());
@@ -39,6 +43,59 @@ fn reload(server: &Server) -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_member_tells_how_all_are() -> Result<()> {
     block_in_place(look)
+}
+
+/// An invalid file is reported at the other members, and does not keep them from reloading.
+fn edit_one_file_badly(cluster: &Cluster) -> Result<()> {
+    let (asked, odd) = (&cluster.members[0], &cluster.members[1]);
+    let valid = std::fs::read(odd.config_file())?;
+    odd.change_config("archive.no_such_option = 1")?;
+    finds(
+        asked,
+        &["member-configuration", "configuration-not-reloaded"],
+    )?;
+    let output = asked.command_line()?.args(["reload", "--all"]).output()?;
+    let (printed, errors) = (
+        String::from_utf8(output.stdout)?,
+        String::from_utf8(output.stderr)?,
+    );
+    ensure!(
+        printed.matches("certificates reloaded").count() == 2,
+        "{printed}"
+    );
+    ensure!(
+        output.status.code() == Some(6) && errors.contains("no_such_option"),
+        "{errors}"
+    );
+    Ok(std::fs::write(odd.config_file(), valid)?)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_edit_is_reported_until_it_is_in_effect() -> Result<()> {
+    let server = Server::start(Kind::Eider, "logging.format = 'json'")?;
+    let text = std::fs::read_to_string(server.config_file())?;
+    std::fs::write(
+        server.config_file(),
+        format!("# A comment changes nothing.\n{text}"),
+    )?;
+    finds(&server, &[])?;
+    server.change_config("archive.retention_days = 9\nworker_threads = 1")?;
+    finds(&server, &["configuration-not-reloaded"])?;
+    server.json_rows(&["reload", "--all"])?;
+    finds(&server, &["configuration-needs-restart"])?;
+    server.terminate()?;
+    server.run()?;
+    finds(&server, &[])?;
+
+    // Log collectors read this field as an address.
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let mut anna = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    anna.barrier().await?;
+    let log = server.log_of_run();
+    let started = log.lines().find(|line| line.contains("session started"));
+    let started: Value = serde_json::from_str(started.context("no session")?)?;
+    ensure!(started["fields"]["peer"] == "127.0.0.1", "{started}");
+    Ok(())
 }
 
 fn look() -> Result<()> {
@@ -71,9 +128,21 @@ fn look() -> Result<()> {
 
     let odd = &cluster.members[1];
     odd.change_config("archive.retention_days = 9")?;
-    reload(odd)?;
+    everywhere(&["configuration-not-reloaded"])?;
+    let reloaded = cluster.members[0].json_rows(&["reload", "--all"])?;
+    let changed = reloaded
+        .iter()
+        .filter(|one| one["applied"][0] == "archive.retention_days");
+    let changed = Vec::from_iter(changed.map(|one| one["member"].as_str()));
+    let id = Handle::current().block_on(cluster.id_of(1))?;
+    ensure!(
+        reloaded.len() == 3 && changed == [Some(id.as_str())],
+        "{reloaded:?}"
+    );
     everywhere(&["member-configuration"])?;
-    odd.change_config("archive.retention_days = 0")?;
+    edit_one_file_badly(&cluster)?;
+    // Each member may have its own value of the second option.
+    odd.change_config("archive.retention_days = 0\nadmin.host_names = ['odd.example']")?;
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
     let folder = odd
         .config_file()

@@ -67,7 +67,11 @@ impl ProxyPorts {
 
 /// A code block of the manual's page on proxies: the one with this index among those in `language`.
 fn example(language: &str, index: usize) -> Result<String> {
-    let page = std::fs::read_to_string(repository().join("docs/deploy/reverse-proxies.md"))?;
+    example_on("docs/deploy/reverse-proxies.md", language, index)
+}
+
+fn example_on(page: &str, language: &str, index: usize) -> Result<String> {
+    let page = std::fs::read_to_string(repository().join(page))?;
     let block = page.split(&format!("```{language}\n")).nth(index + 1);
     let block = block.and_then(|rest| rest.split_once("```"));
     Ok(block.context("the manual lacks an example")?.0.to_owned())
@@ -107,6 +111,22 @@ impl ReverseProxy {
             }
         }
         Ok((Self::run_haproxy(&config, &ports)?, ports))
+    }
+
+    /// HAProxy as the manual configures it for a cluster, on the address [`PROXY`]. It needs a network namespace, because only
+    /// the client ports are replaced.
+    pub fn haproxy_from_manual(cluster: &Cluster) -> Result<ReverseProxy> {
+        let first = &cluster.members[0];
+        let mut config = example_on("docs/cluster/from-one-server.md", "haproxy", 0)?
+            .replace(":5222", &format!(":{}", first.port))
+            .replace(":5223", &format!(":{}", first.direct_port))
+            .replace("bind :", &format!("bind {PROXY}:"))
+            .replace(",:", &format!(",{PROXY}:"))
+            .replace("default-server", &format!("default-server source {PROXY}"));
+        for (member, number) in cluster.members.iter().zip(1..) {
+            config = config.replace(&format!("10.0.0.{number}"), &member.address.to_string());
+        }
+        Self::run_haproxy(&config, &[first.port, first.direct_port, 443, 80])
     }
 
     fn run_haproxy(config: &str, ports: &[u16]) -> Result<ReverseProxy> {

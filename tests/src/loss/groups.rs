@@ -42,6 +42,8 @@ const EXPECTED_WARNINGS: [&str; 13] = [
     // A member that was removed and starts again discards its old state.
     "this member was removed",
     "was removed from the cluster",
+    "it has been removed",
+    // The same, as 0.6.0 logs it.
     "reason=Some(Removed)",
     // A member that was frozen finds out, and the others have ended its database connections.
     "declared",
