@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use aws_lc_rs::{digest, rand};
-pub use bucket::{Bucket, Keys};
+pub use bucket::{Bucket, Keys, Object};
 pub use directory::{Folder, Part};
 use eider_config::{Config, Engine, Host, UploadPlace};
 use eider_storage::disk::Disk;

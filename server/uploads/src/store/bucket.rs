@@ -4,6 +4,7 @@
 //! key and records it in the database (see `direct_uploads.rs`).
 
 mod keys;
+mod objects;
 
 use std::error::Error as StdError;
 use std::io;
@@ -22,7 +23,7 @@ use eider_aws::s3::config::{
 use eider_aws::s3::error::{ProvideErrorMetadata, SdkError};
 use eider_aws::s3::presigning::{PresignedRequest, PresigningConfig};
 use eider_aws::s3::primitives::ByteStream;
-use eider_aws::s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
+use eider_aws::s3::types::{self, BucketVersioningStatus, CommonPrefix, ExpirationStatus};
 use eider_base::clock;
 use eider_base::errors::causes;
 use eider_config::Addressing;
@@ -32,6 +33,7 @@ use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, MutexGuard};
 
 pub use self::keys::Keys;
+pub use self::objects::Object;
 use super::directory::Content;
 use super::{Backend, BlobStore, NOTE_BYTES_MAX, if_found, is_id, percent_encoded};
 
@@ -83,9 +85,25 @@ impl<P: ProvideCredentials> ProvideCredentials for NoteExpiry<P> {
 
 /// One page of a listing.
 struct Page {
-    objects: Vec<Object>,
+    objects: Vec<types::Object>,
+    /// Only with a delimiter.
+    directories: Vec<CommonPrefix>,
     is_truncated: bool,
     next: Option<String>,
+}
+
+impl Page {
+    /// The continuation token, or `None` after the last page.
+    fn continuation(&self) -> io::Result<Option<String>> {
+        match (self.is_truncated, &self.next) {
+            (false, _) => Ok(None),
+            // Files that are missing from the list would be taken for lost.
+            (true, None) => Err(io::Error::other(
+                "the listing is truncated and has no continuation token",
+            )),
+            (true, next) => Ok(next.clone()),
+        }
+    }
 }
 
 /// The metadata of a file that a client has uploaded to the bucket, read from its temporary or its final key.
@@ -229,10 +247,13 @@ impl Bucket {
 
     /// The bytes of a file, or `None` if there is none.
     pub fn read<'a>(&'a self, id: &'a str) -> BoxFuture<'a, io::Result<Option<Content>>> {
+        self.content(self.key(id))
+    }
+
+    fn content(&self, key: String) -> BoxFuture<'_, io::Result<Option<Content>>> {
         Box::pin(async move {
             let get = self.client.get_object().bucket(&self.name);
-            let found =
-                if_found(with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
+            let found = if_found(with_timeout(REQUEST_TIMEOUT, get.key(key).send()).await)?;
             let Some(file) = found else {
                 return Ok(None);
             };
@@ -272,7 +293,7 @@ impl Bucket {
     /// The ids of up to 1,000 files that have been uploaded but not finalised.
     pub async fn arrivals(&self) -> io::Result<Vec<String>> {
         let prefix = format!("{}{ARRIVALS}", self.prefix);
-        let found = self.page(&prefix, None).await?.objects;
+        let found = self.page(&prefix, None, None).await?.objects;
         let names = found.iter().filter_map(|object| object.key());
         let ids = names.filter_map(|name| name.strip_prefix(&prefix));
         Ok(ids.filter(|id| is_id(id)).map(str::to_owned).collect())
@@ -372,17 +393,20 @@ impl Bucket {
     fn page<'a>(
         &'a self,
         prefix: &'a str,
+        delimiter: Option<&'a str>,
         next: Option<String>,
     ) -> BoxFuture<'a, io::Result<Page>> {
         Box::pin(async move {
             let list = self.client.list_objects_v2().bucket(&self.name);
             let list = list.prefix(prefix).set_continuation_token(next);
+            let list = list.set_delimiter(delimiter.map(str::to_owned));
             let page = with_timeout(REQUEST_TIMEOUT, list.send()).await?;
             let next = page
                 .next_continuation_token
                 .filter(|token| !token.is_empty());
             Ok(Page {
                 objects: page.contents.unwrap_or_default(),
+                directories: page.common_prefixes.unwrap_or_default(),
                 // Some stores send a token with the last page too.
                 is_truncated: page.is_truncated.unwrap_or(next.is_some()),
                 next,
@@ -436,21 +460,15 @@ impl BlobStore for Bucket {
         let key = self.key(prefix);
         let (mut files, mut next) = (Vec::new(), None);
         loop {
-            let page = self.page(&key, next).await?;
+            let page = self.page(&key, None, next).await?;
+            next = page.continuation()?;
             files.extend(page.objects.into_iter().filter_map(|object| {
                 let name = object.key?.rsplit('/').next()?.to_owned();
                 Some((name, object.last_modified?.try_into().ok()?))
             }));
-            next = match (page.is_truncated, page.next) {
-                (false, _) => return Ok(files),
-                // Files that are missing from the list would be taken for lost.
-                (true, None) => {
-                    return Err(io::Error::other(
-                        "the listing is truncated and has no continuation token",
-                    ));
-                }
-                (true, next) => next,
-            };
+            if next.is_none() {
+                return Ok(files);
+            }
         }
     }
 }

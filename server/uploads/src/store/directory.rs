@@ -41,7 +41,7 @@ impl Folder {
         Folder { path }
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.path
     }
 
