@@ -30,12 +30,13 @@ use self::describe::describe;
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
 /// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: [(RevocationKind, usize); 5] = [
+const ENTRIES_MAX: [(RevocationKind, usize); 6] = [
     (RevocationKind::Rights, 500_000),
     (RevocationKind::Memberships, 100_000),
     (RevocationKind::Contacts, 100_000),
     (RevocationKind::Messages, 100_000),
     (RevocationKind::Items, 100_000),
+    (RevocationKind::Files, 100_000),
 ];
 /// The file is written again, and the limits are applied, when this many lines have been appended.
 const APPENDED_MAX: usize = 100_000;
@@ -173,7 +174,7 @@ pub async fn apply(
         let revoked = storage.revocation_apply(one, Cause::Consequence).await?;
         applied.changes.extend(revoked.into_iter().map(describe));
     }
-    // The items of one node follow each other, and have the same sentence.
+    // The items of one node and the files of one account follow each other, and have the same sentence.
     applied.changes.dedup();
     applied
         .changes

@@ -3,6 +3,7 @@
 mod roles;
 
 use eider_storage::RoomSettings;
+pub use eider_storage::UNTIL_NEXT_MESSAGE;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
@@ -21,9 +22,6 @@ use crate::slow_mode;
 const TEXT_BYTES_MAX: usize = 4096;
 /// Maximum number of owners or admins in a form.
 const JIDS_MAX: usize = 1024;
-/// Placeholder for [`RoomConfig::anonymous_up_to`], which the next message replaces with the real archive position. That
-/// position is unknown when a form is applied, which can happen while the server is stopped.
-pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
 
 /// A room's configuration. Fields that an older version did not store get their defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

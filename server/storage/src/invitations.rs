@@ -8,8 +8,9 @@
 //! A link with an inviter can have several uses. Each but the last gets a *use row*, which looks like a used invitation for one
 //! person. It is pending by itself, and still counts against the inviter's limit after the link has been revoked.
 //!
-//! The removal of a room's member adds a finished use row to each of the room's links, so that she cannot use them. Such a row has
-//! no account, and counts against nobody's limit. A ban also clears the column `room` of those links.
+//! The removal or ban of a room's member *closes* the room's links, because she could use them with another account: it clears
+//! their column `room`. It also adds finished use rows, which have no account and count against nobody's limit. One keeps her from
+//! using the link at all, and the *closing row* has the room, so that the inviter can be told why the link has admitted nobody.
 
 use async_trait::async_trait;
 
@@ -197,11 +198,11 @@ macro_rules! inherited_trust {
 }
 pub(crate) use inherited_trust;
 
-/// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is
-/// presented.
 /// Deletes the password reset links of the account `$1`.
 pub(crate) const REVOKE_RESETS: &str = "DELETE FROM invitation WHERE account = $1 AND kind = 2";
 
+/// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is
+/// presented.
 #[async_trait]
 pub trait Invitations: Sql {
     /// Stores an invitation. Returns false, and stores nothing, if its uses would exceed its inviter's limit.
@@ -360,24 +361,23 @@ pub trait Invitations: Sql {
         Ok(self.transact(Transaction::of(statements)).await? > 0)
     }
 
-    /// Makes the existing links into a room unusable for these bare JIDs, who are being removed from it. That includes a use
-    /// that is still pending. Later links are not affected.
-    ///
-    /// If the change bans somebody, the links also lose their room, because she could use them with a new account.
-    async fn invitation_exclude(
-        &self,
-        room: AccountId,
-        removed: &[&str],
-        has_ban: bool,
-    ) -> Result<(), Error> {
+    /// Closes the existing links into a room, with their pending uses, because somebody is being removed or banned from it. They
+    /// become unusable for the bare JIDs in `removed`. Later links are not affected.
+    async fn invitation_exclude(&self, room: AccountId, removed: &[&str]) -> Result<(), Error> {
         let sql = "SELECT 1 FROM invitation WHERE room = $1 AND (state = 0 OR contact IS NOT NULL) LIMIT 1";
-        if (removed.is_empty() && !has_ban) || self.select(statement!(sql, room)).await?.is_empty()
-        {
+        if self.select(statement!(sql, room)).await?.is_empty() {
             return Ok(());
         }
 
-        let statements = exclusion(room, removed, has_ban);
+        let statements = exclusion(room, removed, true);
         self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
+    /// The room that a link has lost by [`Invitations::invitation_exclude`].
+    async fn invitation_closed_room(&self, id: &str) -> Result<Option<AccountId>, Error> {
+        let sql = "SELECT room FROM invitation WHERE id = $1 AND room IS NOT NULL";
+        let query = statement!(sql, format!("{id}{CLOSING_SUFFIX}"));
+        self.select(query).await?.first(|row| row.get(0))
     }
 
     /// Used invitations for which [`Invitations::invitation_finish`] has not been called, in the order of their ids.
@@ -423,8 +423,11 @@ pub trait Invitations: Sql {
     }
 }
 
-/// The statements of [`Invitations::invitation_exclude`].
-pub(crate) fn exclusion(room: AccountId, removed: &[&str], has_ban: bool) -> Vec<Statement> {
+/// Follows a link's id in the id of its closing row.
+const CLOSING_SUFFIX: &str = "/closed";
+
+/// The statements of [`Invitations::invitation_exclude`]. Without `closes`, the links keep their room for everybody else.
+pub(crate) fn exclusion(room: AccountId, removed: &[&str], closes: bool) -> Vec<Statement> {
     let add_rows = "INSERT INTO invitation (id, kind, host, created_at, expires_at, state)
                     SELECT id || $2, kind, host, created_at, expires_at, 3 FROM invitation WHERE room = $1 AND state = 0
                     ON CONFLICT DO NOTHING";
@@ -435,8 +438,13 @@ pub(crate) fn exclusion(room: AccountId, removed: &[&str], has_ban: bool) -> Vec
         statements.push(statement!(add_rows, room, suffix));
         statements.push(statement!(end_pending, room, jid));
     }
-    if has_ban {
-        let drop_room = "UPDATE invitation SET room = NULL WHERE room = $1";
+    if closes {
+        let add_closing_rows =
+            "INSERT INTO invitation (id, kind, host, created_at, expires_at, state, room)
+            SELECT id || $2, kind, host, created_at, expires_at, 3, room FROM invitation
+            WHERE room = $1 AND state <> 3 AND id NOT LIKE '%/%' ON CONFLICT DO NOTHING";
+        let drop_room = "UPDATE invitation SET room = NULL WHERE room = $1 AND state <> 3";
+        statements.push(statement!(add_closing_rows, room, CLOSING_SUFFIX));
         statements.push(statement!(drop_room, room));
     }
     statements

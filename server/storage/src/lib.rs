@@ -166,7 +166,7 @@ pub use revocations::{
 };
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,
-    RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
+    RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed, UNTIL_NEXT_MESSAGE,
 };
 pub use roster::{
     Expect, PendingRequest, ROSTER_FULL, Roster, RosterChange, RosterItem, RosterSnapshot,

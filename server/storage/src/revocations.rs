@@ -2,7 +2,7 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `message` and `chat`, and those of deleted pubsub content.
+//! except for the subjects `meta`, `message`, `chat` and `viewers`, and those of deleted files and pubsub content.
 //!
 //! | Subject | Stands for |
 //! |---|---|
@@ -11,6 +11,7 @@
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
 //! | `groups ACCOUNT` | An account's shared groups |
+//! | `viewers HOST ID` | Who sees a shared group |
 //! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's block list and other privacy choices, and its former contacts |
 //! | `room ROOM` | A persistent room and its settings |
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
@@ -18,11 +19,14 @@
 //! | `policy ACCOUNT`, `default HOST`, `default HOST GROUP`, `access NODE` | A contact policy, and a node's access rules |
 //! | `deleted NODE`, `purged NODE`, `item NODE DIGEST` | A deleted node, the purge of its items, and a retracted item |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
+//! | `file OWNER CREATED DIGEST`, `purged-file …`, `files ACCOUNT` | A deleted upload, and a mark that a user deletes all with her account |
 //!
 //! An account, room or node is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
 
+mod access;
 mod accounts;
 mod contacts;
+mod files;
 mod hosts;
 mod items;
 mod lists;
@@ -31,23 +35,27 @@ mod nodes;
 mod policies;
 mod replaced;
 mod rooms;
+mod viewers;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use self::hosts::HostsAccess;
+pub use self::access::{Access, AccountAccess, Devices, FormerContacts, Logout, Revoked};
+use self::files::DeletedFile;
+pub(crate) use self::files::{delete_file, mark_files};
 use self::items::Content;
 pub use self::items::PubsubDeletion;
 use self::lists::List;
 pub use self::messages::{DeletedPeers, LostDeletion};
 pub(crate) use self::messages::{record_chat, record_tombstones};
-use self::policies::{Holder, Policy};
+use self::policies::Holder;
 pub use self::replaced::{Replaced, read_replaced};
 use self::rooms::Member;
+use self::viewers::Shown;
+pub(crate) use self::viewers::record_viewers;
 use crate::postgres::NOW_US;
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
 use crate::{AccountId, Cause, Error, HOSTS_VERSION_KEY, Position, Timestamp, short_digest};
@@ -76,162 +84,6 @@ pub struct Revocation {
     pub access: Access,
 }
 
-/// The access that a subject still gives. It contains no readable name and no secret.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Access {
-    /// The API token or the link is revoked, the link is used up, or the block list's account is gone.
-    Nothing,
-    /// How often a link can be used after its next use.
-    ExtraUses(u32),
-    /// A digest of each entry that a list still has.
-    Only(Vec<i64>),
-    Account(AccountAccess),
-    Hosts(HostsAccess),
-    /// The values in `meta` of the subject's key, and of [`NAME_SALT_KEY`].
-    Jwts {
-        until: Vec<u8>,
-        salt: Vec<u8>,
-    },
-    Room {
-        /// The switches of its configuration that have their stricter value.
-        limits: Vec<String>,
-        /// The values of the settings that have more than two.
-        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-        levels: BTreeMap<String, Value>,
-        /// A digest of its password.
-        password: Option<i64>,
-    },
-    /// The room or the pubsub content no longer exists.
-    Destroyed,
-    Member {
-        affiliation: String,
-        is_subscribed: bool,
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        is_muted: bool,
-    },
-    /// The block list, the privacy lists, the archive preferences and the listing in the user search, encrypted.
-    Blocks(String),
-    Contacts(FormerContacts),
-    Policy(Policy),
-    Retracted {
-        /// Whether the text was kept for administrators.
-        is_kept: bool,
-    },
-    /// A digest of the other side of each deleted chat.
-    Chats(Vec<i64>),
-}
-
-/// Digests of the latest contacts who have lost their access to an account's presence.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FormerContacts {
-    pub removed: Vec<i64>,
-    /// Those who are still in the roster.
-    pub unsubscribed: Vec<i64>,
-}
-
-/// A removed account counts as disabled by an administrator, and its other fields are unknown.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccountAccess {
-    /// 0, or the number of a [`DisabledBy`](crate::DisabledBy).
-    pub disabled: i16,
-    /// A digest of each of the password's keys. A login can add keys, so one match means the same password.
-    pub password: Option<Vec<i64>>,
-    pub devices: Option<Devices>,
-    /// The [`Revocations::revocation_disabled_key`] of a source's account that an administrator has disabled.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disabled_key: Option<String>,
-}
-
-/// The devices that can log in or are notified, and those that are kept out.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Devices {
-    /// The ids of the device passwords.
-    pub passwords: Vec<i64>,
-    /// `first_seen` of the clients that have a login token.
-    pub tokens: Vec<i64>,
-    /// `device` of the push registrations.
-    pub push: Vec<i64>,
-    /// The latest clients that were logged out and have not returned.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub logouts: Vec<Logout>,
-}
-
-/// The part of a [`crate::ClientLogout`] that refuses a saved password.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Logout {
-    pub client: String,
-    pub keys_fingerprint: i64,
-    pub at: Timestamp,
-}
-
-/// What [`Revocations::revocation_apply`] has taken away. A text is the address or the name of what it concerns.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Revoked {
-    ApiToken(String),
-    Account(String),
-    /// The host of a disabled account that the database lacks, and that its source would create again.
-    LaterAccount(String),
-    Password(String),
-    Devices(String),
-    /// `of` is the account or the host that it is for.
-    Link {
-        id: String,
-        of: String,
-    },
-    /// The link has fewer uses left.
-    LinkUses {
-        id: String,
-        of: String,
-    },
-    Hook(String),
-    Component(String),
-    Host(String),
-    /// A host, and the keys of its options that were made stricter.
-    HostOptions(String, Vec<String>),
-    Group {
-        account: String,
-        group: String,
-    },
-    /// A destroyed room was closed.
-    Room(String),
-    RoomSettings {
-        room: String,
-        has_new_password: bool,
-    },
-    /// `before` and `now` are affiliations.
-    Member {
-        room: String,
-        jid: String,
-        before: String,
-        now: String,
-    },
-    Muted {
-        room: String,
-        jid: String,
-    },
-    /// A pubsub affiliation was lowered, or a subscription was ended.
-    Affiliate {
-        service: String,
-        node: String,
-        jid: String,
-    },
-    Blocks(String),
-    Contacts(String),
-    /// The arguments of `eider user` that name whose contact policy was made stricter.
-    Policy(String),
-    /// The service and the name of a pubsub node whose access rules were made stricter.
-    Node(String, String),
-    /// The service and the name of a pubsub node that was deleted again.
-    DeletedNode(String, String),
-    /// The same for a node whose items were deleted again.
-    DeletedItems(String, String),
-    Admin {
-        account: String,
-        host: String,
-    },
-}
-
 /// The kinds of subjects. Each has its own limit, so that the frequent ones cannot displace the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RevocationKind {
@@ -243,15 +95,19 @@ pub enum RevocationKind {
     Messages,
     /// Deleted pubsub nodes and items.
     Items,
+    Files,
 }
 
 impl RevocationKind {
     pub fn of(subject: &str) -> RevocationKind {
         match subject.split(' ').next() {
-            Some("room" | "member" | "groups" | "node" | "access") => RevocationKind::Memberships,
+            Some("room" | "member" | "groups" | "viewers" | "node" | "access") => {
+                RevocationKind::Memberships
+            }
             Some("blocks" | "contacts") => RevocationKind::Contacts,
             Some("message" | "chat") => RevocationKind::Messages,
             Some("deleted" | "purged" | "item") => RevocationKind::Items,
+            Some("file" | "purged-file" | "files") => RevocationKind::Files,
             _ => RevocationKind::Rights,
         }
     }
@@ -298,12 +154,18 @@ enum Subject<'a> {
     Content(Stamp, Content),
     Message(Stamp, Position),
     Chats(Stamp, Position),
+    File(DeletedFile),
+    Viewers(Shown<'a>),
 }
 
 impl Subject<'_> {
     fn parse(text: &str) -> Option<Subject<'_>> {
         if let Some(key) = text.strip_prefix("meta ") {
             return Some(Subject::Meta(key));
+        }
+        if let Some(group) = text.strip_prefix("viewers ") {
+            let (host, id) = group.split_once(' ')?;
+            return Some(Subject::Viewers(Shown { host, id }));
         }
         let stamp = Stamp::parse;
         let position = |text: &str| text.parse().ok().map(Position);
@@ -338,6 +200,11 @@ impl Subject<'_> {
             }
             ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
             ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
+            [word @ ("file" | "purged-file"), id, at, digest] => Subject::File(DeletedFile {
+                made: stamp(id, at)?,
+                digest: digest.parse().ok()?,
+                is_purged: word != "file",
+            }),
             _ => Subject::Policy(Holder::parse(text)?),
         })
     }
@@ -481,6 +348,8 @@ pub trait Revocations: Sql {
             Some(Subject::Chats(account, up_to)) => {
                 messages::read_chats(self, account, up_to).await?
             }
+            Some(Subject::File(file)) => file.read(self).await?,
+            Some(Subject::Viewers(group)) => group.read(self).await?,
             Some(Subject::Hosts) => Some(Access::Hosts(hosts::read_hosts(self).await?)),
             Some(Subject::List(list)) => list.read(self).await?.map(Access::Only),
             None => None,
@@ -496,14 +365,9 @@ pub trait Revocations: Sql {
     ) -> Result<Vec<Revoked>, Error> {
         let mut plan = Plan::default();
         match (Subject::parse(&revocation.subject), &revocation.access) {
-            (Some(Subject::Account(Stamp { id, created_at })), Access::Account(access)) => {
-                match (
-                    accounts::read_account(self, id, created_at).await?,
-                    &access.disabled_key,
-                ) {
-                    (Some(found), _) => plan.reduce_account(found, access),
-                    (None, Some(key)) => plan.disable_name(key),
-                    (None, None) => return Ok(Vec::new()),
+            (Some(Subject::Account(account)), Access::Account(access)) => {
+                if !reduce_account(self, account, access, &mut plan).await? {
+                    return Ok(Vec::new());
                 }
             }
             (Some(Subject::Token(id)), Access::Nothing) => {
@@ -514,12 +378,7 @@ pub trait Revocations: Sql {
                 plan.revoked.push(Revoked::ApiToken(name));
             }
             (Some(Subject::Meta(key)), Access::Jwts { until, salt }) => {
-                let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT DO NOTHING";
-                plan.add(statement!(sql, NAME_SALT_KEY, salt));
-                // The times are big-endian, so their bytes compare as they do.
-                let sql = "INSERT INTO meta (key, value) VALUES ($1, $2)
-                           ON CONFLICT (key) DO UPDATE SET value = $2 WHERE meta.value < $2";
-                plan.add(statement!(sql, key, until));
+                plan.revoke_jwts(key, until, salt);
             }
             (Some(Subject::Link(id)), Access::Nothing) => {
                 lists::revoke_link(self, id, &mut plan).await?;
@@ -553,6 +412,12 @@ pub trait Revocations: Sql {
             }
             (Some(Subject::Content(node, content)), Access::Destroyed) => {
                 items::delete_again(self, (node, content), revocation.at, &mut plan).await?;
+            }
+            (Some(Subject::File(file)), Access::Nothing) => {
+                file.delete_again(self, &mut plan).await?;
+            }
+            (Some(Subject::Viewers(group)), Access::Only(kept)) => {
+                group.reduce(self, kept, &mut plan).await?;
             }
             _ => return Ok(Vec::new()),
         }
@@ -594,6 +459,25 @@ pub trait Revocations: Sql {
 }
 
 impl<T: Sql> Revocations for T {}
+
+/// Plans to reduce an account to `access`. Returns false if the database lacks it, and no source would create it again.
+async fn reduce_account<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+    access: &AccountAccess,
+    plan: &mut Plan,
+) -> Result<bool, Error> {
+    let found = accounts::read_account(sql, account.id, account.created_at).await?;
+    match (found, &access.disabled_key) {
+        (Some(found), _) => plan.reduce_account(found, access),
+        (None, Some(key)) => plan.disable_name(key),
+        (None, None) => return Ok(false),
+    }
+    if access.has_deleted_files {
+        files::delete_all(sql, account, plan).await?;
+    }
+    Ok(true)
+}
 
 /// [`Revocations::revocation_times`] for the subjects that meet a condition.
 async fn read_times<S: Sql + ?Sized>(
@@ -677,5 +561,14 @@ struct Plan {
 impl Plan {
     fn add(&mut self, statement: Statement) {
         self.statements.push(statement);
+    }
+
+    fn revoke_jwts(&mut self, key: &str, until: &[u8], salt: &[u8]) {
+        let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+        self.add(statement!(sql, NAME_SALT_KEY, salt.to_vec()));
+        // The times are big-endian, so their bytes compare as they do.
+        let sql = "INSERT INTO meta (key, value) VALUES ($1, $2)
+                   ON CONFLICT (key) DO UPDATE SET value = $2 WHERE meta.value < $2";
+        self.add(statement!(sql, key, until.to_vec()));
     }
 }

@@ -6,6 +6,10 @@ use bytes::Bytes;
 use crate::sql::{Dialect, Row, Sql, Workload, statement};
 use crate::{AccountId, Cause, Error, HookEvent, Position, Timestamp};
 
+/// A placeholder for an archive position in a room's configuration, which the room replaces at its next message. The position is
+/// unknown to a command or a restore, which can run while the server is stopped.
+pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
+
 /// What a room's owners have set, and its subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoomSettings {

@@ -8,6 +8,7 @@
 
 use async_trait::async_trait;
 
+use crate::revocations::{delete_file, mark_files};
 use crate::sql::{Sql, Transaction, Workload, statement};
 use crate::{AccountId, Cause, Error, Timestamp};
 
@@ -121,8 +122,10 @@ pub trait Uploads: Sql {
         account: AccountId,
         id: &str,
         now: Timestamp,
-        cause: Cause,
-    ) -> Result<bool, Error>;
+        _cause: Cause,
+    ) -> Result<bool, Error> {
+        delete_file(self, id, Some(account), now).await
+    }
 
     /// Records whether the last attempt to send a slot's file has broken off.
     async fn upload_set_interrupted(&self, id: &str, is_interrupted: bool) -> Result<(), Error> {
@@ -147,9 +150,7 @@ pub trait Uploads: Sql {
 
     /// Like [`Uploads::upload_expire`], but no report keeps the file. It also ends one that a report has kept so far.
     async fn upload_purge(&self, id: &str, now: Timestamp, _cause: Cause) -> Result<bool, Error> {
-        let sql = "UPDATE upload SET expires_at = -1
-                   WHERE id = $1 AND (expires_at > $2 OR (expires_at = 0 AND stored_at IS NOT NULL))";
-        Ok(self.execute(statement!(sql, id, now)).await? > 0)
+        delete_file(self, id, None, now).await
     }
 
     /// Decides whether an account's files outlast its removal. With its bare JID as `former_owner`, all but its profile files are
@@ -160,8 +161,11 @@ pub trait Uploads: Sql {
         former_owner: Option<&str>,
     ) -> Result<(), Error> {
         let sql = "UPDATE upload SET former_owner = $2 WHERE account = $1 AND purpose <> 1 AND expires_at > 0";
-        let query = statement!(sql, account, former_owner);
-        self.execute(query).await.map(drop)
+        let statements = [
+            statement!(sql, account, former_owner),
+            mark_files(self.dialect(), account, former_owner.is_none()),
+        ];
+        self.transact(Transaction::of(statements)).await.map(drop)
     }
 
     /// The addresses that have kept files, in order after `after`, at most `limit`.

@@ -1,7 +1,8 @@
-//! The steps of `removals.rs` for contact policies and the access rules of pubsub nodes.
+//! The steps of `removals.rs` for contact policies, who sees a shared group, and the access rules of pubsub nodes.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::Server;
+use serde_json::json;
 
 use super::PASSWORD;
 use super::contacts::pubsub;
@@ -36,6 +37,9 @@ pub(super) async fn fill(server: &Server) -> Result<()> {
         "user set listed@localhost --talks-to a.test,b.test",
         "user set grown@localhost --talks-to server",
         "group add Class@localhost pupil@localhost",
+        "group add Office@localhost grown@localhost",
+        "group add Board@localhost listed@localhost --shown-to Class --shown-to Office",
+        "group add Helpdesk@localhost listed@localhost --everybody",
         "host add school.test --no-dns",
     ];
     run_all(server, &commands).await?;
@@ -60,6 +64,9 @@ pub(super) async fn take_away(server: &Server) -> Result<()> {
         "user set pardoned@localhost --talks-to default",
         "user policy localhost --group Class --talks-to host",
         "group set Class@localhost --add newcomer@localhost",
+        "group set Board@localhost --rename Council --shown-to Office",
+        "group set Office@localhost --rename Bureau",
+        "group set Helpdesk@localhost --not-everybody",
         "user policy school.test --talks-to server",
     ];
     run_all(server, &commands).await?;
@@ -90,6 +97,12 @@ pub(super) async fn check(server: &Server, said: &str) -> Result<()> {
     }
     let host = server.json_rows(&["user", "policy", "school.test"])?;
     assert_eq!(host[0]["talks_to"], "server");
+    let board = show(server, "group", "Board@localhost")?;
+    assert_eq!(board["shown_to"], json!(["Office"]));
+    assert_eq!(
+        show(server, "group", "Helpdesk@localhost")?["everybody"],
+        false
+    );
 
     let mut bert = log_in(server, "bert").await?;
     for (node, [.., model]) in NODES {

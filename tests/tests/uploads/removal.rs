@@ -124,3 +124,56 @@ async fn a_start_repeats_the_erasure_of_kept_files() -> Result<()> {
     ensure!(browser.get(&later, "").await?.status == 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_restore_serves_no_deleted_file() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
+    let server = &bench.server;
+    let others = ["bert", "carl"].map(str::to_owned);
+    server.add_accounts(&others, "pencil").await?;
+    let mut bert = log_in(server, "bert").await?;
+    let kept = [
+        upload(&browser, &mut anna).await?,
+        upload(&browser, &mut log_in(server, "carl").await?).await?,
+    ];
+    let deleted = [
+        upload(&browser, &mut anna).await?,
+        upload(&browser, &mut anna).await?,
+        upload(&browser, &mut bert).await?,
+    ];
+    let backup = server.directory.join("backup").display().to_string();
+    run(server, &format!("backup --uploads {backup}"), "").await?;
+
+    let [by_user, by_administrator, _] = &deleted;
+    let request = format!(
+        "<iq type='set' id='d' to='upload.localhost'><delete xmlns='urn:eider:upload:0' url='{by_user}'/></iq>"
+    );
+    anna.send(request.as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("d")).await?;
+    run(server, &format!("upload delete {by_administrator}"), "").await?;
+    let deletion = "<iq type='set' id='d'><query xmlns='jabber:iq:register'><remove/></query></iq>";
+    bert.send(deletion.as_bytes()).await?;
+    bert.until(|node| node.attr("id") == Some("d")).await?;
+    run(server, "user remove carl@localhost", "").await?;
+
+    for (undo, status) in [("", 404), (" --undo-since 2020-01-01T00:00:00Z", 200)] {
+        server.terminate()?;
+        run(
+            server,
+            &format!("restore {backup} --adopt --replace{undo}"),
+            "",
+        )
+        .await?;
+        server.run()?;
+        for url in &kept {
+            ensure!(browser.get(url, "").await?.status == 200, "{url}");
+        }
+        for url in &deleted {
+            ensure!(browser.get(url, "").await?.status == status, "{url}{undo}");
+        }
+    }
+    let record = std::fs::read_to_string(server.directory.join("data/revocations"))?;
+    let id = by_user.rsplit('/').nth(1).unwrap_or_default();
+    ensure!(record.contains("purged-file ") && !record.contains(id));
+    Ok(())
+}

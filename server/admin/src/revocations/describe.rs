@@ -35,10 +35,9 @@ pub(super) fn describe(revoked: Revoked) -> String {
             "the host {name} was removed after the backup, so it is not served; `eider host add {name}` serves it with its data"
         ),
         Revoked::HostOptions(host, keys) => describe_options(&host, &keys.join(", ")),
-        Revoked::Group { account, group } => format!(
-            "{account} left the group {group} after the backup, and stays out; \
-             `eider group set {group} --add {account}` undoes that"
-        ),
+        Revoked::Group { account, group } => describe_left(&account, &group),
+        Revoked::Viewers(group) => describe_viewers(&group),
+        Revoked::Files(of) => format!("deleted after the backup, and deleted again: files of {of}"),
         Revoked::Room(room) => describe_destroyed(&room),
         Revoked::RoomSettings {
             room,
@@ -70,6 +69,19 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::Blocks(account) => format!("{account} keeps its newest privacy choices"),
         Revoked::Contacts(account) => format!("former contacts of {account} stay without access"),
     }
+}
+
+fn describe_left(account: &str, group: &str) -> String {
+    format!(
+        "{account} left the group {group} after the backup, and stays out; `eider group set {group} --add {account}` undoes that"
+    )
+}
+
+fn describe_viewers(group: &str) -> String {
+    format!(
+        "the group {group} was shown to fewer people after the backup, and stays so; \
+         `eider group set {group} --shown-to ...` changes that"
+    )
 }
 
 fn describe_component(name: &str) -> String {

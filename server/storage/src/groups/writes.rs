@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::codec::{encode_strings, random_hex};
+use crate::revocations::record_viewers;
 use crate::sql::{Dialect, Statement, Transaction, statement};
 use crate::{ContactPolicy, SharedGroup};
 
@@ -136,7 +137,7 @@ fn changes(
     statements
 }
 
-fn settings(dialect: Dialect, host: &str, group: &SharedGroup) -> [Statement; 4] {
+fn settings(dialect: Dialect, host: &str, group: &SharedGroup) -> [Statement; 5] {
     let name = &group.name;
     let (room, room_id) = group.room.clone().unzip();
     let from_directory = i16::from(group.from_directory);
@@ -155,6 +156,7 @@ fn settings(dialect: Dialect, host: &str, group: &SharedGroup) -> [Statement; 4]
             group.entry_id,
             policy
         ),
+        record_viewers(dialect, host, name),
         statement!(CLEAR_VIEWERS, host, name),
         statement!(with_names(dialect, ADD_VIEWERS), host, name, viewers),
         statement!(MARK_MEMBERS_DUE, host, name),

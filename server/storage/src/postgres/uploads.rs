@@ -220,21 +220,6 @@ impl Uploads for Postgres {
         rows.iter().map(upload).collect()
     }
 
-    async fn upload_expire(
-        &self,
-        account: AccountId,
-        id: &str,
-        now: Timestamp,
-        _cause: Cause,
-    ) -> Result<bool, Error> {
-        let sql =
-            "UPDATE upload SET expires_at = 0 WHERE account = $1 AND id = $2 AND expires_at > $3";
-        let statement = sqlx::query(sql).bind(account.0).bind(id).bind(now.0);
-        let mut pooled = self.begin().await?;
-        let result = pooled.execute(statement).await.map(|rows| rows > 0);
-        pooled.end(result).await
-    }
-
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error> {
         let sql = "SELECT id FROM upload WHERE stored_at IS NOT NULL AND expires_at <= $1 ORDER BY expires_at LIMIT $2";
         let statement = sqlx::query(sql).bind(now.0).bind(i64::from(limit));

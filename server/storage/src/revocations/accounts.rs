@@ -1,6 +1,8 @@
 //! Revocations of an account's logins: its disabling or removal, its password and its devices.
 
-use super::{AccountAccess, Devices, Logout, Plan, Revoked, Stamp, digest_of, secret_digest};
+use super::{
+    AccountAccess, Devices, Logout, Plan, Revoked, Stamp, digest_of, files, secret_digest,
+};
 use crate::clients::refusing_logouts;
 use crate::codec::{decode_credentials, encode_credentials};
 use crate::sql::{Sql, statement};
@@ -16,15 +18,15 @@ pub(super) async fn read_access<S: Sql + ?Sized>(
     sql: &S,
     account: Stamp,
 ) -> Result<AccountAccess, Error> {
-    let removed = AccountAccess {
-        disabled: BY_ADMINISTRATOR,
-        password: None,
-        devices: None,
-        disabled_key: None,
-    };
     let found = read_account(sql, account.id, account.created_at).await?;
     let Some(found) = found else {
-        return Ok(removed);
+        return Ok(AccountAccess {
+            disabled: BY_ADMINISTRATOR,
+            password: None,
+            devices: None,
+            disabled_key: None,
+            has_deleted_files: files::went_with(sql, account).await?,
+        });
     };
     let mut key = None;
     if found.is_sourced && found.disabled == BY_ADMINISTRATOR {
@@ -35,6 +37,7 @@ pub(super) async fn read_access<S: Sql + ?Sized>(
         password: Some(digests(&found.credentials)),
         devices: Some(found.devices),
         disabled_key: key,
+        has_deleted_files: false,
     })
 }
 

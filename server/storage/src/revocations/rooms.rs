@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{Access, Plan, Revoked, Stamp, secret_digest};
-use crate::Error;
 use crate::codec::random_hex;
 use crate::invitations::exclusion;
 use crate::sql::{Sql, statement};
+use crate::{Error, UNTIL_NEXT_MESSAGE};
 
 /// The affiliations, from the lowest to the highest.
 const RANKS: [&str; 5] = ["outcast", NONE, "member", "admin", "owner"];
@@ -122,7 +122,7 @@ impl StoredRoom {
             if !config["past"].is_object() {
                 config["past"] = Value::Null;
             }
-            config["past"]["archived_up_to"] = i64::MAX.into();
+            config["past"]["archived_up_to"] = UNTIL_NEXT_MESSAGE.into();
         }
         // Occupant ids depend on this counter.
         if key == "shows_jids" {
@@ -329,9 +329,10 @@ pub(super) async fn reduce_member<S: Sql + ?Sized>(
         let text = "DELETE FROM room_affiliation WHERE room = $1 AND jid = $2
                     AND affiliation = 'none' AND nick IS NULL AND hats = ''";
         plan.add(statement!(text, room.id, jid));
-        let is_new_ban = is_lower && affiliation != NONE;
+        // In an open room, somebody without an affiliation may only have unsubscribed.
+        let closes = is_lower || (before == NONE && found.config["members_only"] == true);
         plan.statements
-            .extend(exclusion(room.id, &[jid.as_str()], is_new_ban));
+            .extend(exclusion(room.id, &[jid.as_str()], closes));
     }
     if is_lower {
         plan.revoked.push(Revoked::Member {

@@ -157,20 +157,6 @@ impl Uploads for Sqlite {
         .await
     }
 
-    async fn upload_expire(
-        &self,
-        account: AccountId,
-        id: &str,
-        now: Timestamp,
-        _cause: Cause,
-    ) -> Result<bool, Error> {
-        let id = id.to_owned();
-        let sql =
-            "UPDATE upload SET expires_at = 0 WHERE account = ?1 AND id = ?2 AND expires_at > ?3";
-        self.write(move |c| Ok(execute(c, sql, params![account.0, id, now.0])? > 0))
-            .await
-    }
-
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error> {
         let sql = "SELECT id FROM upload WHERE stored_at IS NOT NULL AND expires_at <= ?1 ORDER BY expires_at LIMIT ?2";
         self.read(move |c| all(c, sql, params![now.0, limit], |row| row.get(0)))

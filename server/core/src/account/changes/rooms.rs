@@ -27,8 +27,8 @@ pub struct ChangedRoom {
     pub complete: fn(&RoomSettings, RoomSettings, Position) -> RoomSettings,
 }
 
-/// Keeps the members whom `rows` remove from returning by an earlier invitation link. A `requester` who leaves by herself may
-/// return. After a new ban, the earlier links admit nobody. `before` returns a JID's current row.
+/// Keeps the members whom `rows` remove or ban from returning by an earlier invitation link: those links then admit nobody to
+/// the room. A `requester` who leaves by herself may return. `before` returns a JID's current row.
 ///
 /// This must precede the change, so that a crash cannot leave such a link usable.
 ///
@@ -53,7 +53,7 @@ pub async fn exclude_from_links(
     if removed.is_empty() && !has_ban {
         return Ok(());
     }
-    storage.invitation_exclude(room, &removed, has_ban).await
+    storage.invitation_exclude(room, &removed).await
 }
 
 impl AccountChanges {

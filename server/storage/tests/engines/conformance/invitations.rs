@@ -204,7 +204,7 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
         .await
         .unwrap();
 
-    s.invitation_exclude(AccountId(1), &["b@far"], false)
+    s.invitation_exclude(AccountId(1), &["b@far"])
         .await
         .unwrap();
     let left = s
@@ -213,7 +213,16 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
         .unwrap();
     assert_eq!(left, places);
     assert_eq!(s.invitation_pending(9).await.unwrap()[0].room, None);
+    let earlier = s.invitation_get("earlier").await.unwrap().unwrap();
+    assert_eq!(earlier.terms.room, None);
     add(s, &link("later", 1)).await;
+    for (id, room) in [
+        ("earlier", Some(AccountId(1))),
+        ("later", None),
+        ("other", None),
+    ] {
+        assert_eq!(s.invitation_closed_room(id).await.unwrap(), room, "{id}");
+    }
     for (id, invitee, is_usable) in [
         ("earlier", "b@far", false),
         ("earlier", "c@far", true),
@@ -225,7 +234,7 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
     }
 
     // A ban takes the room out of its links, and out of their pending uses.
-    s.invitation_exclude(AccountId(1), &[], true).await.unwrap();
+    s.invitation_exclude(AccountId(1), &[]).await.unwrap();
     for (id, room) in [("later", None), ("other", Some(AccountId(2)))] {
         let found = s.invitation_get(id).await.unwrap().unwrap();
         assert_eq!(found.terms.room, room, "{id}");

@@ -127,6 +127,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("invitation_adopt", "administrators only"),
     ("invitation_pending", "internal"),
     ("invitation_finish", "internal"),
+    ("invitation_closed_room", "by token"),
     ("invitation_exclude", "takes a room's key"),
     ("invitation_sweep", "internal"),
     ("archive_resolve", "by the commit's own ticket"),
