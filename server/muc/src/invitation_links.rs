@@ -8,7 +8,7 @@ use eider_base::errors::storage_error;
 use eider_config::Feature;
 use eider_core::account::changes::exclude_from_links;
 use eider_core::presence::{InvitableRoom, RoomChange, RoomOrder, RoomPresence as _};
-use eider_storage::{AccountId, Error, MembershipFilter, RoomMembership};
+use eider_storage::{AccountId, Error, MembershipFilter, PendingContact, RoomMembership};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
@@ -73,6 +73,23 @@ fn invitation(room: &BareJid, config: &RoomConfig, inviter: &BareJid) -> Stanza 
         .with_attr("from", room.as_str())
         .with_attr("id", eider_xep::pep::token())
         .with_child(x);
+    Stanza::from_element(&message)
+}
+
+/// The host's message to the inviter, after a link that has lost its room was used. A repetition has the same origin-id.
+fn closed_link_notice(used: &PendingContact, host: &str, room: &str) -> Stanza {
+    let (id, invitee) = (format!("{}/closed", used.use_id()), &used.invitee);
+    let text = format!(
+        "{invitee} has used your invitation link, but was not added to \"{room}\", because somebody has been removed from that \
+         group since you created the link. Add this person yourself if you know who it is, and give others a new link."
+    );
+    let message = Element::new("message", ns::CLIENT)
+        .with_attr("type", "chat")
+        .with_attr("from", host)
+        .with_attr("to", used.inviter.as_str())
+        .with_attr("id", id.as_str())
+        .with_child(Element::new("body", ns::CLIENT).with_text(text.as_str()))
+        .with_child(Element::new("origin-id", ns::STANZA_ID).with_attr("id", id.as_str()));
     Stanza::from_element(&message)
 }
 
@@ -171,6 +188,21 @@ impl Rooms {
         let config: RoomConfig = serde_json::from_slice(&record.settings.config).ok()?;
         let message = invitation(&room.jid, &config, inviter);
         self.send_invitation(&message, &invitee.to_jid()).await.ok()
+    }
+
+    /// Returns `None` if the attempt should be repeated. An inviter who may no longer invite into the room is not told.
+    pub(crate) async fn explain_closed_link(&self, used: &PendingContact) -> Option<()> {
+        let Some(id) = self.0.storage.invitation_closed_room(&used.id).await.ok()? else {
+            return Some(());
+        };
+        let inviter = BareJid::parse(&used.inviter).ok()?;
+        let rooms = self.invitable(&inviter).await.ok()?;
+        let Some(room) = rooms.into_iter().find(|room| room.id == id) else {
+            return Some(());
+        };
+
+        let notice = closed_link_notice(used, inviter.domain(), &room.name);
+        self.send_invitation(&notice, &inviter.to_jid()).await.ok()
     }
 
     /// Applies the two users' rules and the hooks' filters, as if the inviter had sent the invitation herself.

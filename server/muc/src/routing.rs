@@ -13,7 +13,7 @@ use eider_core::messages::writer::Stored;
 use eider_core::peers::{SHORT_TIMEOUT, handled, messages};
 use eider_core::presence::{InvitableRoom, RoomOrder, RoomPresence};
 use eider_core::sessions::SessionHandle;
-use eider_storage::AccountId;
+use eider_storage::{AccountId, PendingContact};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -242,6 +242,10 @@ impl RoomPresence for WeakRooms {
             let rooms = Rooms(self.0.upgrade()?);
             rooms.invite_by_link(room, inviter, invitee).await
         })
+    }
+
+    fn explain_closed_link<'a>(&'a self, used: &'a PendingContact) -> BoxFuture<'a, Option<()>> {
+        Box::pin(async move { Rooms(self.0.upgrade()?).explain_closed_link(used).await })
     }
 
     fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()> {

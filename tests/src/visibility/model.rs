@@ -199,16 +199,17 @@ impl Room {
         self.people[person].occupancy | self.people[person].subscribed.is_some()
     }
 
-    /// A removed member cannot return by an earlier link. Whether a link still admits the others is left open once the room has
-    /// a ban, because only a ban from after the link's creation ends it.
+    /// After a removal, the earlier link admits nobody, because the removed member could use it with another account. That is left
+    /// open once the room has a ban, because only a ban from after the link's creation ends it.
     fn settle_link(&mut self) {
         let mut standings = self.people.iter().chain(&self.domains);
         let has_ban = standings.any(|standing| standing.rank == Rank::Outcast);
+        let mut people = self.people.iter();
+        let has_removal = people.any(|one| one.was_member && one.rank < Rank::Member);
         for (person, standing) in self.people.iter_mut().enumerate() {
-            let is_removed = standing.was_member && standing.rank < Rank::Member;
             standing.was_member = standing.rank >= Rank::Member;
             if let Some(link) = &mut self.link {
-                link.admits[person] = link.admits[person] & must_if(!has_ban) & !is_removed;
+                link.admits[person] = link.admits[person] & must_if(!has_ban) & !has_removal;
             }
         }
     }

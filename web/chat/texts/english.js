@@ -227,7 +227,8 @@ export const ENGLISH = {
     muteMember: 'Stop from writing',
     allowWriting: 'Allow to write',
     removeMember: 'Remove from group',
-    removeMemberHint: '{name} will no longer be able to read or write in this group.',
+    removeMemberHint:
+        '{name} will no longer be able to read or write in this group. Existing invitation links will no longer add anybody to it.',
     leaveGroup: 'Leave group',
     leaveHint: 'You will no longer get messages from “{name}”.',
     leavePrivateHint: 'Only members can see its earlier messages and photos.',

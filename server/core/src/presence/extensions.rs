@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use eider_storage::{AccountId, RoomGone, Timestamp};
+use eider_storage::{AccountId, PendingContact, RoomGone, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
@@ -223,6 +223,8 @@ pub trait RoomPresence: Send + Sync {
         inviter: &'a BareJid,
         invitee: &'a BareJid,
     ) -> BoxFuture<'a, Option<()>>;
+    /// Tells the inviter if a used link has lost its room. Returns `None` if the attempt should be repeated.
+    fn explain_closed_link<'a>(&'a self, used: &'a PendingContact) -> BoxFuture<'a, Option<()>>;
 }
 
 impl super::Presence {

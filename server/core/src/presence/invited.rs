@@ -128,6 +128,8 @@ impl Presence {
         if let Some(room) = pending.room {
             let rooms = self.room_service()?;
             rooms.invite_by_link(room, &inviter, &invitee).await?;
+        } else if let Some(rooms) = self.room_service() {
+            rooms.explain_closed_link(pending).await?;
         }
         last_step.await
     }
