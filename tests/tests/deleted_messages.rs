@@ -394,3 +394,58 @@ async fn a_forced_archive_overrides_hints_but_delivers_nothing_more() -> Result<
     ensure!(audit(&server, ROOM).await?.contains("in-the-room"));
     Ok(())
 }
+
+/// More stanzas lie between the versions than any limited search reads.
+#[tokio::test]
+async fn a_retraction_in_a_room_finds_distant_versions() -> Result<()> {
+    let server = start("").await?;
+    run(
+        &server,
+        &format!("room create {ROOM} --owner anna@localhost"),
+    )
+    .await?;
+    let mut anna = log_in(&server, "anna").await?;
+    let join = format!(
+        "<presence to='{ROOM}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    exchange(&mut anna, &join).await?;
+    let mut say = async |messages: &[(&str, String)]| -> Result<String> {
+        for (id, payload) in messages {
+            let xml =
+                format!("<message type='groupchat' to='{ROOM}' id='{id}'>{payload}</message>");
+            anna.send(xml.as_bytes()).await?;
+        }
+        let last = messages.last().map(|(id, _)| *id);
+        let echo = anna.until(|node| node.attr("id") == last).await?;
+        ensure!(echo.attr("type") == Some("groupchat"), "{echo}");
+        anna.queue.clear();
+        let id = echo.child("stanza-id", "urn:xmpp:sid:0");
+        Ok(id
+            .and_then(|id| id.attr("id"))
+            .unwrap_or_default()
+            .to_owned())
+    };
+    let body = |text: &str| format!("<body>{text}</body>");
+    let edit = |id: &str| {
+        format!("<body>secret again</body><replace xmlns='urn:xmpp:message-correct:0' id='{id}'/>")
+    };
+
+    let original = say(&[("a", body("secret"))]).await?;
+    say(&[("b", body("secret"))]).await?;
+    let mut others = vec![("other", body("stays")); 99];
+    others.push(("last", body("stays")));
+    for _ in 0..21 {
+        say(&others).await?;
+    }
+    say(&[("c", edit("a")), ("d", edit("c"))]).await?;
+    let correction = say(&[("e", edit("b"))]).await?;
+    assert_eq!(copies(&server, "secret")?, 5);
+
+    for (named, left) in [(original, 2), (correction, 0)] {
+        let retract = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{named}'/>");
+        say(&[("r", retract)]).await?;
+        assert_eq!(copies(&server, "secret")?, left);
+    }
+    assert_eq!(copies(&server, "stays")?, 2_100);
+    Ok(())
+}

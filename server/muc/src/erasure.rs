@@ -13,9 +13,8 @@
 //! does a cached conversation list.
 
 use eider_base::{clock, tasks};
-use eider_core::messages::recent::RecentMessages;
+use eider_core::messages::selection;
 use eider_core::messages::stanza_ids::imported_id;
-use eider_core::messages::versions::LATER_ROWS_MAX;
 use eider_storage::{ArchiveFilter, ArchivedRow, Commit, Position, Tombstone};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -107,7 +106,7 @@ impl Task {
             {
                 // The tombstones of this moderation name the same moderator, and the id of this announcement.
                 let mark = (by, message.id().unwrap_or_default().into_owned());
-                let tombstones = self.moderated_rows(sender, &target, &mark).await?;
+                let tombstones = self.moderated_rows(sender, &target, &mark, row.pos).await?;
                 let room = self.room()?;
                 let occupant_id = room.occupant_id(&address);
                 let moderated = Moderated {
@@ -154,6 +153,7 @@ impl Task {
         moderator: &BareJid,
         target: &str,
         mark: &(String, String),
+        announced: Position,
     ) -> Option<Vec<(Position, Stanza)>> {
         let (owner, targets) = (self.room()?.id(), [target.to_owned()]);
         let (ids, storage) = (&self.shared.ids.messages, &*self.shared.storage);
@@ -161,38 +161,30 @@ impl Task {
         let Some(position) = found.get(target).copied() else {
             return Some(Vec::new());
         };
-        let mut rows = Vec::from_iter(storage.archive_row(owner, position).await.ok()?);
+        let named = storage.archive_row(owner, position).await.ok()?;
 
-        // The moderator may have named a correction, and its tombstone no longer shows that.
-        let mut tombstones = Vec::new();
-        if let Some(named) = rows.first()
-            && named.peer != moderator.as_str()
-        {
-            let mut earlier =
-                RecentMessages::archived(storage, owner, &named.peer, false).before(position);
-            while let Some((pos, message)) = earlier.older().await.ok()? {
-                if moderator_in(&message, "retracted").as_ref() == Some(mark) {
-                    tombstones.push((pos, message));
-                }
-            }
-        }
-
-        // Corrections are among the next messages of the same sender. If retention has already deleted the original, its sender
-        // is unknown, and the next messages of all senders are searched.
-        let later = ArchiveFilter {
-            with: rows.first().map(|row| (row.peer.clone(), None)),
-            after: Some(position),
+        // The moderator may have named a correction, and its tombstone no longer shows that, so all rows of its sender are searched
+        // up to the announcement. If retention has deleted the named row, its sender is unknown, and everybody's later rows are searched.
+        let earlier = ArchiveFilter {
+            after: named.is_none().then_some(position),
+            with: named.map(|row| (row.peer, None)),
+            before: Some(announced),
             ..ArchiveFilter::default()
         };
-        rows.extend(self.rows(owner, &later, LATER_ROWS_MAX).await.ok()?);
-        for row in rows {
+        let mut tombstones = Vec::new();
+        let visit = |row: ArchivedRow| {
             if row.peer != moderator.as_str()
+                && retraction::may_be_in(&row.bytes)
                 && let Ok(message) = Stanza::parse_stored(row.bytes)
                 && moderator_in(&message, "retracted").as_ref() == Some(mark)
             {
                 tombstones.push((row.pos, message));
             }
-        }
+            true
+        };
+        selection::scan(storage, owner, &earlier, visit)
+            .await
+            .ok()?;
         Some(tombstones)
     }
 }

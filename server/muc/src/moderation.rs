@@ -408,7 +408,8 @@ impl Task {
         room: AccountId,
         row: &ArchivedRow,
     ) -> Result<Vec<(Position, Stanza)>, StanzaError> {
-        let found = versions::of_row(&*self.shared.storage, room, row).await;
+        let found =
+            versions::of_row(&*self.shared.storage, room, row, versions::Reach::Whole).await;
         found
             .map(unretracted)
             .map_err(|error| storage_error(&error))

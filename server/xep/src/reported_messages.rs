@@ -154,7 +154,8 @@ async fn archived(
         if message.host != report.host {
             continue;
         }
-        for version in versions::of_row(storage, message.owner, &message.row).await? {
+        let near = versions::of_row(storage, message.owner, &message.row, versions::Reach::Near);
+        for version in near.await? {
             if version.position != message.row.pos && bytes < READ_BYTES_MAX {
                 bytes += version.stanza.as_bytes().len();
                 found.push(message.disclose(ids, &version));

@@ -29,6 +29,8 @@ pub struct RecentMessages<'a> {
     rows: Vec<ArchivedRow>,
     anchor: Option<Position>,
     pages_left: &'static [u32],
+    /// Whether the last page is repeated until the oldest message.
+    is_unlimited: bool,
     /// Whether the last page has reached the oldest message.
     is_complete: bool,
 }
@@ -50,6 +52,7 @@ impl<'a> RecentMessages<'a> {
             rows: Vec::new(),
             anchor: None,
             pages_left: &PAGE_ROWS,
+            is_unlimited: false,
             is_complete: false,
         }
     }
@@ -70,6 +73,12 @@ impl<'a> RecentMessages<'a> {
     /// Searches ten times as far back.
     pub(super) fn deep(mut self) -> Self {
         self.pages_left = &DEEP_PAGE_ROWS;
+        self
+    }
+
+    /// Searches back to the oldest message.
+    pub(super) fn unlimited(mut self) -> Self {
+        self.is_unlimited = true;
         self
     }
 
@@ -139,9 +148,10 @@ impl<'a> RecentMessages<'a> {
                 .archive_query(self.owner, &filter, &request)
                 .await?;
             self.is_complete = page.complete;
+            let is_repeated = self.is_unlimited && rest.is_empty() && !page.rows.is_empty();
             if page.complete {
                 self.pages_left = &[];
-            } else if !page.is_cut_short {
+            } else if !page.is_cut_short && !is_repeated {
                 // A page is cut short if an archive database with older rows is unavailable. It does not count, so that the next
                 // query reports that failure, and the search does not end as if the message did not exist.
                 self.pages_left = rest;

@@ -9,6 +9,33 @@ use futures_util::future::BoxFuture;
 const SCANNED_ROWS_MAX: usize = 10_000;
 /// The most rows in one query. The first query is only as large as the page, which is enough if all rows are wanted.
 const BATCH_ROWS_MAX: u32 = 1_000;
+const BATCH_BYTES_MAX: u64 = 1 << 20;
+
+/// Passes the matching rows to `visit`, oldest first, for as long as it returns true. Only one batch is in memory at a time.
+pub fn scan<'a>(
+    storage: &'a dyn Storage,
+    owner: AccountId,
+    filter: &'a ArchiveFilter,
+    mut visit: impl FnMut(ArchivedRow) -> bool + Send + 'a,
+) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(async move {
+        let mut batch = PageRequest {
+            direction: Direction::Forward,
+            anchor: None,
+            limit: BATCH_ROWS_MAX,
+            bytes_max: BATCH_BYTES_MAX,
+            count_max: 0,
+        };
+        loop {
+            let read = storage.archive_query(owner, filter, &batch).await?;
+            batch.anchor = read.rows.last().map(|row| row.pos);
+            let wants_more = read.rows.into_iter().all(&mut visit);
+            if !wants_more || read.complete || batch.anchor.is_none() {
+                return Ok(());
+            }
+        }
+    })
+}
 
 /// Like `Archive::archive_query`, but only with the wanted rows, and without a count. After 10,000 rows the page ends early with
 /// the last of them, even if that is not wanted, so that the next page can start there.

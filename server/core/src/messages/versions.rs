@@ -7,23 +7,33 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Direction, Error, PageRequest, Position,
-    Storage, Timestamp,
+    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Error, PageRequest, Position, Storage,
+    Timestamp,
 };
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::{retraction, stanza_id, visible};
-use eider_xmpp::stanza::{MessageType, Stanza};
+use eider_xmpp::stanza::{Child, MessageType, Stanza};
 use futures_util::future::BoxFuture;
 
 use super::recent::RecentMessages;
 use super::retraction::chat_target;
 use super::selection;
 
-/// The number of rows after a message that are searched for its corrections.
-pub const LATER_ROWS_MAX: u32 = 1_000;
-const LATER_BYTES_MAX: u64 = 1 << 20;
+/// The versions of a message beyond this many bytes are returned without their content, which their tombstones do not need.
+const CONTENT_BYTES_MAX: usize = 16 << 20;
+/// The number of rows after a message that [`Reach::Near`] covers.
+const NEAR_ROWS: usize = 1_000;
+
+/// How far from one version the others are searched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reach {
+    /// Some thousand rows, for a search that anybody can cause.
+    Near,
+    /// All rows of the sender, for a deletion.
+    Whole,
+}
 
 /// One stored version of a message. It may be a tombstone.
 pub struct Version {
@@ -155,7 +165,7 @@ pub fn retracted_in_queue<'a>(
     let mut later = Vec::new();
     let found = loop {
         let Some(message) = older.pop() else {
-            break corrections(vec![wanted], later);
+            break Chain::without_original(wanted).complete(later);
         };
         if message.is_original_of(&mut wanted) {
             break with_corrections(message, later);
@@ -223,6 +233,7 @@ pub async fn of_row(
     storage: &dyn Storage,
     owner: AccountId,
     row: &ArchivedRow,
+    reach: Reach,
 ) -> Result<Vec<Version>, Error> {
     let Some(named) = Version::parse(row) else {
         return Ok(Vec::new());
@@ -231,16 +242,35 @@ pub async fn of_row(
         return Ok(vec![named]);
     }
 
-    let mut later = later_messages(storage, owner, row).await?;
     let sender = named.stanza.from().cloned();
-    let mut found = if let Some(corrected) = corrected_id(&named.stanza) {
-        later.push(named);
-        let recent = RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing);
-        search(&mut recent.before(row.pos), corrected, later).await?
-    } else {
-        with_corrections(named, later)
-    };
+    let mut recent = RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing);
+    if reach == Reach::Whole {
+        recent = recent.unlimited();
+    }
+    let (mut chain, after) = start_of(recent.before(row.pos), named).await?;
 
+    let filter = ArchiveFilter {
+        with: Some((row.peer.clone(), None)),
+        after: Some(after),
+        ..ArchiveFilter::default()
+    };
+    let (mut later_rows, mut bytes) = (0, 0);
+    let visit = |next: ArchivedRow| {
+        if next.flags.outgoing == row.flags.outgoing
+            && let Some(message) = Version::parse(&next).filter(Version::can_be_linked)
+            && let Some(version) = chain.add(message)
+        {
+            bytes += next.bytes.len();
+            if bytes > CONTENT_BYTES_MAX {
+                version.stanza = without_content(&version.stanza);
+            }
+        }
+        later_rows += usize::from(next.pos > row.pos);
+        reach == Reach::Whole || later_rows < NEAR_ROWS
+    };
+    selection::scan(storage, owner, &filter, visit).await?;
+
+    let mut found = chain.versions;
     if found.first().is_some_and(Version::is_marked_private) {
         found.retain(|version| version.stanza.from() == sender.as_ref());
     }
@@ -282,34 +312,22 @@ fn reacted_id(message: &Stanza) -> Option<String> {
     reactions.attr("id").map(Cow::into_owned)
 }
 
-/// The messages that follow a row and have its sender, newest first.
-async fn later_messages(
-    storage: &dyn Storage,
-    owner: AccountId,
-    row: &ArchivedRow,
-) -> Result<Vec<Version>, Error> {
-    let filter = ArchiveFilter {
-        with: Some((row.peer.clone(), None)),
-        after: Some(row.pos),
-        ..ArchiveFilter::default()
+/// Goes back from a version to the original. Returns the start of the chain, and the position after which its corrections follow.
+async fn start_of(
+    mut earlier: RecentMessages<'_>,
+    named: Version,
+) -> Result<(Chain, Position), Error> {
+    let mut oldest = named.position;
+    let Some(mut wanted) = corrected_id(&named.stanza) else {
+        return Ok((Chain::of(named), oldest));
     };
-    let request = PageRequest {
-        direction: Direction::Forward,
-        anchor: None,
-        limit: LATER_ROWS_MAX,
-        bytes_max: LATER_BYTES_MAX,
-        count_max: 0,
-    };
-    let page = storage.archive_query(owner, &filter, &request).await?;
-
-    Ok(page
-        .rows
-        .iter()
-        .rev()
-        .filter(|later| later.flags.outgoing == row.flags.outgoing)
-        .filter_map(Version::parse)
-        .filter(Version::can_be_linked)
-        .collect())
+    while let Some(message) = earlier.older_version().await? {
+        oldest = message.position;
+        if message.can_be_linked() && message.is_original_of(&mut wanted) {
+            return Ok((Chain::of(message), oldest));
+        }
+    }
+    Ok((Chain::without_original(wanted), Position(oldest.0 - 1)))
 }
 
 /// Goes back from the version `wanted` to the original, and returns that with its corrections. `later` is newest first.
@@ -338,29 +356,71 @@ async fn search(
     }
 
     // The original has expired, or is beyond the limit of the search.
-    Ok(corrections(vec![wanted], later))
+    Ok(Chain::without_original(wanted).complete(later))
 }
 
 fn with_corrections(original: Version, later: Vec<Version>) -> Vec<Version> {
-    let mut versions = corrections(sender_ids(&original.stanza), later);
-    versions.insert(0, original);
-    versions
+    Chain::of(original).complete(later)
 }
 
-/// Selects the direct and indirect corrections of a message from `later`, which is newest first.
-fn corrections(original_ids: Vec<String>, later: Vec<Version>) -> Vec<Version> {
-    let mut ids: HashSet<String> = original_ids.into_iter().collect();
-    let mut found = Vec::new();
-    for message in later.into_iter().rev() {
-        let own_ids = sender_ids(&message.stanza);
-        if corrected_id(&message.stanza).is_some_and(|id| ids.contains(&id)) {
-            ids.extend(own_ids);
-            found.push(message);
-        } else if message.can_take_over_id() {
-            for reused in &own_ids {
-                ids.remove(reused);
-            }
+/// Collects the direct and indirect corrections of a message.
+struct Chain {
+    /// The ids by which the next correction can name a version.
+    ids: HashSet<String>,
+    /// Oldest first.
+    versions: Vec<Version>,
+}
+
+impl Chain {
+    fn of(original: Version) -> Chain {
+        Chain {
+            ids: sender_ids(&original.stanza).into_iter().collect(),
+            versions: vec![original],
         }
     }
-    found
+
+    fn without_original(id: String) -> Chain {
+        Chain {
+            ids: HashSet::from([id]),
+            versions: Vec::new(),
+        }
+    }
+
+    /// Takes in the sender's next message. Returns it if it is a version.
+    fn add(&mut self, message: Version) -> Option<&mut Version> {
+        let own_ids = sender_ids(&message.stanza);
+        if corrected_id(&message.stanza).is_some_and(|id| self.ids.contains(&id)) {
+            self.ids.extend(own_ids);
+            self.versions.push(message);
+            return self.versions.last_mut();
+        }
+        if own_ids.iter().any(|id| self.ids.contains(id)) && message.can_take_over_id() {
+            for reused in &own_ids {
+                self.ids.remove(reused);
+            }
+        }
+        None
+    }
+
+    /// Takes in the sender's remaining messages, which are newest first, and returns all versions.
+    fn complete(mut self, later: Vec<Version>) -> Vec<Version> {
+        for message in later.into_iter().rev() {
+            self.add(message);
+        }
+        self.versions
+    }
+}
+
+/// Keeps what identifies and dates a version.
+fn without_content(message: &Stanza) -> Stanza {
+    let kept = [
+        ("origin-id", ns::STANZA_ID),
+        ("stanza-id", ns::STANZA_ID),
+        ("occupant-id", ns::OCCUPANT_ID),
+        ("delay", ns::DELAY),
+        ("replace", ns::CORRECTION),
+        ("x", ns::MUC_USER),
+    ];
+    let is_content = |child: &Child<'_>| !kept.iter().any(|(name, ns)| child.is(name, ns));
+    message.rewrite().strip(&is_content).build()
 }
