@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use rusqlite::OptionalExtension as _;
 
 use crate::Error;
-use crate::sqlite::error;
-use crate::sqlite::maintenance::open_to_read;
+use crate::sqlite::maintenance::{copy_pages, open_to_read};
+use crate::sqlite::{error, migrate};
 
 /// Refuses a backup that is shorter than its SQLite header says. SQLite itself would read the end of a partial page as zeros.
 pub(crate) fn check_complete(path: &Path) -> Result<(), Error> {
@@ -48,6 +48,37 @@ pub fn backup_meta(backup: &Path, key: &str) -> Result<Option<Vec<u8>>, Error> {
     let sql = "SELECT value FROM meta WHERE key = ?1";
     let found = connection.query_row(sql, [key], |row| row.get::<_, Vec<u8>>(0));
     found.optional().map_err(error)
+}
+
+/// Calls `visit` with the id of each uploaded file that a backup lists as stored.
+///
+/// # Errors
+/// If the file is not a backup, or cannot be read.
+pub fn backup_uploads(backup: &Path, visit: &mut dyn FnMut(&str)) -> Result<(), Error> {
+    let connection = open_to_read(backup)?;
+    let sql = "SELECT id FROM upload WHERE stored_at IS NOT NULL";
+    let mut statement = connection.prepare(sql).map_err(error)?;
+    let ids = statement.query_map([], |row| row.get::<_, String>(0));
+    for id in ids.map_err(error)? {
+        visit(&id.map_err(error)?);
+    }
+    Ok(())
+}
+
+/// The schema of an SQLite database, if opening it would migrate its data. Opening it reports any error.
+pub fn outdated_schema(database: &Path) -> Option<i64> {
+    let version = migrate::version(&open_to_read(database).ok()?).ok()?;
+    (1..migrate::NEWEST).contains(&version).then_some(version)
+}
+
+/// Backs up an SQLite database without migrating it. Its tables are not compared, because only their present form is known.
+///
+/// # Errors
+/// If a file cannot be read or written, or the copy fails its integrity check.
+pub fn backup_unopened(database: &Path, target: &Path) -> Result<(), Error> {
+    let file = BackupFile::new(target)?;
+    copy_pages(&open_to_read(database)?, &file, &|_, _| {})?;
+    file.finish()
 }
 
 /// Opens a file that has just been written, so that reads return what the disk has, and not the operating system's cache.

@@ -100,7 +100,9 @@ pub use archive::{
     Retained, RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark, WordPage, WordRange,
 };
 pub use audit::{Audit, AuditEntry, AuditShare};
-pub use backup_file::{BackupFile, backup_meta, open_uncached};
+pub use backup_file::{
+    BackupFile, backup_meta, backup_unopened, backup_uploads, open_uncached, outdated_schema,
+};
 pub use batches::Batches;
 pub use captchas::Captchas;
 pub use cause::Cause;

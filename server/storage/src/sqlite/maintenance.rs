@@ -340,31 +340,9 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
     // For the progress, count four equal phases: the copy, the integrity check, and the checksums of both files.
     let rows: u64 = tables::count_rows(&source)?.iter().sum();
     let meter = Meter::new(progress, 4 * rows);
-    let mut copy = Connection::open(file.path()).map_err(error)?;
-    {
-        let backup = rusqlite::backup::Backup::new(&source, &mut copy).map_err(error)?;
-        loop {
-            let step = backup.step(BACKUP_STEP_PAGES).map_err(error)?;
-            let pages = backup.progress();
-            let done = pages
-                .pagecount
-                .saturating_sub(pages.remaining)
-                .unsigned_abs();
-            let page_count = pages.pagecount.unsigned_abs().max(1);
-            if done > 0 {
-                meter.report("copy", rows * u64::from(done) / u64::from(page_count));
-            }
-            if step == rusqlite::backup::StepResult::Done {
-                break;
-            }
-        }
-    }
-    // The copy has inherited WAL mode. Turn it off, so that the backup is a single file.
-    copy.execute_batch("PRAGMA journal_mode = DELETE")
-        .map_err(error)?;
-    drop(copy);
-    file.flush()?;
-    check_integrity(&open_to_read(file.path())?)?;
+    copy_pages(&source, &file, &|done, all| {
+        meter.report("copy", rows * done / all)
+    })?;
     meter.report("integrity check", rows);
     let report = |table: &str, rows: u64| meter.report(table, rows);
     let written = counts_of(file.path(), &report)?;
@@ -376,6 +354,38 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
     }
     file.finish()?;
     Ok(written)
+}
+
+/// Copies a database, and checks the integrity of what the disk then has. `report` gets the copied pages, and all pages.
+pub(crate) fn copy_pages(
+    source: &Connection,
+    file: &BackupFile,
+    report: &dyn Fn(u64, u64),
+) -> Result<(), Error> {
+    let mut copy = Connection::open(file.path()).map_err(error)?;
+    {
+        let backup = rusqlite::backup::Backup::new(source, &mut copy).map_err(error)?;
+        loop {
+            let step = backup.step(BACKUP_STEP_PAGES).map_err(error)?;
+            let pages = backup.progress();
+            let done = pages
+                .pagecount
+                .saturating_sub(pages.remaining)
+                .unsigned_abs();
+            if done > 0 {
+                report(done.into(), pages.pagecount.unsigned_abs().max(1).into());
+            }
+            if step == rusqlite::backup::StepResult::Done {
+                break;
+            }
+        }
+    }
+    // The copy has inherited WAL mode. Turn it off, so that the backup is a single file.
+    copy.execute_batch("PRAGMA journal_mode = DELETE")
+        .map_err(error)?;
+    drop(copy);
+    file.flush()?;
+    check_integrity(&open_to_read(file.path())?)
 }
 
 /// A backup that turns out damaged may be the fault of the target's disk, which must not count as damage of the database.
