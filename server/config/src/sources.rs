@@ -102,6 +102,24 @@ choice! {
 }
 
 impl SourceSettings {
+    /// Whether the source checks passwords, but cannot be asked whether a user still exists.
+    pub fn lacks_lookups(&self) -> bool {
+        match self.kind {
+            Some(SourceKind::Command) => !self.command.isuser,
+            Some(SourceKind::Http) => self.http.lookup_url.is_none(),
+            _ => false,
+        }
+    }
+
+    /// Whether the source supplies shared groups.
+    pub fn has_groups(&self) -> bool {
+        match self.kind {
+            Some(SourceKind::Ldap) => self.ldap.group_base.is_some(),
+            Some(SourceKind::Oidc) => !self.oidc.shared_groups.is_empty(),
+            _ => false,
+        }
+    }
+
     /// Whether the source names administrators of the host.
     pub fn has_admins(&self) -> bool {
         match self.kind {

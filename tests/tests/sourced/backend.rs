@@ -159,6 +159,33 @@ async fn the_absence_of_an_inactive_user_without_an_id_is_recorded() -> Result<(
     Ok(())
 }
 
+/// Nothing else would end the token of somebody who has left.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn without_lookups_only_the_password_renews_a_token() -> Result<()> {
+    let (_, config) = start().await?;
+    let (without_lookups, _) = config.split_once(", lookup_url").context("no URL")?;
+    for (config, days, is_renewed) in [
+        (format!("{without_lookups} }}"), 7, false),
+        (config.clone(), 30, true),
+    ] {
+        let server = Server::start(Kind::Eider, &config)?;
+        let (_, token) = device_passwords::with_token(&server, "any").await?;
+        let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+        let sql = "SELECT (token_expiry - first_seen) / 86400000000 FROM client";
+        let lifetime: i64 = database.query_row(sql, [], |row| row.get(0))?;
+        assert_eq!(lifetime, days);
+
+        let (_, outcome) =
+            device_passwords::by_token(&server, &token, device_passwords::REQUEST_TOKEN).await?;
+        assert_eq!(outcome.name, "success");
+        assert_eq!(
+            outcome.child("token", "urn:xmpp:fast:0").is_some(),
+            is_renewed
+        );
+    }
+    Ok(())
+}
+
 /// The service shows no time of a password's change.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_password_lets_an_app_return_after_a_logout() -> Result<()> {

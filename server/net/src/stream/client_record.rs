@@ -29,6 +29,8 @@ const NAME_CHARS: usize = 100;
 const HOUR_MICROS: i64 = 3_600 * 1_000_000;
 /// A token is replaced at its first use after this time.
 const DAY_MICROS: i64 = 24 * HOUR_MICROS;
+/// How long a token lasts if only a login with the password shows that its user is still in the account source.
+const UNCONFIRMED_DAYS: u32 = 7;
 
 /// The client record that a login relies on. Members send this to each other as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,6 +81,8 @@ impl UserAgent {
 struct LoginEvent {
     now: Timestamp,
     lifetime_micros: i64,
+    /// Whether a login with a token can get a new one.
+    is_renewable: bool,
     keys_fingerprint: i64,
     /// The mechanism and the expiry of the token, if the client used one.
     used: Option<(Mechanism, Timestamp)>,
@@ -99,6 +103,9 @@ impl LoginEvent {
         // The client has received the newest token, so the one before it ends.
         if used.is_some() && used_expiry == client.token_expiry {
             client.previous_expiry = None;
+        }
+        if self.used.is_some() && !self.is_renewable {
+            return None;
         }
         let expiry = Timestamp(self.now.0 + self.lifetime_micros);
         // Replace a token that is at least a day old. The difference between the expiry times is the token's age, unless the
@@ -152,9 +159,11 @@ impl Negotiation<'_> {
         let previous = stored.as_ref().map(|client| client.keys_fingerprint);
         let still_valid = previous.filter(|own| is_same_password(login, *own));
         let fingerprint = verified.device_password.or(still_valid);
+        let (days, is_renewable) = self.token_terms(verified);
         let event = LoginEvent {
             now: eider_base::clock::timestamp(),
-            lifetime_micros: i64::from(self.config.login.client_days) * DAY_MICROS,
+            lifetime_micros: i64::from(days) * DAY_MICROS,
+            is_renewable,
             keys_fingerprint: fingerprint.unwrap_or_else(|| password_fingerprint(login)),
             used: used.as_ref().map(|used| (mechanism, used.expiry)),
             options,
@@ -195,6 +204,20 @@ impl Negotiation<'_> {
             resource: client.resource,
         });
         Ok(token)
+    }
+
+    /// The days for which a new token lasts, and whether it can be renewed. A source without lookups never reports that somebody
+    /// has left, so it has to accept her password again. A device password would be accepted anyway.
+    fn token_terms(&self, verified: &VerifiedLogin) -> (u32, bool) {
+        let (account, days) = (&verified.identity.account, self.config.login.client_days);
+        let is_unconfirmed = self.config.host(account.domain()).is_some_and(|host| {
+            host.source.lacks_lookups()
+                && host.is_from_source(account.localpart().unwrap_or_default())
+        });
+        if is_unconfirmed && verified.device_password.is_none() {
+            return (days.min(UNCONFIRMED_DAYS), false);
+        }
+        (days, true)
     }
 
     /// Refuses the saved password of a client that was logged out, because a lost phone would otherwise return by itself.
@@ -290,6 +313,7 @@ mod tests {
         LoginEvent {
             now,
             lifetime_micros: 30 * DAY_MICROS,
+            is_renewable: true,
             keys_fingerprint: 7,
             used: used.map(|expiry| (UNBOUND_TOKEN, expiry)),
             options: TokenOptions {
