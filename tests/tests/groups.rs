@@ -144,6 +144,41 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
 }
 
 #[tokio::test]
+async fn the_contacts_of_a_directory_group_still_end_after_a_move() -> Result<()> {
+    let slapd = Slapd::start("")?;
+    for name in ["anna", "bert", "carl"] {
+        slapd.add_user(name, PASSWORD)?;
+    }
+    let member = |name: &str| format!("member: {}\n", Slapd::dn(name));
+    let (anna, bert, carl) = (member("anna"), member("bert"), member("carl"));
+    slapd.change(&format!(
+        "dn: {TEAM}\nobjectClass: groupOfNames\n{anna}{bert}{carl}"
+    ))?;
+    let old = Server::start(Kind::Eider, &with_directory(&slapd))?;
+    until_applied(&old).await?;
+    let export = old.directory.join("export").display().to_string();
+    run(&old, &format!("export {export}"), "").await?;
+    slapd.change(&format!(
+        "dn: {TEAM}\nchangetype: modify\ndelete: member\n{bert}"
+    ))?;
+
+    // Without a directory, nothing else would give the contacts.
+    for (config, expected) in [
+        (with_directory(&slapd), &["carl"][..]),
+        (String::new(), &["bert", "carl"][..]),
+    ] {
+        let new = Server::plan(Kind::Eider, &config)?;
+        run(&new, &format!("import {export}"), "").await?;
+        new.run()?;
+        if !config.is_empty() {
+            until_applied(&new).await?;
+        }
+        assert_eq!(contacts(&new, "anna")?, expected);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_second_directory_group_of_the_same_name_does_not_freeze_the_first() -> Result<()> {
     let slapd = Slapd::start("")?;
     for name in ["anna", "bert", "carl"] {

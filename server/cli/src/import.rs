@@ -122,6 +122,9 @@ fn read(global: &Global, config: &Config, import: &Import) -> Result<Staging, Fa
         .filter(|host| host.source.kind.is_some())
     {
         staging.add_missing_accounts(&host.name, &host.source.local_accounts)?;
+        if host.source.has_groups() {
+            staging.expect_directory(&host.name);
+        }
     }
     staging.finish()?;
     if staging.records()? == 0 && staging.counts().is_empty() {

@@ -98,6 +98,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         reader.database_archives(dump)?;
     }
     reader.directory_archives(&stores)?;
+    reader.circle_rooms()?;
     reader.vcards_from_pep()
 }
 
@@ -191,8 +192,8 @@ struct Reader<'a> {
     open_profile_nodes: HashSet<(Owner, String)>,
     /// An entry for each room that has been read, to identify the senders in its archive.
     senders: HashMap<Owner, rooms::Senders>,
-    /// The names of Snikket's circles (its shared groups). The key's `name` is the circle's id.
-    circles: HashMap<Owner, String>,
+    /// Snikket's circles (its shared groups). The key's `name` is the circle's id.
+    circles: HashMap<Owner, circles::Circle>,
 }
 
 impl Reader<'_> {

@@ -60,6 +60,8 @@ pub enum Record {
         /// `None` if only the groups list the contact.
         own: Option<Contact>,
         groups: Vec<String>,
+        /// Those of `groups` that come from a directory. An export lacks them, so they count as imported if the host has one too.
+        from_directory: Vec<String>,
     },
     /// A subscription request that the account has not answered, with the `presence` if it was kept.
     Request {
@@ -146,6 +148,8 @@ pub struct Viewers {
 /// The start of the name of a host's [`Record::Setting`] with a default contact policy, as commands write it. The rest is the
 /// name of a shared group, or empty for the host's own default.
 pub const DEFAULT_POLICY: &str = "default-policy ";
+/// The [`Record::Setting`] with what shared groups have given an account in their rooms.
+pub const GROUP_ROOMS: &str = "group-rooms";
 
 impl Account {
     pub fn has_credentials(&self) -> bool {

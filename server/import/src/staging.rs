@@ -80,6 +80,8 @@ pub struct Staging {
     /// The number of the source that is being read.
     source: i64,
     counts: BTreeMap<(String, Kind), Counts>,
+    /// The hosts whose account source supplies shared groups.
+    hosts_with_directory: Vec<String>,
 }
 
 /// A file's id and a line.
@@ -129,6 +131,7 @@ impl Staging {
             last_kind: None,
             source: 0,
             counts: BTreeMap::new(),
+            hosts_with_directory: Vec::new(),
         })
     }
 

@@ -115,3 +115,42 @@ fn tombstones_of_prosody_hold_names_and_end_what_an_earlier_pass_imported() -> R
     ensure!(!is_released()?);
     Ok(())
 }
+
+#[tokio::test]
+async fn the_room_of_a_circle_follows_its_group() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let account = |name| row("localhost", name, "accounts", "created", "1");
+    let room = |key, json| row("conference.localhost", "home", "config", key, json);
+    let circle = |store, key, json| row("localhost", "id", store, key, json);
+    let data = [
+        ["anna", "bert", "cleo"].map(account).concat(),
+        room("_data", r#"{"persistent":true,"members_only":true}"#),
+        room("anna@localhost", r#""member""#),
+        room("bert@localhost", r#""member""#),
+        circle("group_info", "name", r#""Family""#),
+        circle(
+            "group_info",
+            "mucs",
+            r#"["home@conference.localhost","more@conference.localhost"]"#,
+        ),
+        circle("groups", "anna", "{}"),
+        circle("groups", "bert", "{}"),
+    ];
+    for _ in 0..2 {
+        let report = import(&server, &data.concat(), &[])?;
+        let lines = format!("{:?}", report.lines);
+        ensure!(
+            report.code == Some(0) && lines.contains("no longer follows"),
+            "{report:?}"
+        );
+    }
+
+    let change = "group set Family@localhost --remove bert@localhost --add cleo@localhost";
+    server.json_rows(&Vec::from_iter(change.split(' ')))?;
+    let shown = server.json_rows(&["room", "show", "home@conference.localhost"])?;
+    assert_eq!(
+        shown[0]["members"],
+        json!(["anna@localhost", "cleo@localhost"])
+    );
+    Ok(())
+}

@@ -267,6 +267,12 @@ impl HostGroups {
         self.people[self.position(jid)?].name.as_deref()
     }
 
+    /// Whether the group with this name comes from the host's account source.
+    pub fn is_from_directory(&self, name: &str) -> bool {
+        let mut groups = self.groups.iter();
+        groups.any(|group| group.from_directory && group.name == name)
+    }
+
     fn is_disabled(&self, jid: &str) -> bool {
         self.position(jid)
             .is_some_and(|at| self.people[at].is_disabled)

@@ -1,15 +1,79 @@
 //! Reads Snikket's circles (`mod_groups_internal`) as shared groups. In these stores, `ReadLocation::user` is the circle's id.
 
-use super::{ReadLocation, Reader};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+use super::{ReadLocation, Reader, string};
 use crate::lua::Value;
-use crate::record::Viewers;
-use crate::{Error, Kind, Owner, Record};
+use crate::record::{Affiliation, GROUP_ROOMS, Viewers};
+use crate::{Error, Kind, Owner, Place, Record};
+
+pub(super) struct Circle {
+    name: String,
+    /// The address of the room that becomes the group's.
+    room: Option<String>,
+    members: Vec<String>,
+    file: PathBuf,
+    line: u64,
+}
+
+/// An entry of the setting [`GROUP_ROOMS`], as an export has it. The fields are in the same order, because a later pass compares
+/// the texts.
+#[derive(Serialize)]
+struct Grant<'a> {
+    room: &'a str,
+    room_id: i64,
+    affiliation: bool,
+    bookmark: bool,
+    is_done: bool,
+    name: Option<&'a str>,
+    nick: Option<&'a str>,
+}
+
+impl Grant<'_> {
+    /// Says that a circle has given its member the affiliation and the bookmark, so that both end with the membership.
+    fn of(room: &str) -> Grant<'_> {
+        Grant {
+            room,
+            room_id: 0,
+            affiliation: true,
+            bookmark: true,
+            is_done: true,
+            name: None,
+            nick: None,
+        }
+    }
+}
 
 impl Reader<'_> {
-    /// Remembers a circle's name, from the store `group_info`.
-    pub(super) fn circle(&mut self, at: ReadLocation<'_>, table: &Value) {
+    /// Remembers a circle's name and room, from the store `group_info`.
+    pub(super) fn circle(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
         let name = table.get("name").text().unwrap_or(at.user);
-        self.circles.insert(at.account(), name.to_owned());
+        let listed = table.get("mucs").list();
+        let mut rooms = [table.get("muc_jid")]
+            .into_iter()
+            .chain(listed)
+            .filter_map(string);
+        let room = rooms.next();
+        for other in rooms.filter(|other| Some(other) != room.as_ref()) {
+            let text = format!(
+                "the room {other} no longer follows the circle {name}, because a group has only one room; \
+                 change its members with `eider room set`"
+            );
+            self.sink.warn(at.place, &text)?;
+        }
+
+        let circle = Circle {
+            name: name.to_owned(),
+            room,
+            members: Vec::new(),
+            file: at.place.file.to_owned(),
+            line: at.place.line,
+        };
+        self.circles.insert(at.account(), circle);
+        Ok(())
     }
 
     /// Emits a circle as a group. Its table in the store `groups` has an entry for each member.
@@ -18,15 +82,18 @@ impl Reader<'_> {
         at: ReadLocation<'_>,
         table: &Value,
     ) -> Result<(), Error> {
-        let members = table.named().map(|(name, _)| name.into_owned()).collect();
-        let Some(name) = self.circles.get(&at.account()) else {
+        let members = Vec::from_iter(table.named().map(|(name, _)| name.into_owned()));
+        let Some(circle) = self.circles.get_mut(&at.account()) else {
             return self.skip(at, Kind::Group, "the data has no such circle");
         };
+        circle.members.clone_from(&members);
+        let (name, room) = (circle.name.clone(), circle.room.clone());
+
         // Two circles may have one name. As one group, their members would see each other.
         let others = self.circles.iter();
-        let namesakes = others.filter(|(other, taken)| other.host == at.host && *taken == name);
+        let namesakes = others.filter(|(id, other)| id.host == at.host && other.name == name);
         let name = match namesakes.count() {
-            1 => name.clone(),
+            1 => name,
             _ => format!("{name} ({})", at.user),
         };
         (self.sink).record(
@@ -36,8 +103,51 @@ impl Reader<'_> {
                 name,
                 members,
                 viewers: Viewers::default(),
-                room: None,
+                room,
             },
         )
+    }
+
+    /// Makes the circles' rooms follow their groups. It comes last, because a room may be read after its circle.
+    pub(super) fn circle_rooms(&mut self) -> Result<(), Error> {
+        let mut linked = BTreeSet::new();
+        let mut given = BTreeMap::<(&str, &str), (Place<'_>, BTreeSet<&str>)>::new();
+        for (id, circle) in &self.circles {
+            let address = circle.room.as_deref().unwrap_or_default();
+            let (name, service) = address.split_once('@').unwrap_or_default();
+            let room = Owner::room(name, service);
+            if !self.senders.contains_key(&room) {
+                continue;
+            }
+
+            let place = Place {
+                file: &circle.file,
+                line: circle.line,
+            };
+            // A room accepts shared groups if it is its own owner.
+            if linked.insert(address) {
+                let own = Affiliation {
+                    jid: address.to_owned(),
+                    affiliation: "owner".to_owned(),
+                    ..Affiliation::default()
+                };
+                self.sink.record(place, &room, Record::Affiliation(own))?;
+            }
+            for member in &circle.members {
+                let entry = given.entry((id.host.as_str(), member.as_str()));
+                entry.or_insert((place, BTreeSet::new())).1.insert(address);
+            }
+        }
+
+        for ((host, member), (place, rooms)) in given {
+            let grants = Vec::from_iter(rooms.into_iter().map(Grant::of));
+            let record = Record::Setting {
+                name: GROUP_ROOMS.to_owned(),
+                value: serde_json::to_string(&grants)?,
+            };
+            self.sink
+                .record(place, &Owner::account(member, host), record)?;
+        }
+        Ok(())
     }
 }

@@ -89,10 +89,7 @@ impl Reader<'_> {
             (Kind::Setting, _) => self.roles(at, table),
             (Kind::HeldName, _) => self.tombstones(at, table),
             (Kind::Group, _) if at.store == "groups" => self.circle_members(at, table),
-            (Kind::Group, _) => {
-                self.circle(at, table);
-                Ok(())
-            }
+            (Kind::Group, _) => self.circle(at, table),
             (Kind::Room, _) => self.room(at, table),
             (Kind::Archived, Some(_)) => self.metronome_room_log(at, table),
             (Kind::Archived, None) if at.store == "archiving" => self.metronome_archive(at, table),

@@ -112,11 +112,16 @@ impl Staging {
         let Record::SharedContact {
             merged,
             own,
-            groups,
+            mut groups,
+            from_directory,
         } = record
         else {
             return Ok(Some(record));
         };
+
+        if !from_directory.is_empty() && self.has_directory(account)? {
+            groups.retain(|group| !from_directory.contains(group));
+        }
 
         // A group that gives somebody a contact has members, and their table has an index for this.
         let sql = "SELECT EXISTS (SELECT 1 FROM member WHERE key = ?2 AND NOT is_rejected AND owner = (
@@ -127,6 +132,19 @@ impl Staging {
             }
         }
         Ok(own.map(Record::Contact))
+    }
+
+    /// Records that a host gets shared groups from its account source, which then gives their contacts again.
+    pub fn expect_directory(&mut self, host: &str) {
+        self.hosts_with_directory.push(host.to_owned());
+    }
+
+    fn has_directory(&self, account: i64) -> Result<bool, Error> {
+        let mut query = self
+            .db
+            .prepare_cached("SELECT host FROM owner WHERE id = ?")?;
+        let host: String = query.query_row([account], |row| row.get(0))?;
+        Ok(self.hosts_with_directory.contains(&host))
     }
 
     /// Records that the server has refused a group of `host`, or its viewers. Later batches have the contacts that it gave.

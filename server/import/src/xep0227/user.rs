@@ -183,10 +183,15 @@ fn contact(item: Element) -> Result<Record, String> {
 
     let own = shared.child("own", ns::EIDER_EXPORT);
     let own = own.map(|own| contact_in(own, names_of(own, "label")));
+    let children = shared.children();
+    let from_directory = children.filter(|one| one.attr("directory") == Some("true"));
     Ok(Record::SharedContact {
         merged,
         own: own.transpose()?,
         groups: names_of(shared, "through"),
+        from_directory: from_directory
+            .filter_map(|one| optional(one, "name"))
+            .collect(),
     })
 }
 

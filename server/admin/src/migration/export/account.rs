@@ -101,7 +101,8 @@ impl Export {
         let view = view.filter(|_| self.reader != Reader::User);
         let shown = items.iter().map(|item| {
             let groups = view.as_ref().map(|view| view.groups_behind(&item.jid));
-            contact(item).with_children(shared_part(&item.jid, &own, groups.unwrap_or_default()))
+            let shared = shared_part(&item.jid, &own, groups.unwrap_or_default(), &self.groups.1);
+            contact(item).with_children(shared)
         });
         out.element(&roster::query(None, shown), ns::PIE);
         let requests = self.storage.pending_list(id).await?;
@@ -182,7 +183,12 @@ fn subscription(item: &RosterItem) -> &'static str {
 
 /// Names the shared groups that contribute to the contact `jid`, and repeats its item from `own`, the roster without groups in
 /// JID order. No element is called `item` or `group`, because an importer may ignore namespaces.
-fn shared_part(jid: &str, own: &[RosterItem], groups: Vec<&str>) -> Option<Element> {
+fn shared_part(
+    jid: &str,
+    own: &[RosterItem],
+    groups: Vec<&str>,
+    all: &HostGroups,
+) -> Option<Element> {
     if groups.is_empty() {
         return None;
     }
@@ -201,7 +207,10 @@ fn shared_part(jid: &str, own: &[RosterItem], groups: Vec<&str>) -> Option<Eleme
             .with_attr_opt("approved", item.approved.then_some("true"))
             .with_children(item.groups.iter().map(|name| named("label", name)))
     });
-    let through = groups.into_iter().map(|name| named("through", name));
+    let through = groups.into_iter().map(|name| {
+        let from_directory = all.is_from_directory(name).then_some("true");
+        named("through", name).with_attr_opt("directory", from_directory)
+    });
     Some(Element::new("shared", ns::EIDER_EXPORT).with_children(through.chain(own)))
 }
 

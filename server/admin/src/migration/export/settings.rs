@@ -5,6 +5,7 @@ use eider_core::account::changes::{Account, Mark};
 use eider_core::account::clients::DEVICE_PASSWORDS_MAX;
 use eider_core::account::{assigned_names, profile, user_search};
 use eider_core::added_by::AddedBy;
+use eider_import::record::GROUP_ROOMS;
 use eider_muc::RoomConfig;
 use eider_storage::{
     AccountId, AccountSource, CREDIT_ENTRIES_MAX, ContactPolicy, Credit, DevicePassword, Error,
@@ -23,7 +24,6 @@ use crate::groups::rooms::{export_grants, import_grants};
 use crate::operations::data;
 use crate::operations::quotas::is_valid_reference;
 
-const GROUP_ROOMS: &str = "group-rooms";
 const TRUST: &str = "trust";
 pub const CONTACT_POLICY: &str = "contact-policy";
 const SOURCE: &str = "source";
