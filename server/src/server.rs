@@ -33,7 +33,7 @@ use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::metrics::host_limits;
 use eider_admin::operations::components;
 use eider_admin::runtime::reload::Reloader;
-use eider_admin::{erasure, revocations, socket};
+use eider_admin::{backups, erasure, revocations, socket};
 use eider_base::lifecycle::{DataDirectory, Lifecycle, Readiness};
 use eider_base::metrics::Metrics;
 use eider_base::trace::Tracer;
@@ -279,6 +279,8 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
 /// same for the SASL mechanisms that each host does not offer, the list of erased accounts and the revocations. The last
 /// two have copies in the data directory, so that the access which a restored backup brings back ends before anybody can log in.
 pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> Result<(), Error> {
+    let config = setup.reloader.current();
+    lifecycle::with_extended_timeout(backups::records::fetch_at_start(&**storage, &config)).await;
     // This comes first, because it can take administrators out of the stored hosts.
     let directory = setup.reloader.current().data_directory.clone();
     lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, &directory)).await?;
@@ -507,6 +509,9 @@ fn start_paced(
             stop.clone(),
         ));
     }
+    let backing_up =
+        backups::schedule::run(storage.clone(), reloader, files.cloned(), pace.clone());
+    tasks::spawn(stop.clone().run_until_cancelled_owned(backing_up));
     tasks::spawn(maintenance::run(
         storage.clone(),
         reloader.watch(),
@@ -555,6 +560,7 @@ pub(crate) async fn drain(grace: Duration, setup: &Setup, core: Core, storage: &
     core.stop().await;
     let config = setup.reloader.current();
     revocations::copy_before_closing(storage, &config.data_directory).await;
+    backups::records::send_before_closing(storage, &config).await;
     storage.close().await;
     tracing::info!("stopped");
 }

@@ -4,6 +4,7 @@
 
 pub(crate) mod acme;
 mod backlogs;
+pub mod backups;
 mod browser;
 pub(crate) mod calls;
 pub(crate) mod certificates;
@@ -56,6 +57,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         web::KINDS,
         uploads::KINDS,
         stores::KINDS,
+        backups::KINDS,
         decisions::KINDS,
         calls::KINDS,
         file_proxy::KINDS,

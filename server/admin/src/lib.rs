@@ -9,6 +9,7 @@ pub mod address;
 pub mod api;
 pub mod audit;
 mod backup_space;
+pub mod backups;
 mod calls;
 pub mod check;
 pub mod cluster_recovery;

@@ -66,6 +66,7 @@ pub mod alerts;
 pub mod archive;
 pub mod archive_databases;
 pub mod audit;
+pub mod backups;
 mod call;
 mod caller;
 pub mod certificates;
@@ -144,6 +145,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         archive_databases::OPERATIONS,
         conversations::OPERATIONS,
         audit::OPERATIONS,
+        backups::OPERATIONS,
         certificates::OPERATIONS,
         check::OPERATIONS,
         queues::OPERATIONS,

@@ -6,6 +6,7 @@
 //! The file has a line of JSON for each revocation. Lines are appended, and [`follow`] regularly drops the outdated ones. It is
 //! separate from the list of erased accounts, because version 0.6.0 erases whatever that list names.
 
+mod compact;
 mod deletions;
 mod describe;
 
@@ -25,6 +26,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
+pub(crate) use self::compact::compact;
 use self::describe::describe;
 
 /// The file in the data directory.

@@ -128,7 +128,7 @@ enum Command {
     /// Reload the configuration and certificates, like SIGHUP
     Reload(crate::status::ReloadArguments),
     /// Write a verified backup of the database; the server may be running
-    Backup(crate::backup::Backup),
+    Backup(crate::backup::Arguments),
     /// Restore a backup into an empty database; the server must be stopped
     Restore(crate::restore::Restore),
     /// Write accounts and rooms for another server (XEP-0227); the server may be running

@@ -1,14 +1,13 @@
 //! `eider backup` writes a consistent copy of the database to a file or to standard output, whether or not the server is
-//! running. `restore.rs` reads it.
+//! running. `restore.rs` reads it. Without a file, it runs the server's own backup (`scheduled.rs`).
 //!
 //! The operation `BackupWrite` writes and verifies the database's backup. It runs in the server if that is running, and can only
 //! write to a path that the server sees. For a plain backup, that path is the target. With `-` or `--uploads`, or with
 //! `--keep` if the server does not see the target, it is a temporary file, which this process then copies to the target.
 
-pub(crate) mod archive;
 mod keep;
 mod read_back;
-pub(crate) mod rotation;
+pub(crate) mod scheduled;
 mod target;
 
 use std::fs::File;
@@ -16,13 +15,13 @@ use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 use std::num::NonZeroUsize;
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
+use eider_admin::backups::{TEMPORARY_PREFIX, archive, catalog, hash_of, remove_leftovers};
 use eider_admin::commands::{new_file, running};
-use eider_admin::operations::Request;
 use eider_admin::operations::integrity::{BackupPrepare, directory_id};
 use eider_admin::operations::server::{BackupWrite, ServerStatus};
+use eider_admin::operations::{Operation, Request};
 use eider_admin::protocol::{Failure, FailureKind, Reply, Table, Tables, parse_reply};
 use eider_admin::socket::ControlClient;
 use eider_config::{Config, Engine, UploadPlace};
@@ -38,32 +37,47 @@ use crate::{Global, output};
 
 /// The file name that stands for standard output or input.
 pub(crate) const STDIO_PATH: &str = "-";
-/// The beginning of the names of temporary backups.
-const TEMPORARY_PREFIX: &str = "eider-backup.tmp-";
-/// A temporary backup of this age was left by a command that was killed.
-const TEMPORARY_MAX_AGE: Duration = Duration::from_secs(24 * 3_600);
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// The arguments of `eider backup`.
 #[derive(Debug, Clone, Args)]
-pub struct Backup {
-    /// The file to write, which must not exist, or - for standard output
-    file: PathBuf,
+pub struct Arguments {
+    /// The file to write, which must not exist, or - for standard output [default: the daily backup, to backup.directory,
+    /// backup.bucket or the data directory]
+    file: Option<PathBuf>,
     /// Include the uploaded files of the local directory; the backup is then a tar archive
-    #[arg(long)]
+    #[arg(long, requires = "file")]
     uploads: bool,
     /// Treat FILE as a directory: write a backup there that is named after the time, and keep only the newest N of this
     /// database
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", requires = "file")]
     keep: Option<NonZeroUsize>,
     /// Where the server first writes the database's backup, with -, --uploads or --keep [default: the target's directory if the
     /// server can write there, or else the data directory]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", requires = "file")]
+    temp_dir: Option<PathBuf>,
+}
+
+/// [`Arguments`] that name a file.
+#[derive(Clone)]
+struct Backup {
+    file: PathBuf,
+    uploads: bool,
+    keep: Option<NonZeroUsize>,
     temp_dir: Option<PathBuf>,
 }
 
 /// Writes the backup and prints its row counts, which were read back from it. With `--keep`, then deletes the oldest backups.
-pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
+pub async fn run(global: &Global, arguments: Arguments) -> Result<(), Failure> {
+    let Some(file) = arguments.file else {
+        return scheduled::run(global).await;
+    };
+    let backup = Backup {
+        file,
+        uploads: arguments.uploads,
+        keep: arguments.keep,
+        temp_dir: arguments.temp_dir,
+    };
     let data_directory = global.sources().data_directory();
     let _borrowed = data_directory.as_deref().and_then(disk::borrow);
     let outcome = back_up(global, &backup).await;
@@ -77,7 +91,7 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
 }
 
 async fn back_up(global: &Global, backup: &Backup) -> Result<(), Failure> {
-    let name = rotation::new_name();
+    let name = catalog::new_name();
     let target = match backup.keep {
         None if backup.file == Path::new(STDIO_PATH) => return to_stdout(global, backup).await,
         None => new_file(&backup.file)?,
@@ -109,10 +123,12 @@ async fn back_up(global: &Global, backup: &Backup) -> Result<(), Failure> {
         .as_ref()
         .and_then(|known| known.directory_id.clone());
     let is_reachable = seen.is_some() && seen == directory_id(directory);
-    let begin = |keep: NonZeroUsize| {
-        keep::Schedule::begin(directory, &name, keep.get(), conditions.as_ref())
+    let mut schedule = match backup.keep {
+        Some(keep) => {
+            Some(keep::Schedule::begin(directory, &name, keep.get(), conditions.as_ref()).await?)
+        }
+        None => None,
     };
-    let mut schedule = backup.keep.map(begin).transpose()?;
 
     let summary = target::write_file(global, backup, &target, is_reachable).await?;
     if let Some(hash) = &summary.database_hash {
@@ -126,7 +142,10 @@ async fn back_up(global: &Global, backup: &Backup) -> Result<(), Failure> {
         global,
         &format!("{} {}", written.display(), summary.verdict()),
     );
-    schedule.map_or(Ok(()), keep::Schedule::finish)
+    match schedule {
+        Some(schedule) => schedule.finish().await,
+        None => Ok(()),
+    }
 }
 
 async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
@@ -182,7 +201,7 @@ async fn write(global: &Global, backup: &Backup, to: File) -> Result<Summary, Fa
     let temporary = temporary_file(directory)?;
     let target = temporary.clone();
     let tables = write_database(global, target).await?;
-    let hash = || read_back::hash_of(&mut File::open(&temporary)?);
+    let hash = || hash_of(&mut File::open(&temporary)?);
     let hash = tokio::task::block_in_place(hash);
     // Delete the file as soon as it is open. It stays readable, and leaves nothing behind if the copy fails or is killed.
     let opened = File::open(&temporary);
@@ -217,9 +236,12 @@ pub(crate) fn temporary_file(directory: &Path) -> Result<PathBuf, Failure> {
 }
 
 async fn write_database(global: &Global, target: PathBuf) -> Result<Tables, Failure> {
+    ask_with_progress(global, BackupWrite { target }).await
+}
+
+async fn ask_with_progress<O: Operation>(global: &Global, backup: O) -> Result<O::Output, Failure> {
     let show = progress_bar(global, "Backing up");
-    let request = Request::new(BackupWrite { target });
-    let written = ask_with(global, request, |reply| {
+    let written = ask_with(global, Request::new(backup), |reply| {
         if let Reply::Progress { what, done, .. } = reply {
             show(&what, done);
         }
@@ -240,7 +262,7 @@ pub fn progress_bar(global: &Global, work: &str) -> impl Fn(&str, u64) + Send + 
 fn upload_folder(config: &Config) -> Result<Folder, Failure> {
     let Some(UploadPlace::Folder(path)) = config.upload_place() else {
         let what = "this server does not keep uploaded files in a directory";
-        let hint = "leave out --uploads; back up a bucket with its provider's tools";
+        let hint = "leave out --uploads; the server's own backups to backup.directory or backup.bucket include a bucket's files";
         return Err(Failure::new(FailureKind::Usage, what).hint(hint));
     };
     Ok(Folder::new(path))
@@ -259,17 +281,6 @@ fn check_mounted(uploads: &Folder, tables: &Tables) -> Result<(), Failure> {
         uploads.place()
     );
     Err(Failure::new(FailureKind::Failed, what).hint("check that the directory is mounted"))
-}
-
-/// Deletes the temporary files that killed commands have left. Recent ones are kept, because they may still be in use.
-fn remove_leftovers(directory: &Path, is_temporary: impl Fn(&str) -> bool) {
-    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
-        let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
-        let is_ours = is_temporary(&entry.file_name().to_string_lossy());
-        if is_ours && age().is_some_and(|age| age > TEMPORARY_MAX_AGE) {
-            let _ = std::fs::remove_file(entry.path());
-        }
-    }
 }
 
 pub(crate) fn cannot_write(target: &Path, error: &io::Error) -> Failure {

@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_admin::backups::{self, records};
 use eider_admin::cluster_recovery;
 use eider_admin::commands::{Commands, ConfigSource, not_running};
+use eider_admin::operations::backups::BackupRun;
 use eider_admin::operations::integrity::{BackupPrepare, BackupReport};
 use eider_admin::operations::server::BackupWrite;
 use eider_admin::operations::server::{Reload, ServerStatus};
@@ -130,6 +132,7 @@ fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
     };
     let is_routine = request.is::<ServerStatus>()
         || request.is::<BackupWrite>()
+        || request.is::<BackupRun>()
         || request.is::<BackupPrepare>()
         || request.is::<BackupReport>();
     let directory = served_directory(global).filter(|_| is_routine || request.is::<Reload>());
@@ -150,7 +153,7 @@ pub(crate) struct Offline {
     commands: Arc<Commands>,
     data_directory: PathBuf,
     /// `None` unless it was opened for changes.
-    revocations: Option<BeforeCommand>,
+    revocations: Option<(BeforeCommand, records::BeforeCommand)>,
     _directory: DataDirectory,
 }
 
@@ -180,11 +183,21 @@ impl Offline {
         if changes {
             cluster_recovery::require_alone(&config).await?;
         }
+        match backups::local::before_migration(&config).await {
+            Ok(None) => {}
+            Ok(Some(file)) => output::note(format_args!(
+                "eider: the backup from before the migration is {file}"
+            )),
+            Err(failure) => output::warn(format_args!("{failure}; migrating without a backup")),
+        }
         let storage = eider_storage::open(&config.storage_config()).await?;
         let mut revocations = None;
         if changes {
             ownership::record(&*storage, &config).await?;
-            revocations = Some(BeforeCommand::read(&*storage).await);
+            revocations = Some((
+                BeforeCommand::read(&*storage).await,
+                records::BeforeCommand::read(&config),
+            ));
         }
         let config = eider_admin::hosts::offline_config(&*storage, config).await?;
         let data_directory = config.data_directory.clone();
@@ -234,8 +247,14 @@ impl Offline {
     /// Closes the database, and unlocks the data directory.
     pub(crate) async fn close(self) {
         let storage = &*self.commands.storage;
-        if let Some(before) = self.revocations {
+        if let Some((before, records)) = self.revocations {
             before.copy_later_ones(storage, &self.data_directory).await;
+            let config = self.commands.config.get();
+            if let Err(failure) = records.send_changes(storage, &config).await {
+                output::warn(format_args!(
+                    "{failure}; the server tries again when it starts"
+                ));
+            }
         }
         storage.close().await;
     }

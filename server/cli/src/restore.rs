@@ -1,11 +1,13 @@
-//! `eider restore` loads a backup into an empty database, from a file or from standard input.
+//! `eider restore` loads a backup into an empty database, from a file, from standard input or from the server's own backups.
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read, Write};
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest;
-use clap::Args;
+use clap::{ArgGroup, Args};
+use eider_admin::backups::restore::{Chosen, remove_replaced_marker};
+use eider_admin::backups::{self, archive};
 use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::backups::BackupState;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
@@ -19,7 +21,7 @@ use eider_xmpp::datetime;
 use eider_xmpp::payload::vcard::hex;
 
 use crate::backup::{
-    STDIO_PATH, Summary, archive, progress_bar, require_stopped, rotation, with_not_empty_hint,
+    STDIO_PATH, Summary, progress_bar, require_stopped, scheduled, with_not_empty_hint,
 };
 use crate::locate::announce_if_new;
 use crate::request::lock_data_directory;
@@ -28,10 +30,20 @@ use crate::{Global, output};
 
 /// The arguments of `eider restore`.
 #[derive(Debug, Clone, Args)]
+#[command(group(ArgGroup::new("source").required(true).args(["file", "latest", "name", "list"])))]
 pub struct Restore {
     /// The file that `eider backup` wrote, or - for standard input; it may come from SQLite or from PostgreSQL
-    file: PathBuf,
-    /// Where to keep the database's backup while reading standard input or a backup with uploads [default: the data directory]
+    file: Option<PathBuf>,
+    /// Restore the newest good one of the server's own backups, with its uploads, erasures and revocations
+    #[arg(long)]
+    latest: bool,
+    /// Like --latest, but restore the backup of this name
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// Only list the server's own backups; the server may be running
+    #[arg(long)]
+    list: bool,
+    /// Where to keep the database's backup while reading standard input, a bucket or a backup with uploads [default: the data directory]
     #[arg(long, value_name = "DIR")]
     temp_dir: Option<PathBuf>,
     /// The file erased-accounts from the previous data directory, so that accounts erased since the backup do not come back
@@ -45,7 +57,7 @@ pub struct Restore {
     /// such as 2026-03-01T12:00:00Z
     #[arg(long, value_name = "TIME", value_parser = time)]
     undo_since: Option<String>,
-    /// The restored database takes the original's place, and may delete uploaded files; leave this out for a test
+    /// The restored database takes the original's place, and may delete uploaded files and old backups; leave this out for a test
     #[arg(long)]
     adopt: bool,
     /// With SQLite, first move the existing database into a new directory replaced-TIME beside it
@@ -56,7 +68,10 @@ pub struct Restore {
 /// Fills the configured database, which must be empty, and compares it with the backup. An interrupted restore continues where
 /// it stopped.
 pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
-    let mut input = Input::open(&restore.file)?;
+    if restore.list {
+        return scheduled::list(global).await;
+    }
+    let input = restore.file.as_deref().map(Input::open).transpose()?;
     let config = global.load()?;
     require_stopped(&config, "restoring a backup").await?;
     let _directory = lock_data_directory(&config.data_directory).await?;
@@ -67,27 +82,28 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
         let checked = with_extended_timeout(eider_storage::check_restorable(&database)).await;
         checked.map_err(|e| with_not_empty_hint(e, &config))?;
     }
-    if let Some(file) = &restore.erased_accounts {
-        erasure::list::adopt(file, &config.data_directory)
-            .map_err(|e| Failure::usage(format!("--erased-accounts {}: {e}", file.display())))?;
-    }
-    if let Some(file) = &restore.revocations {
-        revocations::adopt(file, &config.data_directory)
-            .map_err(|e| Failure::usage(format!("--revocations {}: {e}", file.display())))?;
-    }
+    adopt_records(&restore, &config)?;
     let parent = restore.temp_dir.as_ref().unwrap_or(&config.data_directory);
     let scratch = ScratchDirectory::new(parent, &config);
-    let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
+    let Unpacked {
+        name,
+        file,
+        uploads,
+    } = unpack(&restore, input, &config, &scratch).await?;
     let mut has_revocations = config.data_directory.join(revocations::FILE).exists();
     if replaces {
         has_revocations |= crate::replace::keep_revocations(&config, &file).await;
+        if restore.adopt && uploads.is_some() {
+            // A damaged database must still be replaceable, and `eider check` reports a marker that is left.
+            let _ = remove_replaced_marker(&config, &file).await;
+        }
         crate::replace::set_aside(&config)?;
     }
     announce_if_new(&config).await?;
     let show = progress_bar(global, "Restoring");
     let restored = with_extended_timeout(eider_storage::restore(&file, &database, &show)).await;
     drop(show);
-    let tables = Tables::from(restored.map_err(|e| explain(e, &input.name, &config))?);
+    let tables = Tables::from(restored.map_err(|e| explain(e, &name, &config))?);
     let summary = Summary {
         uploads,
         ..Summary::from(tables)
@@ -111,6 +127,78 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     finished.and(revoked)
 }
 
+/// Adds the entries of the files that the arguments name to those in the data directory.
+fn adopt_records(restore: &Restore, config: &Config) -> Result<(), Failure> {
+    if let Some(file) = &restore.erased_accounts {
+        erasure::list::adopt(file, &config.data_directory)
+            .map_err(|e| Failure::usage(format!("--erased-accounts {}: {e}", file.display())))?;
+    }
+    if let Some(file) = &restore.revocations {
+        revocations::adopt(file, &config.data_directory)
+            .map_err(|e| Failure::usage(format!("--revocations {}: {e}", file.display())))?;
+    }
+    Ok(())
+}
+
+/// A backup whose uploads and records are in place.
+struct Unpacked {
+    /// For messages.
+    name: String,
+    /// The database's backup.
+    file: PathBuf,
+    /// The number of uploaded files, if it includes them.
+    uploads: Option<u64>,
+}
+
+/// Restores everything except the database. `input` is the file that the arguments name.
+async fn unpack(
+    restore: &Restore,
+    input: Option<Input>,
+    config: &Config,
+    scratch: &ScratchDirectory,
+) -> Result<Unpacked, Failure> {
+    let read = |mut input: Input| {
+        let (file, uploads) = tokio::task::block_in_place(|| input.unpack(config, scratch))?;
+        let name = input.name;
+        Ok::<_, Failure>(Unpacked {
+            name,
+            file,
+            uploads,
+        })
+    };
+    let mut chosen = match input {
+        None => Chosen::find(config, restore.name.as_deref()).await?,
+        Some(input) => {
+            match Chosen::of_file(restore.file.as_deref().unwrap_or(Path::new(""))).await {
+                Some(chosen) => chosen,
+                None => return read(input),
+            }
+        }
+    };
+
+    output::note(format_args!("eider: restoring {}", chosen.describe()));
+    let file = chosen.fetch(config, &scratch.0).await?;
+    let mut unpacked = read(Input::open(&file)?)?;
+    unpacked.name = chosen.describe();
+    // A tar archive from `eider backup --keep` has its own.
+    if unpacked.uploads.is_none() {
+        unpacked.uploads = chosen.restore_uploads(config, &file, &scratch.0).await?;
+    }
+    chosen.warnings.iter().for_each(output::warn);
+    Ok(unpacked)
+}
+
+/// The files in a directory whose names end with `.backup`, sorted by name.
+fn backups_in(directory: &Path) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in std::fs::read_dir(directory)? {
+        let name = entry?.file_name().into_string().ok();
+        names.extend(name.filter(|name| name.ends_with(".backup")));
+    }
+    names.sort();
+    Ok(names)
+}
+
 /// Brings the restored database up to date with what has happened since its backup.
 async fn finish(
     global: &Global,
@@ -121,6 +209,10 @@ async fn finish(
     keep_erasures(global, storage, config).await?;
     alerts::forget_saved(storage).await?;
     BackupState::restart(storage).await?;
+    backups::schedule::postpone(storage, config).await?;
+    if adopt {
+        backups::write::adopt(storage).await?;
+    }
     ownership::forget(config)?;
     ownership::record(storage, config).await?;
 
@@ -279,7 +371,7 @@ impl Input {
             });
         }
         let name = path.display().to_string();
-        if let Ok(backups) = rotation::list(path) {
+        if let Ok(backups) = backups_in(path) {
             let what = format!("{name} is a directory; name one of its backups");
             let hint = if backups.is_empty() {
                 "it has no *.backup files".to_owned()

@@ -47,7 +47,7 @@ pub enum Storage {
         /// The backup to write, which must not exist, or - for standard output
         file: PathBuf,
     },
-    /// Let this database delete in the upload store and the archive databases, in place of the one that held them
+    /// Let this database delete in the upload store, the archive databases and the backups, in place of the one that held them
     ///
     /// Run this once after the database was restored or moved to another location, and never on a test server that shares the
     /// original's stores. The deletions that have waited are then made. The server may be running.
@@ -234,6 +234,7 @@ async fn hand_over(source: &Config, target: &Config) -> Result<(), Failure> {
     let location = Location::of(&source.storage_config()).await?;
     let storage = eider_storage::open(&target.storage_config()).await?;
     let recorded = holder::succeed(&*storage, &location).await;
+    let recorded = recorded.and(eider_admin::backups::write::adopt(&*storage).await);
     storage.close().await;
     Ok(recorded?)
 }

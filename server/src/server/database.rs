@@ -8,6 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_admin::backups;
 use eider_admin::runtime::reload::Reloader;
 use eider_base::lifecycle;
 use eider_base::lifecycle::Lifecycle;
@@ -50,8 +51,16 @@ pub(crate) async fn open(
     lifecycle: &Lifecycle,
 ) -> Result<Option<Arc<dyn Storage>>, Error> {
     lifecycle.begin("opening the database".to_owned());
+    let opening = async {
+        match backups::local::before_migration(&reloader.current()).await {
+            Ok(None) => {}
+            Ok(Some(file)) => tracing::info!(file, "backup written"),
+            Err(failure) => tracing::warn!("{failure}; migrating without a backup"),
+        }
+        wait_for(lifecycle, || open_and_claim(reloader)).await
+    };
     tokio::select! {
-        opened = lifecycle::with_extended_timeout(wait_for(lifecycle, || open_and_claim(reloader))) => opened.map(Some),
+        opened = lifecycle::with_extended_timeout(opening) => opened.map(Some),
         () = lifecycle.soft_stop().cancelled() => {
             tracing::info!("stopped before the database was open");
             Ok(None)

@@ -135,7 +135,7 @@ impl Usage {
         // Deleting uploads cannot be undone, so it is not advised if backups or other files are the cause.
         if self.backups > 0 && self.backups >= wanted.min(largest.max(self.uploads)) {
             format!(
-                "move the backups in {} to another disk, or keep fewer with `eider backup --keep`",
+                "move the backups in {} to another disk, or keep fewer with `backup.keep` or `eider backup --keep`",
                 self.backup_directory.display()
             )
         } else if self.uploads >= wanted.min(largest) && self.uploads > self.other.max(self.outside)
@@ -156,8 +156,13 @@ impl Usage {
 fn backups_in(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let paths = entries.map(|entry| entry.path());
+    // A directory that is named after a database has the copies of its uploads.
+    let is_ours = |name: &str| name.ends_with(".backup") || eider_uploads::store::is_id(name);
     paths
-        .filter(|path| path.extension().is_some_and(|ending| ending == "backup"))
+        .filter(|path| {
+            path.file_name()
+                .is_some_and(|name| is_ours(&name.to_string_lossy()))
+        })
         .collect()
 }
 

@@ -130,6 +130,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
                     findings.extend(web::check(&dns, config, seconds).await);
                     findings.extend(file_findings(server, &dns, config, seconds).await);
                     findings.extend(uploads::check_versioning(config).await);
+                    findings.extend(super::backups::check_versioning(config).await);
                 }
             }
             Err(reason) => findings.extend(dns::unreachable(config, &reason)),
@@ -226,9 +227,14 @@ async fn machine_findings(
 ) -> Vec<Finding> {
     // Without an answer, the backups count as other files.
     let backups = server.call(BackupDirectory {}).await.unwrap_or_default();
-    let backups = backups.first().map(PathBuf::from);
+    let backups = config
+        .backup
+        .directory
+        .clone()
+        .or(backups.first().map(PathBuf::from));
+    let backups = backups.unwrap_or_else(|| config.local_backups());
     let owned = config.clone();
-    let measure = move || super::disk::check(&owned, backups.as_deref());
+    let measure = move || super::disk::check(&owned, Some(&backups));
     let of_disks = tokio::task::spawn_blocking(measure).await;
     let mut findings = of_disks.unwrap_or_default();
     findings.extend(system::check(config, now, running));
@@ -249,6 +255,7 @@ async fn add_database_findings(
     of_database.retain(|one| !findings.contains(one));
     findings.extend(of_database);
     findings.extend(super::stores::check(server, config, is_running).await);
+    findings.extend(super::backups::check(server).await);
     findings.extend(super::decisions::check(server).await);
 }
 

@@ -39,6 +39,15 @@ impl Context {
         }
     }
 
+    /// Reports the progress of work on a table. Progress that the caller is too slow to read is left out.
+    pub(super) fn report_rows(&self, table: &str, rows: u64) {
+        let _ = self.replies.try_send(Reply::Progress {
+            what: table.to_owned(),
+            done: rows,
+            silent: Vec::new(),
+        });
+    }
+
     /// The running server.
     ///
     /// # Errors

@@ -3,14 +3,14 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use eider_storage::{AccountId, identity};
-use eider_uploads::store::{self, Refusal};
 use rustix::fs::Access;
 use serde::{Deserialize, Serialize};
 
+use super::backups::source;
 use super::{Context, Declaration, Entry, Needs, Operation};
-use crate::monitoring::backups::{self, BackupState};
-use crate::protocol::{Failure, Reply, Tables};
+use crate::backups::write;
+use crate::monitoring::backups::{self, BackupState, Schedule};
+use crate::protocol::{Failure, Tables};
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<DatabaseVerify>(),
@@ -58,26 +58,6 @@ pub fn directory_id(path: &Path) -> Option<String> {
     Some(format!("{}:{}", directory.dev(), directory.ino()))
 }
 
-async fn doubt(context: &Context) -> Result<Option<&'static str>, Failure> {
-    let storage = context.storage();
-    if storage.damage().await?.is_some() {
-        return Ok(Some("the database is damaged"));
-    }
-    if storage.account_ids(AccountId(0), 1).await?.is_empty() {
-        return Ok(Some("the database has no accounts"));
-    }
-
-    // A test copy has the same owner id as its original, whose backups it must not replace.
-    let Some(files) = context.files() else {
-        return Ok(None);
-    };
-    let is_copy = matches!(
-        files.permit(storage).await,
-        Err(store::Error::NotHolder(Refusal::Elsewhere(_)))
-    );
-    Ok(is_copy.then_some("the database may be a copy, which has not adopted its upload store"))
-}
-
 impl Operation for BackupPrepare {
     type Output = BackupConditions;
     const DECLARATION: Declaration = Declaration::reads("server", "backup-prepare")
@@ -85,17 +65,14 @@ impl Operation for BackupPrepare {
         .control_socket_only();
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        // The backup must have an id, even if no server of this version has run on the database.
-        identity::id(context.storage()).await?;
-        let doubt = doubt(context).await?.map(str::to_owned);
-        let owners = identity::ids(context.storage()).await?;
+        let files = context.files();
+        let conditions = write::conditions(&source(context, files.as_deref())).await?;
 
         let directory = Path::new(&self.directory);
         let writable = rustix::fs::access(directory, Access::WRITE_OK);
         Ok(BackupConditions {
-            owners,
-            doubt,
             directory_id: writable.ok().and_then(|()| directory_id(directory)),
+            ..conditions
         })
     }
 }
@@ -118,14 +95,7 @@ impl Operation for DatabaseVerify {
         .control_socket_only();
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let progress = |table: &str, rows: u64| {
-            // Progress that the caller is too slow to read is left out.
-            let _ = context.replies.try_send(Reply::Progress {
-                what: table.to_owned(),
-                done: rows,
-                silent: Vec::new(),
-            });
-        };
+        let progress = |table: &str, rows: u64| context.report_rows(table, rows);
         let counts = context.storage().verify(&progress).await?;
         tracing::info!("the database was verified");
         Ok(Tables::from(counts))
@@ -143,7 +113,7 @@ impl Operation for BackupReport {
         if let Some(problem) = &self.problem {
             tracing::error!(problem, "a scheduled backup has failed");
         }
-        BackupState::record(context.storage(), self.problem.is_some()).await?;
+        BackupState::record(context.storage(), Schedule::Job, self.problem.is_some()).await?;
         if let Some(directory) = &self.directory {
             backups::record_directory(context.storage(), directory).await?;
         }

@@ -19,7 +19,7 @@ use crate::calls::CallsInfo;
 use crate::commands::StatusFrom;
 use crate::commands::new_file;
 use crate::protocol::{
-    DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Status, Tables, WrongPasswords,
+    DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Status, Tables, WrongPasswords,
 };
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -293,23 +293,13 @@ impl Operation for BackupWrite {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let target = new_file(&self.target)?;
-        let progress = |table: &str, rows: u64| {
-            // Progress that the caller is too slow to read is left out.
-            let _ = context.replies.try_send(Reply::Progress {
-                what: table.to_owned(),
-                done: rows,
-                silent: Vec::new(),
-            });
-        };
-        let backup = context.storage().backup(&target, &progress);
-        let counts = crate::backup_space::guard(&context.config, &target, backup).await?;
+        let progress = |table: &str, rows: u64| context.report_rows(table, rows);
+        let source = super::backups::source(context, None);
+        let tables = crate::backups::write::database_to(&source, &target, &progress).await?;
         tracing::info!(target = %target.display(), "backup written");
-        // This concerns only old backups, so a failure counts as a doubt, and does not fail the new one.
-        let damage = context.storage().damage().await;
-        Ok(Tables {
-            damage: damage.unwrap_or_else(|error| Some(error.to_string())),
-            ..Tables::from(counts)
-        })
+        // This only ends a warning, and a database on a full disk must still be backed up.
+        let _ = crate::monitoring::backups::record_written(context.storage()).await;
+        Ok(tables)
     }
 }
 

@@ -115,6 +115,7 @@ impl Operation for StorageAdopt {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         // A problem with one must not keep the other from being adopted.
         let storage = context.storage();
+        crate::backups::write::adopt(storage).await?;
         let uploads = match context.files() {
             Some(files) => Some(files.adopt(storage, self.new).await),
             None => None,

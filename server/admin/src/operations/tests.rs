@@ -23,6 +23,8 @@ calls {"request":"calls"}
 alert-list {"request":"alert-list"}
 limit-list {"request":"limit-list","limit":5}
 backup {"request":"backup","target":"/b"}
+backup-run {"request":"backup-run"}
+backup-status {"request":"backup-status"}
 backup-report {"request":"backup-report","problem":"full"}
 backup-prepare {"request":"backup-prepare","directory":"/b"}
 backup-directory {"request":"backup-directory"}
@@ -312,6 +314,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "archive-db-accept-loss",
             "calls",
             "backup",
+            "backup-run",
             "backup-report",
             "backup-prepare",
             "backup-directory",

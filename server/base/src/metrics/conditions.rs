@@ -263,7 +263,7 @@ pub const CONDITIONS: &[Condition] = &[
         trigger: Trigger::On,
         seconds: 0,
         summary: "The last scheduled backup has failed.",
-        remedy: "Look for \"a scheduled backup has failed\" in the log, or at the output of the backup's job. Then run it again.",
+        remedy: "Look for \"a scheduled backup has failed\" in the log, or at your job's output. Then run `eider backup`, or the job.",
     },
     Condition {
         name: "backup-overdue",
@@ -275,7 +275,7 @@ pub const CONDITIONS: &[Condition] = &[
         // A machine that was switched off needs time to catch up.
         seconds: 3_600,
         summary: "No scheduled backup has succeeded for too long.",
-        remedy: "Check the job that runs `eider backup --keep`. If it runs less than daily, raise this alert's threshold.",
+        remedy: "Run `eider backup`, or check the job that runs it. If that runs less than daily, raise this alert's threshold.",
     },
     Condition {
         name: "members-partitioned",

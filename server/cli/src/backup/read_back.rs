@@ -1,24 +1,10 @@
 //! The server verifies the file that it writes. If the command copies that file, it reads the copy back and compares the two.
 
-use std::io::{self, BufReader, Read};
+use std::io::BufReader;
 use std::path::Path;
 
-use aws_lc_rs::digest;
+use eider_admin::backups::{archive, hash_of};
 use eider_admin::protocol::{Failure, FailureKind};
-
-use super::archive;
-
-/// The SHA-256 hash of all that is left to read.
-pub fn hash_of(from: &mut dyn Read) -> io::Result<Vec<u8>> {
-    let mut hash = digest::Context::new(&digest::SHA256);
-    let mut buffer = vec![0; 1 << 16];
-    loop {
-        match from.read(&mut buffer)? {
-            0 => return Ok(hash.finish().as_ref().to_vec()),
-            length => hash.update(&buffer[..length]),
-        }
-    }
-}
 
 /// Deletes the backup and fails, unless all of it can be read and its database has the `expected` hash.
 pub fn check(backup: &Path, has_uploads: bool, expected: &[u8]) -> Result<(), Failure> {

@@ -2,19 +2,22 @@
 
 use std::collections::HashSet;
 
+use eider_admin::check::{self, Severity};
 use eider_admin::monitoring::metrics::History;
 use eider_admin::operations::alerts::{AlertList, LimitList};
+use eider_admin::operations::backups::{BackupStatus, Protection};
 use eider_admin::operations::cluster::ClusterShow;
 use eider_admin::operations::metrics::MetricHistory;
 use eider_admin::operations::server::ServerStatus;
 use eider_admin::protocol::{Failure, Status};
+use serde_json::json;
 
 use super::{host_overview, members, monitoring};
 use crate::cell::{Action, text};
 use crate::chart::Chart;
 use crate::view::{Details, Page, Section, Table};
 use crate::visit::Visit;
-use crate::{cell, format};
+use crate::{cell, format, result};
 
 /// The charts whose first line is shown as a tile, with its title.
 const TILES: [(&str, &str); 4] = [
@@ -38,11 +41,12 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         charts: Vec::from(charts.map(str::to_owned)),
         ..MetricHistory::default()
     };
-    let (status, history, alerts, limits) = tokio::join!(
+    let (status, history, alerts, limits, backups) = tokio::join!(
         visit.call(ServerStatus { member: None }),
         visit.call(history),
         visit.call(AlertList {}),
         visit.call(LimitList { limit: Some(100) }),
+        visit.call(BackupStatus {}),
     );
     let status = status?;
     let has_no_alerts = alerts.as_ref().is_ok_and(Vec::is_empty);
@@ -62,6 +66,11 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     if !has_no_alerts {
         page = page.section(Section::of("Alerts", alerts, monitoring::alert_list));
     }
+    page = page.section(
+        backups
+            .ok()
+            .and_then(|backups| backup_warning(backups.protection)),
+    );
     match history {
         Ok(history) => page.sections.extend(chart_sections(&trimmed(history))),
         failed => page = page.section(Section::of("Charts", failed, |_| text(""))),
@@ -78,6 +87,13 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     Ok(page
         .section(limits.map(|section| section.action(Some(all)).half()))
         .section(server.map(Section::half)))
+}
+
+/// The warning of `eider check`, if the database has no recent backup.
+fn backup_warning(protection: Protection) -> Option<Section> {
+    let finding = check::backups::finding(protection)?;
+    let findings = result::findings(&[json!(finding)], "");
+    (finding.severity > Severity::Note).then(|| Section::new("Backups", findings))
 }
 
 /// Leaves out the time before the first value, so that the charts of a new server are not mostly empty.

@@ -42,7 +42,7 @@ pub(super) fn start(setup: &Setup, storage: Arc<dyn Storage>) {
             if let Ok(damage) = storage.damage().await {
                 readings.lock().is_damaged = damage.is_some();
             }
-            if let Ok(backups) = BackupState::load(&*storage, &current.alerts).await {
+            if let Ok(backups) = BackupState::load(&*storage, &current).await {
                 readings.lock().backups = backups;
             }
             tokio::time::sleep(Duration::from_secs(current.alerts.interval_seconds.into())).await;

@@ -1,0 +1,259 @@
+//! Sends the list of erased accounts and the revocations to the destination as soon as they change, so that they survive the
+//! loss of the data directory.
+//!
+//! They are merged with what the destination has, because a server that was restored from a snapshot may know less.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use eider_config::{Config, ConfigWatch};
+use eider_storage::{Storage, identity};
+use eider_uploads::store::Files;
+use tokio::sync::Mutex;
+use tokio::time::{sleep, timeout};
+
+use super::schedule::destination_name;
+use super::store::{Scratch, Store};
+use super::write::{self, Source};
+use super::{TEMPORARY_PREFIX, blocking, cannot};
+use crate::protocol::Failure;
+use crate::{erasure, revocations};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+/// A file that keeps changing is sent at this average rate, so that a large one does not fill the line.
+const BYTES_PER_SECOND: u64 = 256 << 10;
+const PAUSE_MAX: Duration = Duration::from_secs(600);
+/// How long a stopping server waits for the destination.
+const LAST_TIMEOUT: Duration = Duration::from_secs(2);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The version of each record that this process has last sent, and where to. It is locked while one is sent.
+static SENT: Mutex<BTreeMap<Record, (String, Version)>> = Mutex::const_new(BTreeMap::new());
+
+/// The size and the time of a file.
+type Version = (u64, SystemTime);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Record {
+    ErasedAccounts,
+    Revocations,
+}
+
+const RECORDS: [Record; 2] = [Record::ErasedAccounts, Record::Revocations];
+
+impl Record {
+    fn name(self) -> &'static str {
+        match self {
+            Record::ErasedAccounts => erasure::list::FILE,
+            Record::Revocations => revocations::FILE,
+        }
+    }
+
+    fn version(self, config: &Config) -> Option<Version> {
+        let file = config.data_directory.join(self.name()).metadata().ok()?;
+        Some((file.len(), file.modified().ok()?))
+    }
+
+    /// Adds the entries of `other` to the copy in `directory`.
+    async fn adopt(self, other: &Path, directory: &Path) -> io::Result<()> {
+        let (other, directory) = (other.to_owned(), directory.to_owned());
+        blocking(move || match self {
+            Record::ErasedAccounts => erasure::list::adopt(&other, &directory),
+            Record::Revocations => revocations::adopt(&other, &directory),
+        })
+        .await
+    }
+
+    /// Adds the entries of the destination's copy, if there is one, to the copy in `directory`.
+    async fn fetch(self, destination: &Store, database: &str, directory: &Path) -> io::Result<()> {
+        let scratch = Scratch::new(directory.join(format!("{TEMPORARY_PREFIX}record")));
+        let key = format!("{database}/{}", self.name());
+        match destination.fetch(&key, &scratch.0).await? {
+            Some(file) => self.adopt(&file, directory).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn send(self, destination: &Store, database: &str, data: &Path) -> io::Result<()> {
+        let directory = data.join(format!("{TEMPORARY_PREFIX}records"));
+        let _ = tokio::fs::remove_dir_all(&directory).await;
+        tokio::fs::create_dir(&directory).await?;
+        let sent = async {
+            self.fetch(destination, database, &directory).await?;
+            self.adopt(&data.join(self.name()), &directory).await?;
+            if self == Record::Revocations {
+                let directory = directory.clone();
+                blocking(move || revocations::compact(&directory)).await?;
+            }
+            let key = format!("{database}/{}", self.name());
+            destination.put(&key, &directory.join(self.name())).await
+        };
+        let sent = sent.await;
+        let _ = tokio::fs::remove_dir_all(&directory).await;
+        sent
+    }
+
+    /// Sends the record unless this process has sent it as it is. Returns the size of what was sent.
+    async fn send_if_changed(self, source: &Source<'_>) -> Result<u64, Failure> {
+        let config = source.config;
+        let mut sent = SENT.lock().await;
+        let (Some(place), Some(version)) = (destination_name(config), self.version(config)) else {
+            return Ok(0);
+        };
+        let current = (place, version);
+        if sent.get(&self) == Some(&current) {
+            return Ok(0);
+        }
+
+        // What is erased or revoked in a test must not be repeated when the original is restored.
+        if let Some(doubt) = write::copy_doubt(source).await? {
+            let error = io::Error::other(doubt);
+            return Err(cannot(format_args!("send {} to the backups", self.name()))(
+                error,
+            ));
+        }
+        let destination = write::destination(source).await?;
+        let database = identity::id(source.storage).await?;
+        let outcome = self.send(&destination, &database, &config.data_directory);
+        let outcome = outcome.await;
+        outcome.map_err(cannot(format_args!(
+            "update {database}/{} in {destination}",
+            self.name()
+        )))?;
+        sent.insert(self, current);
+        Ok(version.0)
+    }
+}
+
+/// Sends both records, also if they are unchanged, in case the destination has lost them.
+pub(super) async fn send_all(source: &Source<'_>) -> Result<(), Failure> {
+    SENT.lock().await.clear();
+    send_changed(source).await
+}
+
+async fn send_changed(source: &Source<'_>) -> Result<(), Failure> {
+    for record in RECORDS {
+        record.send_if_changed(source).await?;
+    }
+    Ok(())
+}
+
+/// Adds the destination's records of `database` to those in the data directory.
+pub(super) async fn fetch_all(
+    destination: &Store,
+    database: &str,
+    config: &Config,
+) -> Result<(), Failure> {
+    for record in RECORDS {
+        let fetched = record.fetch(destination, database, &config.data_directory);
+        let fetched = fetched.await;
+        fetched.map_err(cannot(format_args!(
+            "read {database}/{} in {destination}",
+            record.name()
+        )))?;
+    }
+    Ok(())
+}
+
+/// Keeps the destination's records up to date, until this future is dropped.
+pub(super) async fn follow(source: &Source<'_>, config: &ConfigWatch) {
+    tokio::join!(
+        follow_one(Record::ErasedAccounts, source, config.clone()),
+        follow_one(Record::Revocations, source, config.clone())
+    );
+}
+
+async fn follow_one(record: Record, at_start: &Source<'_>, mut watched: ConfigWatch) {
+    let mut has_failed = false;
+    loop {
+        let config = watched.borrow_and_update().clone();
+        if !config.backup.has_destination() {
+            if watched.changed().await.is_err() {
+                return;
+            }
+            continue;
+        }
+
+        let source = Source {
+            config: &config,
+            ..*at_start
+        };
+        let sent = record.send_if_changed(&source).await;
+        if let (Err(failure), false) = (&sent, has_failed) {
+            tracing::warn!("{failure}");
+        }
+        has_failed = sent.is_err();
+        let pause = sent.map_or(RETRY_INTERVAL, |bytes| {
+            Duration::from_secs(bytes / BYTES_PER_SECOND)
+        });
+        sleep(pause.clamp(POLL_INTERVAL, PAUSE_MAX)).await;
+    }
+}
+
+/// Sends what has changed, for a process that does not [`follow`] the records any more, or never has.
+async fn send_last(storage: &dyn Storage, config: &Config) -> Result<(), Failure> {
+    if !config.backup.has_destination() {
+        return Ok(());
+    }
+    let files = Files::of(config);
+    let source = Source {
+        storage,
+        config,
+        files: files.as_ref(),
+        sources: None,
+    };
+    Box::pin(send_changed(&source)).await
+}
+
+/// Sends the latest changes before a single server closes the database. In a cluster, the next keeper sends them.
+pub async fn send_before_closing(storage: &dyn Storage, config: &Config) {
+    if !config.cluster.is_on()
+        && let Ok(Err(failure)) = timeout(LAST_TIMEOUT, send_last(storage, config)).await
+    {
+        tracing::warn!("{failure}");
+    }
+}
+
+/// Adds the destination's records to those of a single server that is starting, whose disk may be an old snapshot. A destination
+/// that fails must not stop the start.
+pub async fn fetch_at_start(storage: &dyn Storage, config: &Config) {
+    if config.cluster.is_on() || !config.backup.has_destination() {
+        return;
+    }
+    let fetching = async {
+        let destination = Store::of_backups(config, None).ok_or_else(write::no_destination)?;
+        fetch_all(&destination, &identity::id(storage).await?, config).await
+    };
+    let problem = match timeout(START_TIMEOUT, Box::pin(fetching)).await {
+        Ok(Ok(())) => return,
+        Ok(Err(failure)) => failure.what,
+        Err(_) => "it does not answer".to_owned(),
+    };
+    tracing::warn!(
+        problem,
+        "cannot read the erasures and revocations beside the backups; after a restore, restart the server when that works"
+    );
+}
+
+/// The records from before a command that changes the database of a stopped server.
+pub struct BeforeCommand([Option<Version>; 2]);
+
+impl BeforeCommand {
+    pub fn read(config: &Config) -> BeforeCommand {
+        BeforeCommand(RECORDS.map(|record| record.version(config)))
+    }
+
+    /// Sends the records if the command has changed them.
+    ///
+    /// # Errors
+    /// If the destination cannot be reached. The server's next start sends them too.
+    pub async fn send_changes(self, storage: &dyn Storage, config: &Config) -> Result<(), Failure> {
+        if self.0 == BeforeCommand::read(config).0 {
+            return Ok(());
+        }
+        send_last(storage, config).await
+    }
+}

@@ -1,0 +1,61 @@
+//! Checks that the database has backups, and that erased data leaves them.
+
+use eider_config::{BackupPlace, Config};
+use eider_uploads::store::Bucket;
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use super::run::Server;
+use crate::operations::backups::{BackupStatus, Protection};
+
+const MISSING: Kind = Kind {
+    id: "backup-missing",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the database has no recent backup",
+    effect: "if it is lost, so are all accounts and messages",
+    remedy: "set `backup.directory` or `backup.bucket.name`, and try it with `eider backup`; if the database's provider makes \
+             backups, set `backup.by_provider = true`",
+};
+
+const SAME_DISK: Kind = Kind {
+    id: "backup-same-disk",
+    severity: Severity::Note,
+    symptom: Symptom::Messages,
+    what: "the only backups are in the data directory",
+    effect: "they have no uploaded files, and are lost with the disk",
+    remedy: "set `backup.directory` to another disk, or `backup.bucket.name`; if you take snapshots of the disk, set \
+             `backup.by_provider = true`",
+};
+
+const VERSIONED: Kind = Kind {
+    id: "backup-bucket-versioned",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the bucket {bucket} has versioning, and no rule expires old versions",
+    effect: "deleted backups stay there, with the data of erased accounts",
+    remedy: "turn versioning off, or add a lifecycle rule that expires noncurrent versions",
+};
+
+pub const KINDS: &[&Kind] = &[&MISSING, &SAME_DISK, &VERSIONED];
+
+pub fn finding(protection: Protection) -> Option<Finding> {
+    match protection {
+        Protection::Missing => Some(MISSING.finding(&[])),
+        Protection::SameDisk => Some(SAME_DISK.finding(&[])),
+        Protection::Expected | Protection::Recent | Protection::Provider => None,
+    }
+}
+
+pub(super) async fn check(server: &dyn Server) -> Option<Finding> {
+    // Other checks report a database that cannot be used.
+    finding(server.call(BackupStatus {}).await.ok()?.protection)
+}
+
+/// The alert `backup-failed` reports a bucket that does not answer.
+pub(super) async fn check_versioning(config: &Config) -> Option<Finding> {
+    let BackupPlace::Bucket(name, settings) = config.backup_place()? else {
+        return None;
+    };
+    let keeps = Bucket::new(name, settings).keeps_deleted_files().await;
+    keeps.ok()?.then(|| VERSIONED.finding(&[("bucket", &name)]))
+}
