@@ -1,5 +1,5 @@
 //! Accidents destroy nothing. Each fills a server with every kind of data, lets 48 hours pass in the wrong state, undoes that, and
-//! compares the data. It uses only what version 0.5 has too, so `EIDER_BINARY` can show what that version loses.
+//! compares the data.
 
 mod data;
 mod site;
@@ -37,21 +37,18 @@ const ALL: [Accident; 9] = [
     Accident::MistypedOption,
 ];
 
-/// The volume is replaced by an empty one, and the nightly script keeps running.
+/// The volume is replaced by an empty one, and the daily backups go on.
 async fn lose_volume(site: &Site<'_>, directory: &str) -> Result<()> {
-    let backup = site.nightly_backup()?;
+    site.back_up()?;
     site.stop();
     site.shell(&format!("rm -rf {directory}; mkdir -m 700 {directory}"))?;
     site.pass_hours(48).await?;
-    // It may refuse to run.
-    let _ = site.nightly_backup();
-    site.put_back_replaced()?;
-    site.restore(&backup)
+    site.restore()
 }
 
 /// The server runs on another database beside the same files, and then gets its own back.
 async fn swap_database(site: &Site<'_>, older: Option<&str>) -> Result<()> {
-    let newest = site.nightly_backup()?;
+    let newest = site.back_up()?;
     site.stop();
     site.shell("rm -f data/eider.sqlite*")?;
     site.use_new_database(&site.server)?;
@@ -71,7 +68,7 @@ async fn swap_database(site: &Site<'_>, older: Option<&str>) -> Result<()> {
 
 /// A second server uses the same store while the first is stopped. It is either a copy, or another installation.
 async fn share_store(site: &Site<'_>, is_copy: bool) -> Result<()> {
-    let backup = site.nightly_backup()?;
+    let backup = site.back_up()?;
     site.stop();
     let other = site.second_server()?;
     if is_copy {

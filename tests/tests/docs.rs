@@ -367,7 +367,7 @@ fn wrong_commands_are_found() {
         ("sudo -u eider eider --config eider.toml user list", true),
         ("podman exec --tty eider eider status", true),
         ("kubectl exec eider-0 -- eider status 2>&1", true),
-        ("eider backup", false),
+        ("eider restore", false),
         ("eider user", false),
         ("A=b target/release/eider log loud", false),
         ("echo \"$(eider cluster secret --no-such-flag)\"", false),

@@ -9,6 +9,7 @@ mod ageing;
 mod alerts;
 mod api;
 mod archive_databases;
+mod backups;
 mod bulk_administration;
 mod bulk_costs;
 mod channels;

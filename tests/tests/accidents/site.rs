@@ -4,13 +4,12 @@ use std::fs;
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{
-    Bucket, Kind, Server, Slapd, eider, free_port, is_long, isolated, refuse_in_first_tier,
-    repository,
-};
+use eider_tests::harness::{Bucket, Kind, Server, Slapd, free_port, is_long, refuse_in_first_tier};
 use tokio::time::sleep;
+
+use crate::backups::{from_manual, shell};
 
 pub const HOUR: i64 = 3_600;
 pub const YEAR: i64 = 365 * 24 * HOUR;
@@ -53,20 +52,9 @@ fn directory() -> Result<Slapd> {
     Ok(slapd)
 }
 
-/// The shell block of the manual's page on backups that contains `text`.
-fn from_manual(text: &str) -> Result<String> {
-    let page = fs::read_to_string(repository().join("docs/operate/backup-and-restore.md"))?;
-    let mut blocks = page
-        .split("```sh\n")
-        .skip(1)
-        .filter_map(|rest| rest.split("```").next());
-    let block = blocks.find(|block| block.contains(text));
-    Ok(block.context("the manual has no such block")?.to_owned())
-}
-
 impl<'a> Site<'a> {
     pub fn start(postgres: Option<&'a Postgres>, store: Store) -> Result<Site<'a>> {
-        refuse_in_first_tier("libfaketime and rsync");
+        refuse_in_first_tier("libfaketime");
         let mut server = Server::plan(Kind::Eider, "")?;
         let etc = server.directory.join("etc");
         fs::create_dir(&etc)?;
@@ -88,6 +76,9 @@ impl<'a> Site<'a> {
                 .replace("ca_file", "starttls = false\n# ca_file")
                 .replace("localhost:", "127.0.0.1:")
         )];
+        let backups = server.directory.join("backups");
+        fs::create_dir(&backups)?;
+        options.push(format!("backup.directory = '{}'", backups.display()));
         let mut bucket = None;
         if store == Store::Bucket {
             options.push(bucket.insert(Bucket::start("*")?).config());
@@ -214,64 +205,23 @@ impl<'a> Site<'a> {
         Ok(())
     }
 
-    /// Runs commands in the server's directory, which stands for the manual's paths.
     pub fn shell(&self, script: &str) -> Result<String> {
-        let here = self.server.directory.display();
-        let command = format!("{} --config {here}/eider.toml", eider()?.display());
-        let script = script
-            .replace(
-                "sudo -u eider eider --config /etc/eider/eider.toml",
-                &command,
-            )
-            .replace("/var/backups/eider", &format!("{here}/backups"))
-            .replace("/var/lib/eider", &format!("{here}/data"))
-            .replace("/etc/eider", &format!("{here}/etc"));
-        let mut shell = isolated("sh");
-        shell
-            .arg("-ec")
-            .arg(format!("systemctl() {{ :; }}; chown() {{ :; }}\n{script}"));
-        if let Some(bucket) = &self.bucket {
-            shell.env("SSL_CERT_FILE", &bucket.trusted);
-        }
-        let output = shell.current_dir(&self.server.directory).output()?;
-        let error = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "{script}: {error}");
-        Ok(String::from_utf8(output.stdout)?)
+        shell(&self.server, self.bucket.as_ref(), script)
     }
 
-    /// Runs the manual's nightly script, and returns the path of its first backup.
-    pub fn nightly_backup(&self) -> Result<String> {
-        self.shell("mkdir -p backups/database")?;
-        self.shell(&from_manual("--keep 14 database")?)?;
-        let first = self.shell("ls -d $PWD/backups/database/* | head -n 1")?;
-        Ok(first.trim().to_owned())
+    /// Saves the keys and writes a backup with the manual's commands. Returns the path of a copy, which has only the database.
+    pub fn back_up(&self) -> Result<String> {
+        self.shell(&from_manual("tar -cPf")?)?;
+        self.shell(&from_manual("restore --list")?)?;
+        self.shell("cp $(ls backups/2*.backup | tail -n 1) newest.backup")?;
+        Ok(format!("{}/newest.backup", self.server.directory.display()))
     }
 
-    /// Puts back the files that the last nightly script has replaced, if it got that far, with the manual's command.
-    pub fn put_back_replaced(&self) -> Result<()> {
-        let listed = self.shell("ls backups/replaced | tail -n 1")?;
-        let night = listed.trim();
-        let replaced = self.server.directory.join("backups/replaced").join(night);
-        if replaced.join("data").exists() {
-            self.shell(&from_manual("replaced/NIGHT")?.replace("NIGHT", night))?;
-        }
-        Ok(())
-    }
-
-    /// Restores the data directory and the database with the manual's commands.
-    pub fn restore(&self, backup: &str) -> Result<()> {
+    /// Restores the keys, the database and the uploads with the manual's commands.
+    pub fn restore(&self) -> Result<()> {
         self.stop();
         self.use_new_database(&self.server)?;
-        let mut script = from_manual("mv /var/lib/eider ")?;
-        script = script.replace("/var/backups/eider/database/first.backup", backup);
-        let help = self
-            .server
-            .command_line()?
-            .args(["restore", "--help"])
-            .output()?;
-        if !String::from_utf8_lossy(&help.stdout).contains("--adopt") {
-            script = script.replace(" --adopt", "");
-        }
-        self.shell(&script).map(drop)
+        self.shell(&from_manual("tar -xPf")?)?;
+        self.shell(&from_manual("--replace --latest")?).map(drop)
     }
 }
