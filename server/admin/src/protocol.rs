@@ -380,6 +380,9 @@ pub struct Reloaded {
     pub applied: Vec<String>,
     /// The changed options that need a restart.
     pub restart: Vec<String>,
+    /// The credentials that have changed since the start. They are used at the latest when the old ones are refused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reread: Vec<String>,
     /// Warnings that do not invalidate the configuration, such as an unreadable certificate.
     #[serde(default)]
     pub findings: Vec<String>,

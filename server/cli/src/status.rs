@@ -143,6 +143,10 @@ fn print_reloaded(reloaded: &Reloaded) {
             reloaded.restart.join(", ")
         ));
     }
+    if !reloaded.reread.is_empty() {
+        let keys = reloaded.reread.join(", ");
+        output::line(format_args!("new credentials that need no restart: {keys}"));
+    }
     if let Some(waiting) = &reloaded.waiting {
         output::line(waiting);
     }

@@ -1,5 +1,7 @@
 //! Compares two configurations on reload, and separates the changes that apply at once from those that need a restart.
 
+mod credentials;
+
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
@@ -13,6 +15,12 @@ impl Config {
     /// This configuration, with the options that need a restart taken from `running`.
     pub fn with_startup_options(mut self, running: &Config) -> Config {
         self.keep_startup_options(running);
+        // A reload can rotate the join secret, but cannot turn a single server into a member, or the reverse.
+        if self.cluster.is_on() != running.cluster.is_on() {
+            self.cluster
+                .join_secret
+                .clone_from(&running.cluster.join_secret);
+        }
         let open = &running.listeners;
         let new = &mut self.listeners;
         new.c2s = open_listeners(&open.c2s, &new.c2s, C2sListener::accepting);
@@ -71,6 +79,8 @@ pub struct Changes {
     pub applied: Vec<String>,
     /// Keys whose new value takes effect after a restart.
     pub restart: Vec<String>,
+    /// Keys of credentials that differ from those at the start, and that the server reads again by itself.
+    pub reread: Vec<String>,
 }
 
 impl Changes {
@@ -111,13 +121,21 @@ impl Changes {
             }
         }
         let fields = Config::fields();
-        let (restart, applied) = keys
+        let (reread, keys): (Vec<_>, Vec<_>) = keys
             .into_iter()
-            .partition(|key| needs_restart(key, &fields));
-        Self { applied, restart }
+            .partition(|key| credentials::is_reread(key, old, new));
+        let changes_mode = old.cluster.is_on() != new.cluster.is_on();
+        let (restart, applied) = keys.into_iter().partition(|key| {
+            needs_restart(key, &fields) || (changes_mode && key == "cluster.join_secret")
+        });
+        Self {
+            applied,
+            restart,
+            reread,
+        }
     }
 
-    /// Whether nothing changed.
+    /// Whether nothing changed that needs a reload or a restart.
     pub fn is_empty(&self) -> bool {
         self.applied.is_empty() && self.restart.is_empty()
     }

@@ -180,6 +180,7 @@ impl Operation for Reload {
             waiting,
             applied: reload.changes.applied,
             restart: reload.changes.restart,
+            reread: reload.changes.reread,
             findings: reload.findings,
             file: file.map(|file| file.display().to_string()),
         })
