@@ -215,7 +215,7 @@ section! {
         pub backup: Backup = Backup::default(),
         /// Several servers (members) that share one PostgreSQL database and act as one service. Failed logins are counted
         /// across the cluster. Connections, sessions per address and successful logins are counted per member.
-        #[option(restart, member_specific, checked_separately)]
+        #[option(member_specific, checked_separately)]
         pub cluster: Cluster = Cluster::default(),
         /// In-band registration (XEP-0077), with which users create accounts from a client. Each host enables it with its
         /// `registration` option.
