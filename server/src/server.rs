@@ -516,7 +516,7 @@ fn start_paced(
         storage.clone(),
         reloader.watch(),
         pace,
-        core.parts.sessions.peers.clone(),
+        core.extensions.changes.clone(),
         stop,
     ));
 }

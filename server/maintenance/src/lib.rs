@@ -8,6 +8,7 @@
 
 pub mod archive_mover;
 mod audit;
+mod clients;
 mod deleted_chats;
 pub mod files;
 pub mod health;
@@ -25,9 +26,9 @@ use std::time::Duration;
 use eider_base::metrics::history::{COARSE, FINE};
 use eider_base::{clock, retry};
 use eider_config::{Config, ConfigWatch, Host};
+use eider_core::account::changes::AccountChanges;
 use eider_core::automatic;
-use eider_core::automatic::{CLIENT_DAYS, Pace, PaceWatch};
-use eider_core::peers::Peers;
+use eider_core::automatic::{Pace, PaceWatch};
 use eider_storage::{AccountId, Cause, Error, IndexSize, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -103,7 +104,7 @@ pub fn run(
     storage: Arc<dyn Storage>,
     config: ConfigWatch,
     mut pace: PaceWatch,
-    peers: Peers,
+    changes: AccountChanges,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
@@ -127,14 +128,17 @@ pub fn run(
                 forget_words_if_due(&*storage, &mut next_words_run).await;
                 let is_full_run = next_full_run <= Instant::now();
                 empty_deleted_chats(&*storage, &current, is_full_run).await;
-                let applied = old_retractions::apply(&*storage, &current, &peers).await;
+                let applied =
+                    old_retractions::apply(&*storage, &current, &changes.sessions.peers).await;
                 rows_or_warn("applying earlier retractions", applied.map(|()| 0));
                 if !is_full_run {
                     return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }
                 let prepared = storage.prepare_ahead(clock::timestamp()).await.map(|()| 0);
                 rows_or_warn("creating the partitions for the next weeks", prepared);
-                let rows = clean(&*storage, &current, &allowed, &mut cursor).await;
+                let forgotten = clients::forget(&*storage, &changes, &allowed).await;
+                let mut rows = rows_or_warn("deleting the records of unused clients", forgotten);
+                rows += clean(&*storage, &current, &allowed, &mut cursor).await;
                 let hours = u64::from(current.archive.cleaning_interval_hours);
                 next_full_run = Instant::now() + Duration::from_secs(hours * 3_600);
                 if rows > 0 {
@@ -168,11 +172,6 @@ async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut
     deleted.insert(
         "audit_entries",
         rows_or_warn("deleting old audit entries", swept),
-    );
-    let forgotten = forget_clients(storage, pace).await;
-    deleted.insert(
-        "devices",
-        rows_or_warn("deleting the records of unused clients", forgotten),
     );
     if let Some(now) = now {
         let expired = expire_items(storage, now).await;
@@ -252,14 +251,6 @@ async fn retain_host(storage: &dyn Storage, host: &Host, pace: &Pace) -> u64 {
         automatic::record(storage, Some(&host.name), "messages-expired", details).await;
     }
     messages
-}
-
-/// Deletes the clients that have not logged in for `login.client_days`.
-async fn forget_clients(storage: &dyn Storage, pace: &Pace) -> Result<u64, Error> {
-    let Some(before) = pace.cutoff(CLIENT_DAYS) else {
-        return Ok(0);
-    };
-    until_done(|| storage.clients_forget(before, ROWS_PER_STEP, Cause::Rule(CLIENT_DAYS))).await
 }
 
 /// Repeats `step` until it deletes nothing, and returns the number of deleted rows.

@@ -4,7 +4,7 @@
 use async_trait::async_trait;
 
 use crate::codec::encode_credentials;
-use crate::sql::{Dialect, Row, Sql, Transaction, statement};
+use crate::sql::{Dialect, Row, Sql, Transaction, Workload, statement};
 use crate::{
     AccountId, Cause, Credentials, DevicePassword, Error, Logout, MissingKeys, Timestamp,
     device_passwords,
@@ -257,6 +257,22 @@ pub trait Clients: Sql {
     /// An account's logouts that refuse a saved password, newest first. Clients that have logged in again are left out.
     async fn client_logouts_refusing(&self, account: AccountId) -> Result<Vec<Logout>, Error> {
         refusing_logouts(self, account, LOGOUTS_MAX).await
+    }
+
+    /// At most `limit` accounts after `after`, with their bare JIDs, that have a push registration, and a client with a login
+    /// token that was last seen before this time.
+    async fn clients_expired_with_push(
+        &self,
+        before: Timestamp,
+        after: AccountId,
+        limit: u32,
+    ) -> Result<Vec<(AccountId, String)>, Error> {
+        let sql = "SELECT a.id, a.localpart || '@' || a.host FROM account a WHERE a.id > $2
+                   AND a.id IN (SELECT account FROM client WHERE last_seen < $1 AND token_expiry IS NOT NULL)
+                   AND EXISTS (SELECT 1 FROM push_registration p WHERE p.account = a.id) ORDER BY a.id LIMIT $3";
+        let query = statement!(sql, before, after, limit);
+        let rows = self.select_as(Workload::Slow, query).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
     }
 
     /// Deletes at most `limit` clients that were last seen before this time. Returns their number.

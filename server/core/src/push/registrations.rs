@@ -224,6 +224,23 @@ impl Push {
             .await
     }
 
+    /// Like [`Push::remove_resource`], for the browsers whose resources have `is_match`. Any member may call it.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn remove_browsers(
+        &self,
+        account: &BareJid,
+        is_match: impl Fn(&str) -> bool,
+    ) -> Result<usize, Error> {
+        let is_browser =
+            |device: &Device| device.direct.as_deref().is_some_and(Target::is_web_page);
+        self.remove(account, |device| {
+            is_browser(device) && is_match(&device.resource)
+        })
+        .await
+    }
+
     /// Removes all registrations except those of the session that changed the password. A device that knew only the old one must
     /// get nothing more.
     ///

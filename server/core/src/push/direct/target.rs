@@ -70,7 +70,12 @@ impl Target {
 
     /// Whether the device must show something for every notification.
     pub fn always_alerts(&self) -> bool {
-        self.is_for_calls() || self.is_browser || (self.p256dh.is_some() && !self.is_data_only)
+        self.is_for_calls() || self.is_web_page()
+    }
+
+    /// Whether it is a browser. An app that uses Web Push shows its notifications itself.
+    pub fn is_web_page(&self) -> bool {
+        self.is_browser || (self.p256dh.is_some() && !self.is_data_only)
     }
 
     pub(super) fn check(&self, service: &PushService) -> Result<(), &'static str> {
