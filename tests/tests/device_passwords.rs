@@ -183,6 +183,65 @@ async fn a_device_that_was_logged_out_cannot_return_with_what_it_has_saved() -> 
 }
 
 #[tokio::test]
+async fn revoking_a_device_password_logs_its_device_out() -> Result<()> {
+    let (server, ticket) = with_anna().await?;
+    let password = create(&server, &ticket, "Laptop").await?;
+    let (mut laptop, token) = with_token(&server, &password).await?;
+    revoke(&server, "Laptop")?;
+    ends(&mut laptop).await?;
+    let (_, refusal) = by_token(&server, &token, "").await?;
+    ensure!(refusal.to_string().contains("<logged-out"), "{refusal}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_expired_login_ends_the_notifications_of_a_browser_but_not_of_a_phone() -> Result<()> {
+    let (server, _) = with_anna().await?;
+    let database = || rusqlite::Connection::open(server.directory.join("data/eider.sqlite"));
+    let registered = || -> Result<String> {
+        let sql = "SELECT group_concat(request) FROM push_registration";
+        Ok(database()?.query_row(sql, [], |row| row.get(0))?)
+    };
+    let field =
+        |var: &str, value: &str| format!("<field var='{var}'><value>{value}</value></field>");
+    let (mut client, _) = with_token(&server, PASSWORD).await?;
+    // An app that uses Web Push differs from a browser only by `silent`.
+    for (device, silent) in [("browser", "false"), ("phone", "true")] {
+        let fields = [
+            field("service", "webpush"),
+            field("endpoint", &format!("https://push.example/{device}")),
+            field("p256dh", &"A".repeat(87)),
+            field("auth", &"A".repeat(22)),
+            field("silent", silent),
+        ];
+        let enable = format!(
+            "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='{device}'><x xmlns='jabber:x:data' type='submit'>{}</x></enable>",
+            fields.concat()
+        );
+        let answer = client.ask("set", device, &enable).await?;
+        ensure!(answer.attr("type") == Some("result"), "{answer}");
+    }
+    ensure!(registered()?.contains("browser"));
+
+    server.terminate()?;
+    let sql = "UPDATE client SET last_seen = last_seen - 31 * 86400000000";
+    assert_eq!(database()?.execute(sql, [])?, 1);
+    server.run()?;
+    // Otherwise the clock is trusted only after an hour.
+    run(&server, "storage confirm-deletions", "").await?;
+    until("the login is forgotten", async || {
+        Ok(!database()?.prepare("SELECT 1 FROM client")?.exists([])?)
+    })
+    .await?;
+    let left = registered()?;
+    ensure!(
+        left.contains("phone") && !left.contains("browser"),
+        "{left}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
 async fn an_erasure_leaves_only_the_devices_with_a_token_and_only_for_a_year() -> Result<()> {
     let (server, _) = with_anna().await?;
     let database = || rusqlite::Connection::open(server.directory.join("data/eider.sqlite"));

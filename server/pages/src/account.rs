@@ -447,7 +447,9 @@ impl<'a> Session<'a> {
         browsers.retain(|one| one.is_password && one.device.as_deref() == Some(BROWSER_PASSWORD));
         browsers.sort_by_key(|one| one.last_seen);
         if browsers.len() >= BROWSER_PASSWORDS_MAX {
-            self.revoke(&browsers[0].id).await?;
+            let evicted = clients.evict_password(&self.account, self.record.id, &browsers[0]);
+            let evicted = evicted.await;
+            evicted.map_err(|error| Problem::unavailable(texts, &error))?;
         }
         let password = self.create_password(BROWSER_PASSWORD).await?;
         let login = chat::seal(self.pages, &self.account, &password, chat::Start::default());

@@ -29,7 +29,16 @@ async fn begin(
     provider: &OidcProvider,
     subject: &str,
 ) -> Result<(String, String)> {
-    let page = get(server, "/account?sign_in=localhost", "").await?;
+    begin_at(server, "/account?sign_in=localhost", provider, subject).await
+}
+
+async fn begin_at(
+    server: &Server,
+    start: &str,
+    provider: &OidcProvider,
+    subject: &str,
+) -> Result<(String, String)> {
+    let page = get(server, start, "").await?;
     page.expect(303, &["Secure; HttpOnly; SameSite=Lax"]);
     let visit = json!({ "url": page.between("location: ", '\r')?, "subject": subject });
     let back = provider.command("browse", visit)?;
@@ -161,6 +170,27 @@ async fn on_three_members() -> Result<()> {
     let provider = OidcProvider::start()?;
     let cluster = Cluster::start(3, &config(&provider))?;
     life_cycle([0, 1, 2].map(|at| &*cluster.members[at]), &provider).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sixth_browser_ends_the_oldest_login_but_does_not_log_it_out() -> Result<()> {
+    let provider = OidcProvider::start()?;
+    let server = Server::start(Kind::Eider, &config(&provider))?;
+    let page = sign_in([&server; 3], &provider, "anna").await?;
+    let oldest = create(&server, page.ticket()?, "Web+chat").await?;
+    let (mut client, token) = with_token(&server, &oldest).await?;
+    run(&server, "session kick anna@localhost", "").await?;
+    ends(&mut client).await?;
+
+    for _ in 0..5 {
+        let start = "/account?sign_in=localhost&then=chat";
+        let (path, cookie) = begin_at(&server, start, &provider, "anna").await?;
+        get(&server, &path, &cookie).await?.expect(303, &["chat/"]);
+    }
+    let refusal = by_token(&server, &token, "").await?.1;
+    assert_eq!(outcome(&refusal), "credentials-expired");
+    assert!(!refusal.to_string().contains("<logged-out"), "{refusal}");
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -226,7 +226,7 @@ impl Clients {
         client: Client,
     ) -> Result<(), Error> {
         if let Some(id) = client.password_id.filter(|_| client.is_password) {
-            return self.end_password(account, login, id).await;
+            return self.revoke_password(account, login, id).await;
         }
         let (sessions, storage) = (&self.0.sessions, &*self.0.storage);
         let removed = match storage.client_get(login.id, &client.id).await? {
@@ -239,7 +239,7 @@ impl Clients {
         let resources = [removed?, client.resource];
         // Its device password goes before its session, or it would log in again with that.
         if let Some(id) = client.password_id {
-            self.end_password(account, login, id).await?;
+            self.end_password(account, login, id, Vec::new()).await?;
         }
         let mut handles = sessions.of(account.as_str());
         handles.retain(|handle| {

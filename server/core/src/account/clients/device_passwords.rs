@@ -6,10 +6,10 @@
 use eider_config::Config;
 use eider_config::sources::SourceKind;
 use eider_net::stream::Kick;
-use eider_storage::{AccountId, Cause, DevicePassword, Error, LoginRecord, Storage};
+use eider_storage::{AccountId, Cause, ClientRecord, DevicePassword, Error, LoginRecord, Storage};
 use eider_xmpp::jid::BareJid;
 
-use super::{Client, Clients};
+use super::{Client, Clients, log_out};
 use crate::account::changes::{self, Account};
 use crate::sessions::SessionHandle;
 
@@ -67,12 +67,64 @@ impl Clients {
         login.device_passwords.iter().map(entry).collect()
     }
 
-    /// Deletes a device password, and ends the sessions, tokens and push registrations of the clients that use it.
+    /// Revokes the entry of a device password to make room for another. Nobody has asked to log its devices out, so they keep their
+    /// data and keys, as after an expired login.
+    ///
+    /// # Errors
+    /// If the database or the account's home fails.
+    pub async fn evict_password(
+        &self,
+        account: &BareJid,
+        id: AccountId,
+        entry: &Client,
+    ) -> Result<(), Error> {
+        let Some(password) = entry.password_id else {
+            return Ok(());
+        };
+        // The revocation logs out only the clients that still have a record.
+        let storage = &self.0.storage;
+        for record in self.users_of(id, password).await? {
+            storage
+                .client_remove(id, &record.id, Cause::Consequence)
+                .await?;
+        }
+        self.revoke(account, &entry.id).await.map(drop)
+    }
+
+    /// The clients that have logged in with a device password. The fingerprint in their records is its id.
+    async fn users_of(
+        &self,
+        account: AccountId,
+        password: i64,
+    ) -> Result<Vec<ClientRecord>, Error> {
+        let mut records = self.0.storage.client_list(account).await?;
+        records.retain(|record| record.keys_fingerprint == password);
+        Ok(records)
+    }
+
+    /// Logs out the clients that use a device password, and ends it.
+    pub(super) async fn revoke_password(
+        &self,
+        account: &BareJid,
+        login: &LoginRecord,
+        id: i64,
+    ) -> Result<(), Error> {
+        // The logouts come first, because a client that is refused without one discards the token that would prove it.
+        let users = self.users_of(login.id, id).await?;
+        for record in &users {
+            log_out(&*self.0.storage, login.id, record.clone(), false).await?;
+        }
+        self.end_password(account, login, id, users).await
+    }
+
+    /// Deletes a device password, and ends the sessions, tokens and push registrations of the clients that use it. `logged_out`
+    /// are those of them whose records have already been deleted.
     pub(super) async fn end_password(
         &self,
         account: &BareJid,
         login: &LoginRecord,
         id: i64,
+        logged_out: Vec<ClientRecord>,
     ) -> Result<(), Error> {
         let (sessions, storage) = (&self.0.sessions, &self.0.storage);
         let without = |all: &mut Vec<DevicePassword>| all.retain(|one| one.id != id);
@@ -89,17 +141,15 @@ impl Clients {
         self.0.push().remove_password(account, id).await?;
         let resources = handles.iter().filter_map(|handle| handle.full.resource());
         let mut resources: Vec<String> = resources.map(str::to_owned).collect();
-        for record in storage.client_list(login.id).await? {
-            // The fingerprint identifies the password under which a client got its login tokens. For a device password, it is the
-            // id. Removing the client deletes its tokens, and returns its resource.
-            if record.keys_fingerprint == id {
-                resources.extend(
-                    storage
-                        .client_remove(login.id, &record.id, Cause::Request)
-                        .await?,
-                );
-                self.0.presence.client_revoked(account, &record.id).await;
-            }
+        for record in logged_out {
+            self.0.presence.client_revoked(account, &record.id).await;
+            resources.push(record.resource);
+        }
+        for record in self.users_of(login.id, id).await? {
+            // Removing the client deletes its tokens, and returns its resource.
+            let removed = storage.client_remove(login.id, &record.id, Cause::Request);
+            resources.extend(removed.await?);
+            self.0.presence.client_revoked(account, &record.id).await;
         }
         for resource in resources {
             self.0.push().remove_resource(account, &resource).await?;
