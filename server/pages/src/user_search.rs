@@ -1,7 +1,7 @@
 //! The account page's setting for whether all users of the host can find the user (XEP-0055).
 
 use eider_config::Feature;
-use eider_core::account::user_search::index;
+use eider_core::account::user_search::{index, is_always_listed};
 use eider_storage::Error;
 use eider_xmpp::jid::BareJid;
 
@@ -33,14 +33,19 @@ pub async fn show(
         &*pages.parts.streams.storage,
         account.localpart().unwrap_or_default(),
     );
-    let has_search = pages
-        .config()
-        .host(account.domain())
-        .is_some_and(|host| host.has(Feature::Search));
+    let config = pages.config();
+    let host = config.host(account.domain());
+    let has_search = host.is_some_and(|host| host.has(Feature::Search));
     let id = storage.account_id(account.domain(), name).await?;
     let Some(id) = id.filter(|_| has_search) else {
         return Ok(Html::default());
     };
+    if host.is_some_and(|host| is_always_listed(host, account)) {
+        let state = texts.search_listed.with("host", account.domain());
+        let text = html!("<p>{state}</p>", state = state);
+        return Ok(section(&texts.search, text));
+    }
+
     let (state, other, button) = match storage.search_is_listed(id).await? {
         Some(true) => (&texts.search_listed, "false", &texts.search_leave),
         _ => (&texts.search_unlisted, "true", &texts.search_join),

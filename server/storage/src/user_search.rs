@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use crate::codec::{decode_strings, encode_strings};
-use crate::sql::{Sql, Workload, statement};
+use crate::sql::{Sql, Transaction, Workload, statement};
 use crate::{AccountId, Error};
 
 /// An account's entry in the search index.
@@ -40,12 +40,22 @@ pub trait UserSearch: Sql {
         rows.first(|row| row.get(0))
     }
 
+    /// Withdraws the agreement to be found for all accounts of a host that come from a source.
+    async fn search_unlist_sourced(&self, host: &str) -> Result<(), Error> {
+        let sql = "UPDATE search_entry SET is_listed = 0
+                   WHERE is_listed = 1 AND account IN (SELECT id FROM account WHERE host = $1 AND source <> 0)";
+        let transaction = Transaction::of([statement!(sql, host)]);
+        self.transact(transaction.for_maintenance()).await.map(drop)
+    }
+
     /// The localparts and cards of the enabled accounts whose words contain all `terms`. Only accounts of the searcher's host
-    /// are found, and only if they are listed or in a group that the searcher sees.
+    /// are found, and only if they are listed or in a group that the searcher sees. With `lists_sourced`, the accounts from a
+    /// source count as listed.
     async fn search_find(
         &self,
         searcher: AccountId,
         terms: &[String],
+        lists_sourced: bool,
         limit: u32,
     ) -> Result<Vec<(String, Vec<String>)>, Error> {
         let items = self.dialect().items("$2");
@@ -54,14 +64,14 @@ pub trait UserSearch: Sql {
             "SELECT a.localpart, e.card FROM search_entry e CROSS JOIN account a
              WHERE a.id = e.account AND a.disabled = 0 AND a.host = (SELECT host FROM account WHERE id = $1)
              AND NOT EXISTS (SELECT 1 FROM {items} WHERE {find}(e.words, item.value) = 0)
-             AND (e.is_listed = 1 OR e.account IN (SELECT m.account FROM group_member o
+             AND (e.is_listed = 1 OR (CAST($4 AS smallint) = 1 AND a.source <> 0) OR e.account IN (SELECT m.account FROM group_member o
              JOIN group_member m ON m.host = o.host AND m.name = o.name WHERE o.account = $1
              UNION SELECT m.account FROM group_viewer v JOIN group_member m ON m.host = v.host AND m.name = v.name
              WHERE v.host = (SELECT host FROM account WHERE id = $1)
              AND (v.viewer = '' OR v.viewer IN (SELECT name FROM group_member WHERE account = $1))))
              ORDER BY a.localpart LIMIT $3"
         );
-        let query = statement!(sql, searcher, terms, limit);
+        let query = statement!(sql, searcher, terms, limit, i16::from(lists_sourced));
         let rows = self.select_as(Workload::Slow, query).await?;
         rows.all(|row| Ok((row.get(0)?, decode_strings(&row.get::<String>(1)?)?)))
     }

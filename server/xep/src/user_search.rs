@@ -8,7 +8,7 @@ use eider_base::errors::storage_error;
 use eider_config::Feature;
 use eider_core::account::cache::AccountCache;
 use eider_core::account::reach::PrivacyList;
-use eider_core::account::user_search::{FIELDS, index, terms};
+use eider_core::account::user_search::{FIELDS, index, is_always_listed, terms};
 use eider_storage::{AccountId, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -120,10 +120,12 @@ impl UserSearch {
         searcher: AccountId,
         terms: &[String],
     ) -> Result<Vec<Found>, eider_storage::Error> {
+        let source = &request.host().source;
+        let lists_sourced = source.list_users && source.kind.is_some();
         let mut found = Vec::new();
         for (name, card) in self
             .storage
-            .search_find(searcher, terms, RESULTS_MAX)
+            .search_find(searcher, terms, lists_sourced, RESULTS_MAX)
             .await?
         {
             let Ok(jid) = BareJid::new(Some(&name), request.to.domain()) else {
@@ -195,7 +197,12 @@ impl Command for UserSearch {
     }
 
     fn is_allowed<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, bool> {
-        Box::pin(async move { user(request).is_some() && request.host().has(Feature::Search) })
+        Box::pin(async move {
+            let host = request.host();
+            user(request).is_some()
+                && host.has(Feature::Search)
+                && !is_always_listed(host, &request.from.bare())
+        })
     }
 
     fn form(&self) -> Option<Form> {

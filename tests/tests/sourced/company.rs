@@ -140,6 +140,33 @@ async fn colleagues_are_found_by_their_current_names_before_their_first_login() 
 }
 
 #[tokio::test]
+async fn turning_list_users_off_unlists_everybody() -> Result<()> {
+    let slapd = directory(&["anna", "bert", "carl"])?;
+    let server = Server::start(Kind::Eider, &config(&slapd, "list_users = true"))?;
+    let database = || rusqlite::Connection::open(server.directory.join("data/eider.sqlite"));
+    let search = "<query xmlns='jabber:iq:search'><nick/></query>";
+    let mut anna = online(&server, "anna").await?;
+    for user in ["bert@", "carl@"] {
+        until_answer(&mut anna, "set", "localhost", search, user).await?;
+    }
+
+    // This is how 0.6.0 has listed them. Any one's login withdraws that for all.
+    server.terminate()?;
+    database()?.execute("UPDATE search_entry SET is_listed = 1", [])?;
+    server.run()?;
+    let mut anna = online(&server, "anna").await?;
+    until_answer(&mut anna, "set", "localhost", search, "bert@").await?;
+
+    server.terminate()?;
+    server.change_config(&config(&slapd, ""))?;
+    server.run()?;
+    let mut anna = online(&server, "anna").await?;
+    let found = until_answer(&mut anna, "set", "localhost", search, "result").await?;
+    ensure!(!found.contains("<item"), "{found}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn new_aliases_and_renamed_groups_keep_their_data() -> Result<()> {
     let slapd = directory(&["anna", "bert"])?;
     for (user, group) in [("anna", "5a"), ("bert", "6a")] {

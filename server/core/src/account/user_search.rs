@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use eider_config::Host;
 use eider_storage::{AccountId, Error, Profile, SearchEntry, Storage, is_unspaced, unaccented};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -20,6 +21,11 @@ pub const FIELDS: [(&str, &str); 4] = [
 
 /// Longer values are cut, in the index and in searches.
 const VALUE_CHARACTERS: usize = 100;
+
+/// Whether the host lists this account, whatever its user chooses.
+pub fn is_always_listed(host: &Host, account: &BareJid) -> bool {
+    host.source.list_users && host.is_from_source(account.localpart().unwrap_or_default())
+}
 
 /// The terms that search the field with this number. A name in a script without spaces, such as Chinese, is divided into neither
 /// words nor fields, so such a term matches anywhere.

@@ -6,6 +6,7 @@ use eider_xmpp::jid::BareJid;
 
 use super::{SourcedAccounts, admins};
 use crate::account::user_search;
+use crate::peers::FeatureLevel;
 
 impl SourcedAccounts {
     /// Copies the details that have changed. A failure is only logged and prevents no login, because the next check tries again.
@@ -50,8 +51,19 @@ impl SourcedAccounts {
                 self.changes.set_profile(account, id, new).await?;
             }
         }
-        if source.settings.list_users && storage.search_is_listed(id).await? != Some(true) {
-            user_search::index(storage, account, id, Some(true)).await?;
+        if source.settings.list_users {
+            // The search itself applies `list_users`, so that turning it off takes effect at once. Version 0.6.0 stored it as
+            // each user's own agreement instead, and its members still search by that.
+            let is_upgraded = self.changes.sessions.peers.all_support(FeatureLevel::V0_7);
+            match storage.search_is_listed(id).await? {
+                Some(true) if is_upgraded => {
+                    storage.search_unlist_sourced(account.domain()).await?
+                }
+                None => {
+                    user_search::index(storage, account, id, (!is_upgraded).then_some(true)).await?
+                }
+                Some(_) => {}
+            }
         }
         if let Some(groups) = &person.groups {
             self.changes.set_source_groups(account, id, groups).await?;

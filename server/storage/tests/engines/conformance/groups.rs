@@ -150,7 +150,7 @@ pub async fn a_search_finds_the_listed_and_fellow_members(bench: &mut Bench) {
         (" 0%", 9, ""),
     ] {
         let terms: Vec<String> = terms.split_terminator(',').map(str::to_owned).collect();
-        let found = s.search_find(alice, &terms, limit).await.unwrap();
+        let found = s.search_find(alice, &terms, false, limit).await.unwrap();
         assert_eq!(
             Vec::from_iter(found.into_iter().map(|(name, _)| name)).join(" "),
             names

@@ -394,7 +394,7 @@ async fn group_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Covera
     coverage.check("search_put", true);
     coverage.check(
         "search_find",
-        s.search_find(eve, &[], 9).await.unwrap().is_empty(),
+        s.search_find(eve, &[], true, 9).await.unwrap().is_empty(),
     );
     let (version, bob) = (
         s.roster_items(eve).await.unwrap().version,
