@@ -92,6 +92,29 @@ pub enum ContactPolicy {
 }
 
 impl ContactPolicy {
+    /// A policy that allows only what both allow.
+    #[must_use]
+    pub fn stricter(&self, other: ContactPolicy) -> ContactPolicy {
+        match (self, other) {
+            (_, ContactPolicy::Everyone | ContactPolicy::Exempt) => self.clone(),
+            (ContactPolicy::Everyone | ContactPolicy::Exempt, other) => other,
+            (ContactPolicy::Server, ContactPolicy::Server) => ContactPolicy::Server,
+            (ContactPolicy::Domains(own), ContactPolicy::Domains(other)) => {
+                let (mut both, lost): (Vec<String>, Vec<String>) = own
+                    .iter()
+                    .cloned()
+                    .partition(|domain| covers(&other, domain));
+                both.extend(other.into_iter().filter(|domain| covers(&lost, domain)));
+                if both.is_empty() {
+                    ContactPolicy::Host
+                } else {
+                    ContactPolicy::Domains(both)
+                }
+            }
+            _ => ContactPolicy::Host,
+        }
+    }
+
     /// The value of the column `contact_policy`.
     pub(crate) fn encode(&self) -> Option<String> {
         match self {
@@ -112,6 +135,12 @@ impl ContactPolicy {
             Some(list) => ContactPolicy::Domains(decode_strings(list)?),
         })
     }
+}
+
+/// A listed domain includes its subdomains.
+fn covers(list: &[String], domain: &str) -> bool {
+    list.iter()
+        .any(|listed| listed == domain || domain.ends_with(&format!(".{listed}")))
 }
 
 /// The state of the password whose keys this server has.

@@ -185,6 +185,37 @@ async fn groups_can_exchange_their_names_and_merged_classes_get_a_new_room() -> 
 }
 
 #[tokio::test]
+async fn merged_classes_and_a_new_first_class_keep_the_contact_policy() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    import(
+        &server,
+        "User",
+        "5a: a b; 5b: c d; Chess: a c; Staff: t",
+        "",
+    )
+    .await?;
+    for class in ["5a", "5b"] {
+        let set = format!("user policy localhost --group {class} --talks-to host");
+        run(&server, &set).await?;
+    }
+
+    let next_year = "5a: n o; 6: a b c d; Chess: a c; Staff: t; Office: u";
+    let options = format!("{ALL} --confirm-group 5b --json");
+    let said = import(&server, "User", next_year, &options).await?;
+    ensure!(said.contains("the group 6 gets the contact"), "{said}");
+    assert_eq!(members(&server, "6")?, "a b c d");
+    assert_eq!(members(&server, "5b")?, "");
+    ensure!(group(&server, "6")?["room"].is_string());
+    ensure!(group(&server, "Chess")?["talks_to"].is_null());
+    for account in server.json_rows(&["user", "list"])? {
+        let is_adult = ["t", "u"].contains(&&*user_names([&account["account"]]));
+        let expected = if is_adult { "everyone" } else { "host" };
+        assert_eq!(account["talks_to"], expected, "{account}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_name_alone_gives_nobody_the_account_of_a_leaver() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     import(&server, "Name", "5a: Al Bo; 6a: Cy Di", "").await?;

@@ -21,6 +21,7 @@ mod matching;
 mod newcomer;
 mod outcome;
 mod plan;
+mod protection;
 mod succession;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -31,6 +32,7 @@ use base64::prelude::BASE64_STANDARD;
 use eider_base::{random, tasks};
 use eider_config::{Feature, Host};
 use eider_spreadsheet::{Column, Decoded, Options, Person, ROWS_MAX, Sheet};
+use eider_storage::ContactPolicy;
 use eider_xmpp::jid::{localpart_from_name, prepare_localpart};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -166,8 +168,11 @@ struct Group {
     stored_name: Option<String>,
     from_directory: bool,
     has_room: bool,
-    /// Whether it has a contact policy, or is shown to others.
-    has_settings: bool,
+    /// Whether it is shown to others.
+    is_shown: bool,
+    talks_to: Option<ContactPolicy>,
+    /// What `match_groups` makes of an existing group, whether or not that is confirmed.
+    change: Option<GroupChangeKind>,
     members: HashSet<String>,
     joining: Vec<String>,
     leaving: Vec<String>,
@@ -196,7 +201,8 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
             stored_name: Some(group.name.clone()),
             name: group.name,
             has_room: group.room.is_some(),
-            has_settings: group.talks_to.is_some() || group.everybody || !group.shown_to.is_empty(),
+            is_shown: group.everybody || !group.shown_to.is_empty(),
+            talks_to: group.talks_to,
             from_directory: group.from_directory,
             members: group
                 .members

@@ -126,7 +126,7 @@ impl<'a> Holder<'a> {
         let inherited = found.of_groups.as_deref().or(found.of_host.as_deref());
         let old = ContactPolicy::decode(found.own.as_deref().or(inherited))?;
         let new = ContactPolicy::decode(newest.as_deref().or(found.of_host.as_deref()))?;
-        let kept = stricter(&old, new);
+        let kept = old.stricter(new);
         if kept == old {
             return Ok(());
         }
@@ -150,32 +150,6 @@ impl<'a> Holder<'a> {
         plan.revoked.push(Revoked::Policy(found.arguments));
         Ok(())
     }
-}
-
-/// A policy that allows only what both allow.
-fn stricter(old: &ContactPolicy, new: ContactPolicy) -> ContactPolicy {
-    match (old, new) {
-        (_, ContactPolicy::Everyone | ContactPolicy::Exempt) => old.clone(),
-        (ContactPolicy::Everyone | ContactPolicy::Exempt, new) => new,
-        (ContactPolicy::Server, ContactPolicy::Server) => ContactPolicy::Server,
-        (ContactPolicy::Domains(old), ContactPolicy::Domains(new)) => {
-            let (mut both, lost): (Vec<String>, Vec<String>) =
-                old.iter().cloned().partition(|domain| covers(&new, domain));
-            both.extend(new.into_iter().filter(|domain| covers(&lost, domain)));
-            if both.is_empty() {
-                ContactPolicy::Host
-            } else {
-                ContactPolicy::Domains(both)
-            }
-        }
-        _ => ContactPolicy::Host,
-    }
-}
-
-/// A listed domain includes its subdomains.
-fn covers(list: &[String], domain: &str) -> bool {
-    list.iter()
-        .any(|listed| listed == domain || domain.ends_with(&format!(".{listed}")))
 }
 
 struct StoredNode {

@@ -95,16 +95,16 @@ pub(super) fn apply(
             change.group
         ));
     }
-    // Settings move with a renamed group. Warn if its old name goes to a new group, which starts without them.
+    // Viewers move with a renamed group. Warn if its old name goes to a new group, which starts without them.
     let continued: HashSet<&String> = matching.successors.iter().flatten().collect();
     for old in groups
         .iter()
-        .filter(|group| group.has_settings)
+        .filter(|group| group.is_shown)
         .filter_map(Group::former_name)
     {
         if matching.listed.contains_key(old) && !continued.contains(old) {
             sheet.warnings.push(format!(
-                "the new group {old} lacks the contact policy and the visibility of the old one"
+                "the new group {old} is not shown to those who see the old one"
             ));
         }
     }
@@ -280,6 +280,7 @@ impl<'a> Matching<'a> {
             .filter(|(_, group)| !group.from_directory)
         {
             let kind = self.kinds[index];
+            group.change = Some(kind);
             let becomes = match kind {
                 GroupChangeKind::Rename => self.successors[index].clone(),
                 GroupChangeKind::Retire => {

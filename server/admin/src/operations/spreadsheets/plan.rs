@@ -23,6 +23,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use super::accounts::{self, HostAccounts};
 use super::clashes::Clashes;
 use super::newcomer::Newcomer;
+use super::protection::Protection;
 use super::{
     Group, ImportedUser, ImportedUsers, UserImport, existing_groups, matching, new_room_address,
     request, succession,
@@ -55,6 +56,7 @@ pub(super) struct Plan {
     groups: BTreeMap<String, Group>,
     /// The groups that each account leaves, by their names before the import. This is only needed for the report.
     leaves: HashMap<String, Vec<String>>,
+    protection: Protection,
 }
 
 impl Plan {
@@ -116,6 +118,7 @@ impl Plan {
         problems.into_result()?;
         plan.result.skipped.sort_by_key(|row| row.line);
         check_group_count(plan.groups.len())?;
+        plan.protect(context, &host, &people)?;
         plan.rename_groups(context, &host)?;
         plan.add_groups(context, &host, !input.no_rooms)?;
         let others = std::mem::take(&mut plan.newcomers).into_values();
@@ -316,6 +319,22 @@ impl Plan {
         Ok(Some(group.name.clone()))
     }
 
+    /// Decides which groups inherit a contact policy, and gives it to those that exist.
+    fn protect(
+        &mut self,
+        context: &Context,
+        host: &Host,
+        people: &[Person],
+    ) -> Result<(), Failure> {
+        self.protection = Protection::new(&mut self.groups, people);
+        self.result.warnings.append(&mut self.protection.warnings);
+        for group in self.groups.values().filter(|one| one.stored_name.is_some()) {
+            let set = self.protection.policy_request(context, &host.name, group)?;
+            self.requests.extend(set);
+        }
+        Ok(())
+    }
+
     /// Orders the renames so that each new name is free in time: 6a becomes 7a before 5a becomes 6a.
     fn rename_groups(&mut self, context: &Context, host: &Host) -> Result<(), Failure> {
         let renamed = self
@@ -386,7 +405,9 @@ impl Plan {
                     room,
                     ..GroupAdd::default()
                 };
-                request(context, add)
+                let (first, last) = self.protection.creation(context, &host.name, group, add)?;
+                self.requests.extend(first);
+                Ok(last)
             };
             let newcomers = group
                 .joining
@@ -395,6 +416,8 @@ impl Plan {
             self.requests.extend(newcomers);
             self.requests.push(change?);
         }
+        let removals = self.protection.removals(context, &host.name)?;
+        self.requests.extend(removals);
         Ok(())
     }
 }
