@@ -1,5 +1,6 @@
 //! A restore gives back no access that was taken away after its backup.
 
+mod clearings;
 mod contacts;
 mod items;
 mod policies;

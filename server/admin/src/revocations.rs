@@ -169,6 +169,20 @@ pub async fn apply(
     storage.revocations_settle(&undone).await?;
     applied.undone = undone.len();
 
+    // The archive of a destroyed room gets a revocation of its own, so that a later start can repeat a deletion that fails.
+    let histories = Vec::from_iter(lost.iter().filter_map(Revocation::destroyed_history));
+    if !histories.is_empty() {
+        let database = database_id(storage).await?;
+        let entries = histories.clone().into_iter().map(move |revocation| Entry {
+            database: database.clone(),
+            revocation,
+        });
+        if let Err(error) = with_file(directory, move |path| append(path, entries)).await {
+            tracing::warn!(%error, "cannot copy the revocations to the data directory");
+        }
+    }
+    lost.extend(histories);
+
     let is_deletion =
         |one: &mut Revocation| RevocationKind::of(&one.subject) == RevocationKind::Messages;
     let deletions = Vec::from_iter(lost.extract_if(.., is_deletion));

@@ -14,3 +14,4 @@ pub mod reach;
 pub mod sourced;
 pub mod succession;
 pub mod user_search;
+pub mod vcard_fields;

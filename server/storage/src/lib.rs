@@ -162,9 +162,9 @@ pub use quotas::{
 };
 pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use revocations::{
-    Access, AccountAccess, COMPONENTS_KEY, DeletedPeers, Devices, HOOKS_KEY, Logout, LostDeletion,
-    NAME_SALT_KEY, PubsubDeletion, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Replaced,
-    Revocation, RevocationKind, Revocations, Revoked, UNRECORDED, read_replaced,
+    Access, AccountAccess, COMPONENTS_KEY, Clearing, DeletedPeers, Devices, HOOKS_KEY, Logout,
+    LostDeletion, NAME_SALT_KEY, PubsubDeletion, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL,
+    Replaced, Revocation, RevocationKind, Revocations, Revoked, UNRECORDED, read_replaced,
 };
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,

@@ -2,7 +2,7 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `message`, `chat` and `viewers`, and those of deleted files and pubsub content.
+//! except for the subjects `meta`, `message`, `chat`, `cleared` and `viewers`, and those of deleted files and pubsub content.
 //!
 //! | Subject | Stands for |
 //! |---|---|
@@ -19,6 +19,7 @@
 //! | `policy ACCOUNT`, `default HOST`, `default HOST GROUP`, `access NODE` | A contact policy, and a node's access rules |
 //! | `deleted NODE`, `purged NODE`, `item NODE DIGEST` | A deleted node, the purge of its items, and a retracted item |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
+//! | `cleared OWNER`, `cleared ACCOUNT FIELD` | A cleared archive, and a field that was removed from a vCard |
 //! | `file OWNER CREATED DIGEST`, `purged-file …`, `files ACCOUNT` | A deleted upload, and a mark that a user deletes all with her account |
 //!
 //! An account, room or node is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
@@ -49,7 +50,7 @@ pub(crate) use self::files::{delete_file, mark_files};
 use self::items::Content;
 pub use self::items::PubsubDeletion;
 use self::lists::List;
-pub use self::messages::{DeletedPeers, LostDeletion};
+pub use self::messages::{Clearing, DeletedPeers, LostDeletion};
 pub(crate) use self::messages::{record_chat, record_tombstones};
 use self::policies::Holder;
 pub use self::replaced::{Replaced, read_replaced};
@@ -105,7 +106,7 @@ impl RevocationKind {
                 RevocationKind::Memberships
             }
             Some("blocks" | "contacts") => RevocationKind::Contacts,
-            Some("message" | "chat") => RevocationKind::Messages,
+            Some("message" | "chat" | "cleared") => RevocationKind::Messages,
             Some("deleted" | "purged" | "item") => RevocationKind::Items,
             Some("file" | "purged-file" | "files") => RevocationKind::Files,
             _ => RevocationKind::Rights,
@@ -154,6 +155,7 @@ enum Subject<'a> {
     Content(Stamp, Content),
     Message(Stamp, Position),
     Chats(Stamp, Position),
+    Cleared(Stamp, Clearing<'a>),
     File(DeletedFile),
     Viewers(Shown<'a>),
 }
@@ -199,6 +201,10 @@ impl Subject<'_> {
                 Subject::Content(stamp(id, at)?, Content::Item(digest.parse().ok()?))
             }
             ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
+            ["cleared", id, at] => Subject::Cleared(stamp(id, at)?, Clearing::History),
+            ["cleared", id, at, name] => {
+                Subject::Cleared(stamp(id, at)?, Clearing::VCardField(name))
+            }
             ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
             [word @ ("file" | "purged-file"), id, at, digest] => Subject::File(DeletedFile {
                 made: stamp(id, at)?,
@@ -233,6 +239,16 @@ pub trait Revocations: Sql {
     ) -> Result<(), Error> {
         let id = AccountId(node);
         let record = items::record_deletion(self.dialect(), Stamp { id, created_at }, deletion);
+        self.execute(record).await.map(drop)
+    }
+
+    /// Records a deletion in the data of an account or a room.
+    async fn revocation_of_clearing(
+        &self,
+        owner: AccountId,
+        what: Clearing<'_>,
+    ) -> Result<(), Error> {
+        let record = messages::record_clearing(self.dialect(), owner, what);
         self.execute(record).await.map(drop)
     }
 
@@ -342,6 +358,7 @@ pub trait Revocations: Sql {
             Some(Subject::Contacts(account)) => contacts::read_contacts(self, account).await?,
             Some(Subject::Policy(holder)) => holder.read(self).await?.map(Access::Policy),
             Some(Subject::Content(..)) => Some(Access::Destroyed),
+            Some(Subject::Cleared(..)) => Some(Access::Nothing),
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
             }

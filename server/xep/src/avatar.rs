@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use aws_lc_rs::digest;
 use eider_base::metrics::Metrics;
 use eider_config::Feature;
+use eider_core::account::vcard_fields::record_removed;
 use eider_core::presence::{Presence, PresenceStamp};
 use eider_storage::{AccountId, Profile, Storage, VCard};
 use eider_xmpp::element::Element;
@@ -315,7 +316,10 @@ impl Avatars {
         let stored = self.storage.vcard_get(id).await;
         let stored = stored.map_err(|error| storage_error(&error))?;
         let card = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
-        let card = vcard::with_photo(card.unwrap_or_else(vcard::empty), photo.as_ref());
+        let old = card.unwrap_or_else(vcard::empty);
+        let card = vcard::with_photo(old.clone(), photo.as_ref());
+        let recorded = record_removed(&*self.storage, id, &old, &card).await;
+        recorded.map_err(|error| storage_error(&error))?;
         let written = VCard {
             xml: card.to_xml(),
             photo_hash: hash.clone(),

@@ -3,7 +3,8 @@
 //! An account can also have a *profile*: a name and details from an administrator, an invitation or an account source. Anybody
 //! can read a vCard, so the profile is stored separately, and added only for users of the same host and for contacts.
 //!
-//! A user has one name. A new one in her vCard replaces the name of her profile, unless that is assigned, and her nickname.
+//! A user has one name. A new one in her vCard replaces the name of her profile, unless that is assigned, and her nickname. If the
+//! vCard has `<restricted/>`, the name is stored only in her profile, so that strangers cannot read it.
 
 mod photo;
 
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use eider_config::Feature;
 use eider_core::account::assigned_names::{check_chosen, names_in, remove_other_names};
 use eider_core::account::cache::{AccountCache, CachedAccount};
-use eider_core::account::{profile, user_search};
+use eider_core::account::{profile, user_search, vcard_fields};
 use eider_core::conversations::Conversations;
 use eider_core::roster::Rosters;
 use eider_storage::{AccountId, Profile, Storage, VCard};
@@ -110,7 +111,7 @@ impl VCards {
         old: Option<&str>,
     ) -> Result<(), StanzaError> {
         let new = display_name(&request.payload);
-        if given.name.is_some() {
+        if given.name.is_some() || (new.is_some() && restricts_name(&request.payload)) {
             // Some clients write a vCard with nothing but a photo, so only an empty field removes the name.
             let has_field = |name: &str| request.payload.has(name, ns::VCARD);
             if new.is_none() && !has_field("FN") && !has_field("NICKNAME") {
@@ -202,18 +203,31 @@ impl VCards {
                 restricts,
             )
             .await?;
+        if let Some(old) = &stored {
+            let recorded = vcard_fields::record_removed(&*self.storage, account, old, &card).await;
+            recorded.map_err(|error| storage_error(&error))?;
+        }
         let set = self.storage.vcard_set(account, Some(&written)).await;
         set.map_err(|error| storage_error(&error))?;
         self.avatars
             .vcard_written(request, account, &before, &photo_hash);
 
-        // Update the index of the user search. A failure is reported only at the end, because the vCard is already stored.
+        self.update_lists(request, account, given.name, &card).await
+    }
+
+    /// Updates the user search and the shared groups after a vCard was stored. `given_name` is the name of the profile.
+    async fn update_lists(
+        &self,
+        request: &Request,
+        account: AccountId,
+        given_name: Option<String>,
+        card: &Element,
+    ) -> Result<(), StanzaError> {
+        // A failure is reported only at the end, because the vCard is already stored.
         let indexed = user_search::vcard_changed(&*self.storage, &request.to, account).await;
         // Shared groups list the account under the name from its profile, or else from its vCard. If that differs from the name
         // in their cached `view` of the account, the host's groups must be read again.
-        let name = given
-            .name
-            .or_else(|| user_search::name_in_vcard(&request.to, &card));
+        let name = given_name.or_else(|| user_search::name_in_vcard(&request.to, card));
         if self
             .rosters
             .groups
@@ -234,6 +248,13 @@ fn is_from_same_host(request: &Request) -> bool {
         && host.is_some_and(|host| domain == host.name || domain == host.rooms_domain())
 }
 
+const RESTRICTED: &str = "restricted";
+
+/// Whether a new vCard asks to keep its name from strangers.
+fn restricts_name(card: &Element) -> bool {
+    card.has(RESTRICTED, ns::EIDER_NAMES)
+}
+
 /// The name in a vCard, in the form that a profile would have.
 fn display_name(card: &Element) -> Option<String> {
     profile::chosen(&profile::name_in(card)?).name
@@ -251,5 +272,14 @@ fn public_part(card: &Element, given: &Profile, public_name: Option<&str>) -> El
             profile::name_in(card)
         };
     }
-    profile::remove_from_vcard(card.clone(), &private)
+    let mut public = profile::remove_from_vcard(card.clone(), &private);
+    if restricts_name(card) {
+        public.retain_children(|child| !child.is(RESTRICTED, ns::EIDER_NAMES));
+        let restricted = Profile {
+            name: profile::name_in(card),
+            ..Profile::default()
+        };
+        public = profile::remove_from_vcard(public, &restricted);
+    }
+    public
 }

@@ -9,7 +9,7 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use serde_json::{Value, json};
 
-use super::{PASSWORD, back_up, contacts, file, items, policies, restore};
+use super::{PASSWORD, back_up, clearings, contacts, file, items, policies, restore};
 use crate::commands::run;
 
 pub(super) const TEAM: &str = "team@conference.localhost";
@@ -31,7 +31,7 @@ async fn ask(client: &mut Client, to: &str, payload: &str) -> Result<String> {
     Ok(all.map(|node| node.to_string()).collect())
 }
 
-async fn history(server: &Server, user: &str, archive: &str) -> Result<String> {
+pub(super) async fn history(server: &Server, user: &str, archive: &str) -> Result<String> {
     ask(&mut log_in(server, user).await?, archive, HISTORY).await
 }
 
@@ -249,11 +249,13 @@ async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Resul
     let (mut anna, tokens) = fill(server).await?;
     contacts::fill(server).await?;
     items::fill(server).await?;
+    clearings::fill(server).await?;
     policies::fill(server).await?;
     let backup = back_up(server, "backup").await?;
     take_away(server, &mut anna, &tokens).await?;
     contacts::take_away(server).await?;
     items::take_away(server).await?;
+    clearings::take_away(server).await?;
     policies::take_away(server).await?;
     drop(anna);
     server.terminate()?;
@@ -280,6 +282,7 @@ async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Resul
     check_texts(server).await?;
     contacts::check(server).await?;
     items::check(server, &said).await?;
+    clearings::check(server, &said).await?;
     policies::check(server, &said).await?;
     check_rights(server, &tokens).await
 }
@@ -333,6 +336,13 @@ async fn an_accident_is_undone_and_what_came_before_it_stays() -> Result<()> {
         "room create {TEAM} --owner anna@localhost --member bert@localhost --member carl@localhost"
     );
     run(&server, &team, "").await?;
+    let mut anna = log_in(&server, "anna").await?;
+    let join = format!(
+        "<presence to='{TEAM}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    anna.send(join.as_bytes()).await?;
+    say(&mut anna, TEAM, "agenda", "<body>agenda</body>").await?;
+    drop(anna);
     let backup = back_up(&server, "backup").await?;
     run(
         &server,
@@ -360,5 +370,6 @@ async fn an_accident_is_undone_and_what_came_before_it_stays() -> Result<()> {
         json!(["bert@localhost"])
     );
     ensure!(admits_bert(&server, TEAM).await?);
+    ensure!(history(&server, "bert", TEAM).await?.contains(">agenda<"));
     Ok(())
 }

@@ -3,7 +3,7 @@
 use eider_base::clock;
 use eider_core::conversations;
 use eider_maintenance::retention::retain;
-use eider_storage::{ArchiveRetention, Cause, RoomFound};
+use eider_storage::{AccountId, ArchiveRetention, Cause, Clearing, RoomFound, Storage};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement, rooms};
@@ -42,6 +42,15 @@ pub struct HistoryCleared {
     pub messages: u64,
 }
 
+/// Returns the number of deleted messages. The record for a restore comes last, so that it covers a backup from meanwhile too.
+async fn clear(storage: &dyn Storage, owner: AccountId) -> Result<u64, Failure> {
+    let messages = retain(storage, owner, KEEP_NOTHING, Cause::Request).await?;
+    storage
+        .revocation_of_clearing(owner, Clearing::History)
+        .await?;
+    Ok(messages)
+}
+
 impl Operation for UserClearHistory {
     type Output = HistoryCleared;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-clear-history")
@@ -57,7 +66,7 @@ impl Operation for UserClearHistory {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
         let owner = context.account_id(&account).await?;
-        let messages = retain(context.storage(), owner, KEEP_NOTHING, Cause::Request).await?;
+        let messages = clear(context.storage(), owner).await?;
         // Clear the cached conversation list too, because it shows whom the account has talked to.
         context.storage().conversation_cache_put(owner, &[]).await?;
         if let Ok(live) = context.live() {
@@ -90,7 +99,7 @@ impl Operation for RoomClearHistory {
             let failure = Failure::new(FailureKind::NotFound, format!("there is no room {room}"));
             return Err(failure.hint("eider room list"));
         };
-        let messages = retain(storage, record.id, KEEP_NOTHING, Cause::Request).await?;
+        let messages = clear(storage, record.id).await?;
         if let Ok(live) = context.live() {
             live.rooms.history_cleared(&room).await;
         }

@@ -1,14 +1,16 @@
-//! Repeats the retractions and the deletions of chats that a restore has undone.
+//! Repeats the deletions of messages, chats, archives and vCard fields that a restore has undone.
 //!
 //! A row that was stored after a deletion is never touched, even if a restored database has given it the same position.
 
 use eider_base::sealed_ids::{STANZA_ID_KEY, SealedIds};
+use eider_core::account::vcard_fields;
 use eider_core::conversations::Deletions;
 use eider_core::messages::deletion::{retract_again, stored_row};
 use eider_core::messages::stanza_ids::StanzaIds;
+use eider_maintenance::retention::retain;
 use eider_storage::{
-    AccountId, ArchiveFilter, DeletedPeers, Direction, Error, LostDeletion, PageRequest, Position,
-    Revocation, Storage, Timestamp,
+    AccountId, ArchiveFilter, ArchiveRetention, Cause, DeletedPeers, Direction, Error,
+    LostDeletion, PageRequest, Position, Revocation, Storage, Timestamp,
 };
 
 const PEERS_PER_QUERY: u32 = 1_000;
@@ -19,6 +21,7 @@ pub(super) async fn repeat(
     lost: Vec<Revocation>,
 ) -> Result<Vec<String>, Error> {
     let (mut messages, mut chats, mut waiting) = (0, 0, 0);
+    let (mut archives, mut fields) = (0, 0);
     let mut settled = Vec::new();
     for revocation in lost {
         let repeated = match storage.revocation_deletion(&revocation).await? {
@@ -37,6 +40,18 @@ pub(super) async fn repeat(
             }) => {
                 let found = delete_chats(storage, (account, up_to), revocation.at, &peers).await;
                 found.map(|count| chats += count)
+            }
+            Some(LostDeletion::History { owner, is_account }) => {
+                let found = clear(storage, owner, is_account, revocation.at).await;
+                found.map(|was_back| archives += usize::from(was_back))
+            }
+            Some(LostDeletion::VCardField {
+                account,
+                address,
+                name,
+            }) => {
+                let found = vcard_fields::remove_again(storage, &address, account, &name).await;
+                found.map(|was_back| fields += usize::from(was_back))
             }
             None => Ok(()),
         };
@@ -57,12 +72,35 @@ pub(super) async fn repeat(
             "messages and chats that were deleted after the backup stay deleted; copies of messages: {messages}, chats: {chats}"
         ));
     }
+    if archives + fields > 0 {
+        sentences.push(format!(
+            "deleted after the backup, and deleted again: archives of accounts and rooms: {archives}, fields of vCards: {fields}"
+        ));
+    }
     if waiting > 0 {
         sentences.push(format!(
             "deletions of messages that cannot be repeated now: {waiting}; run `eider check`; the next start tries again"
         ));
     }
     Ok(sentences)
+}
+
+/// Returns whether the archive had messages from before it was cleared.
+async fn clear(
+    storage: &dyn Storage,
+    owner: AccountId,
+    is_account: bool,
+    cleared_at: Timestamp,
+) -> Result<bool, Error> {
+    let keep = ArchiveRetention {
+        not_before: Some(latest(cleared_at)),
+        rows_max: None,
+    };
+    let messages = retain(storage, owner, keep, Cause::Consequence).await?;
+    if is_account {
+        storage.conversation_cache_put(owner, &[]).await?;
+    }
+    Ok(messages > 0)
 }
 
 /// Returns whether the message had its text.

@@ -115,8 +115,8 @@ fn describe_deleted(what: &str, service: &str, node: &str) -> String {
 
 fn describe_destroyed(room: &str) -> String {
     format!(
-        "the room {room} was destroyed after the backup, so it is members-only and unlisted, and has a random password; run \
-         `eider room destroy {room}`, or let its members in with `eider room set {room} passwordprotectedroom=0`"
+        "the room {room} was destroyed after the backup, so it has no messages, is members-only and unlisted, and has a random \
+         password; run `eider room destroy {room}`, or let its members in with `eider room set {room} passwordprotectedroom=0`"
     )
 }
 

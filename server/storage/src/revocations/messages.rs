@@ -1,4 +1,5 @@
-//! Revocations of texts: retracted messages and deleted chats. They name positions in an archive, and never contain a text.
+//! Revocations of texts: retracted messages, deleted chats, cleared archives and removed fields of vCards. They name positions in
+//! an archive or kinds of fields, and never contain a text.
 //!
 //! The code that deletes records them, because a row may be in an archive database, where no trigger would see it. Repeating one
 //! needs a stanza to be rewritten, so this crate only says what was deleted.
@@ -22,6 +23,48 @@ pub enum LostDeletion {
         up_to: Position,
         peers: DeletedPeers,
     },
+    History {
+        /// An account or a room.
+        owner: AccountId,
+        is_account: bool,
+    },
+    VCardField {
+        account: AccountId,
+        /// The account's bare JID.
+        address: String,
+        name: String,
+    },
+}
+
+/// What was deleted as a whole.
+#[derive(Debug, Clone, Copy)]
+pub enum Clearing<'a> {
+    /// The archive of an account or a room.
+    History,
+    /// A field of an account's vCard, by a name without spaces.
+    VCardField(&'a str),
+}
+
+impl Revocation {
+    /// For a destroyed room, the deletion of its archive.
+    pub fn destroyed_history(&self) -> Option<Revocation> {
+        let room = self.subject.strip_prefix("room ")?;
+        (self.access == Access::Destroyed).then(|| Revocation {
+            subject: format!("cleared {room}"),
+            at: self.at,
+            access: Access::Nothing,
+        })
+    }
+}
+
+pub(super) fn record_clearing(dialect: Dialect, owner: AccountId, what: Clearing<'_>) -> Statement {
+    let subjects = "SELECT 'cleared ' || id || ' ' || created_at || CAST($2 AS text) AS subject
+                    FROM (SELECT id, created_at FROM account WHERE id = $1 UNION ALL SELECT id, created_at FROM room WHERE id = $1) o";
+    let suffix = match what {
+        Clearing::History => String::new(),
+        Clearing::VCardField(name) => format!(" {name}"),
+    };
+    statement!(record(dialect, subjects), owner, suffix)
 }
 
 /// The other sides of deleted chats, as digests.
@@ -101,6 +144,21 @@ pub(super) async fn deletion<S: Sql + ?Sized>(
                 peers: DeletedPeers(peers.clone()),
             },
         ),
+        (Some(Subject::Cleared(owner, Clearing::History)), Access::Nothing) => (
+            owner,
+            LostDeletion::History {
+                owner: owner.id,
+                is_account: owner.address(sql).await?.is_some(),
+            },
+        ),
+        (Some(Subject::Cleared(account, Clearing::VCardField(name))), Access::Nothing) => {
+            let address = account.address(sql).await?;
+            return Ok(address.map(|address| LostDeletion::VCardField {
+                account: account.id,
+                address,
+                name: name.to_owned(),
+            }));
+        }
         _ => return Ok(None),
     };
     let text = "SELECT 1 FROM account WHERE id = $1 AND created_at = $2
