@@ -912,7 +912,10 @@ describe("the API", { concurrency: 3 }, () => {
     assert.deepEqual([name, await picture.text()], ["Anna Berg", "picture"]);
     await server.command("user", "add", "stranger@closed.localhost");
     const stranger = await deviceOf(t, { server, address: "stranger@closed.localhost" });
-    assert.equal((await stranger.chat.people.profile(anna.address)).picture, undefined);
+    assert.deepEqual(await stranger.chat.people.profile(anna.address), {
+      name: undefined,
+      picture: undefined,
+    });
     assert.match(await anna.chat.people.invitationLink(), /^https:\/\/localhost/);
     await anna.say(bert, "buy now");
     await bert.chat.people.report(await bert.sees(anna, "buy now"), "spam");
@@ -1010,7 +1013,7 @@ describe("the API", { concurrency: 3 }, () => {
     const nicknameIn = async (group) => (await anna.say(group, "hello")).nickname;
     for (const [name, nickname] of [
       ["\u200b", user],
-      ["ä".repeat(600), user],
+      ["ä".repeat(600), "ä".repeat(200)],
       ["Anna Müller", "Anna Müller"],
     ]) {
       await anna.chat.people.setProfile({ name });
@@ -1166,9 +1169,19 @@ describe("the API", { concurrency: 3 }, () => {
     await (await deviceOf(t, { server, address: "new@localhost" })).online();
   });
 
+  test("a new pubsub node is private, and stays so", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    await anna.chat.pubsub.publish("paid", order("1"));
+    await anna.chat.pubsub.publish("paid", order("2"), { public: true });
+    await assert.rejects(bert.chat.pubsub.open("paid"), { code: "not-allowed" });
+    const own = await anna.chat.pubsub.open("paid");
+    assert.equal(own.get().length, 2);
+    await own.close();
+  });
+
   test("a pubsub node stays current across a reconnection", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
-    const publish = (id) => anna.chat.pubsub.publish("orders", order(id), { id });
+    const publish = (id) => anna.chat.pubsub.publish("orders", order(id), { id, public: id === "1" });
     await assert.rejects(bert.chat.pubsub.open("orders"), { code: "item-not-found" });
     await publish("1");
     const orders = await bert.chat.pubsub.open("orders");

@@ -7,7 +7,7 @@ import { randomId } from './platform.js';
 import { normalise } from './protocol/address.js';
 import { eventOf, pubsub } from './protocol/items.js';
 import * as ns from './protocol/ns.js';
-import { fromPlain, toPlain } from './protocol/xml.js';
+import { form, fromPlain, toPlain } from './protocol/xml.js';
 import { Job } from './tasks.js';
 
 /** @import * as api from '../api.js' */
@@ -27,14 +27,27 @@ export class Pubsub {
         this.#session = session;
     }
 
-    /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string}} options */
-    async publish(node, payload, { id = randomId(), service } = {}) {
-        const request = pubsub(xml('publish', { node }, xml('item', { id }, fromPlain(payload))));
+    /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string, public?: boolean}} options */
+    async publish(node, payload, { id = randomId(), service, public: isPublic } = {}) {
+        const item = xml('publish', { node }, xml('item', { id }, fromPlain(payload)));
         const to = await this.#service(service);
-        await this.#session.request('set', request, to).catch(async (error) => {
-            if (error.code !== 'item-not-found') throw error;
-            await this.#session.request('set', pubsub(xml('create', { node })), to);
-            await this.#session.request('set', request, to);
+        /** @param {Element} action @param {string} [name] The element with a new node's settings. */
+        const send = (action, name, type = name) => {
+            const settings = form({
+                FORM_TYPE: `${ns.PUBSUB}#${type}`,
+                'pubsub#access_model': isPublic ? 'open' : 'whitelist',
+            });
+            // The nodes of an account are for its contacts by default.
+            const hasSettings = name && (isPublic || to !== this.#session.account);
+            const request = pubsub(action, hasSettings ? xml(name, {}, settings) : []);
+            return this.#session.request('set', request, to);
+        };
+        await send(item, 'publish-options').catch(async (error) => {
+            if (error.code === 'item-not-found')
+                await send(xml('create', { node }), 'configure', 'node_config');
+            // The options are also a precondition (§7.1.5), which an existing node need not meet.
+            else if (error.code !== 'conflict') throw error;
+            await send(item);
         });
         return id;
     }

@@ -102,17 +102,18 @@ export class Profiles {
      * @param {Profile} changes
      */
     async change(address, { name, picture }) {
-        const changed = name === undefined ? [] : [xml('FN', {}, name)];
+        // Otherwise anybody who knows the user's address could read her name and see her picture.
+        const restricted = (/** @type {string} */ xmlns) =>
+            address === this.#session.account ? [xml('restricted', { xmlns })] : [];
+        const changed =
+            name === undefined ? [] : [xml('FN', {}, name), ...restricted(ns.EIDER_NAMES)];
         if (picture) {
             if (!PICTURE_TYPE.test(picture.type))
                 throw invalid('A picture must be PNG, JPEG, GIF or WebP.');
             const bytes = new Uint8Array(await picture.arrayBuffer());
             const data = btoa(binary(photoWithoutLocation(bytes) ?? bytes));
             const fields = [xml('TYPE', {}, picture.type), xml('BINVAL', {}, data)];
-            // Otherwise anybody who knows the user's address could see it.
-            if (address === this.#session.account)
-                fields.push(xml('restricted', { xmlns: ns.EIDER_PHOTO }));
-            changed.push(xml('PHOTO', {}, ...fields));
+            changed.push(xml('PHOTO', {}, fields, restricted(ns.EIDER_PHOTO)));
         }
         const kept = (await this.#card(address))
             ?.getChildElements()
