@@ -351,6 +351,19 @@ await step("a message for a closed page becomes a notification", async () => {
   );
 });
 
+await step("a logout ends the push subscription, also while the browser is offline", async () => {
+  await carla.goto(APP);
+  await click(carla, "#login [value=carla]");
+  await shows(carla, "#status", "Connected");
+  await carla.evaluate(() => {
+    const unsubscribe = async () => (window.isUnsubscribed = true);
+    PushManager.prototype.getSubscription = async () => ({ unsubscribe });
+  });
+  await carla.setOfflineMode(true);
+  await click(carla, "#logout");
+  await carla.waitForFunction(() => window.isUnsubscribed);
+});
+
 await step("a user who logs out is offline", async () => {
   await shows(anna, ".chat-online", "Bert");
   await click(bert, "#logout");

@@ -5,7 +5,7 @@ import { useEffect, useState } from "react";
 import * as backend from "./backend.ts";
 import { ChatView, ConversationList } from "./components";
 import { NewGroup } from "./NewGroup.tsx";
-import { Notifications } from "./Notifications.tsx";
+import { Notifications, unsubscribe } from "./Notifications.tsx";
 
 const STATUS = {
   connecting: "Connecting…",
@@ -40,6 +40,7 @@ export function Messenger({
   }, [chat]);
 
   if (!chat || !status) return null;
+  const logOut = () => Promise.all([chat.logout(), unsubscribe()]).finally(onLogout);
   const others = [...session.names.keys()].filter((address) => address !== chat.address);
   return (
     <div id="app">
@@ -63,7 +64,7 @@ export function Messenger({
         <NewGroup session={session} onCreated={setOpen} />
         <footer>
           <Notifications chat={chat} />
-          <button id="logout" onClick={() => chat.logout().finally(onLogout)}>
+          <button id="logout" onClick={logOut}>
             Log out
           </button>
         </footer>
