@@ -12,6 +12,7 @@ mod commands;
 pub(crate) mod dispatch;
 mod duties;
 mod failed_logins;
+mod join_secret;
 mod joining;
 mod local_ca;
 mod lost_cluster;
@@ -45,7 +46,7 @@ use eider_net::listener;
 use eider_net::stream::{BeforeLogin, LoginKeys, StreamParts};
 use eider_net::web::Bosh;
 use eider_storage::{Members, Storage};
-use eider_tls::TlsContext;
+use eider_tls::{KeyRing, TlsContext};
 use eider_uploads::store::{Files, StoreProblem};
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
@@ -59,6 +60,7 @@ use self::client_streams::Redirects;
 use self::commands::MemberCommands;
 use self::duties::{FORWARDED_CHANNEL, PEER_CHANNEL};
 use self::failed_logins::FAILED_LOGINS;
+use self::join_secret::Rotation;
 use self::joining::join;
 use self::record_cache::RecordCache;
 use self::relays::Relays;
@@ -98,6 +100,8 @@ struct Member {
     attempts: Arc<Attempts>,
     /// The ACME records, and the lock that selects the member that orders certificates.
     acme_records: Arc<SharedRecords>,
+    /// Decides which join secret is in use.
+    rotation: Arc<Rotation>,
     /// A description of each listener, for the startup message and `eider status`.
     listeners: Vec<String>,
     cluster_commands: Arc<MemberCommands>,
@@ -125,10 +129,13 @@ pub(crate) async fn run(setup: Setup, instance: &Instance) -> Result<(), Error> 
     let Some((members, joined)) = join(&setup).await? else {
         return Ok(());
     };
-    let recovery = auto_recovery::start_heartbeat(&config.cluster, members.clone(), &joined);
-    let (member, streams, bound) = build_member(setup, &joined, &members).await?;
+    let rotation = Rotation::start(&setup, &joined).await?;
+    let recovery =
+        auto_recovery::start_heartbeat(&config.cluster, &setup.secrets, members.clone(), &joined);
+    let (member, streams, bound) = build_member(setup, &joined, &members, rotation).await?;
     member.serve_commands();
     record::keep_updated(&member, &members, &streams);
+    join_secret::start_task(&member, &streams);
     auto_recovery::watch_obstacles(&member, members.clone());
     unsupported::start_fencing(&joined, members.clone(), streams.stop.clone());
     let (store, callbacks) = (joined.store.clone(), member.clone());
@@ -200,11 +207,12 @@ async fn build_member(
     setup: Setup,
     joined: &eider_cluster::Joined,
     members: &Members,
+    rotation: Arc<Rotation>,
 ) -> Result<(Arc<Member>, Arc<StreamParts>, Vec<listener::Bound>), Error> {
     let config = setup.reloader.current();
     let storage = server::database::open_for(&setup.reloader, joined.run).await?;
     ownership::record(storage.as_ref(), &config).await?;
-    local_ca::share(storage.as_ref(), &config, clock::now()).await?;
+    local_ca::share(storage.as_ref(), &config, &setup.secrets, clock::now()).await?;
     server::follow_hosts(&setup, &storage).await?;
     let (tls, policy) = server::follow(&setup.reloader)?;
     server::watch_certificates(&setup.reloader, &tls, &setup.lifecycle);
@@ -231,7 +239,7 @@ async fn build_member(
         election: election.clone(),
         local: Arc::new(move || registration(&local_core)),
     });
-    let keys = login_keys(storage.as_ref(), &config).await?;
+    let keys = login_keys(storage.as_ref(), &setup.secrets).await?;
     // Streams write to clients only while the lease is held, because another member may have taken over their sessions.
     let lease = eider_cluster::LeaseCheck::new(joined.store.lease());
     let mut streams = setup.streams(&core, tls, policy, keys, registrations);
@@ -252,6 +260,7 @@ async fn build_member(
         tls: streams.tls.clone(),
         attempts: streams.attempts.clone(),
         acme_records: records,
+        rotation,
         listeners,
         cluster_commands,
         store: joined.store.clone(),
@@ -353,10 +362,10 @@ async fn require_upload_store(
 /// accounts exist.
 async fn login_keys(
     storage: &dyn Storage,
-    config: &eider_config::Config,
+    secrets: &KeyRing,
 ) -> Result<LoginKeys, eider_storage::Error> {
     let key = secret::<32>(storage, "decoy_key").await?;
-    Ok(LoginKeys::new(&key, config.cluster.secret()))
+    Ok(LoginKeys::new(&key, secrets))
 }
 
 /// The handler for in-band registration, if this member is the keeper. Only the keeper's core has stream handlers.

@@ -48,8 +48,8 @@ use eider_net::access::{Attempts, Policy};
 use eider_net::calls::Calls;
 use eider_net::stream;
 use eider_storage::Storage;
-use eider_tls::TlsContext;
 use eider_tls::acme::{Rows, Vault, own_seal};
+use eider_tls::{KeyRing, TlsContext};
 use eider_uploads::store::Files;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -110,6 +110,8 @@ pub(crate) struct Setup {
     pub(crate) lifecycle: Lifecycle,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) calls: Arc<Calls>,
+    /// A member's join secrets, once it has joined. A single server keeps a random secret, which encrypts its web sessions.
+    pub(crate) secrets: KeyRing,
     /// Set on a cluster member, for the members' records.
     pub(crate) member_records: Arc<OnceLock<raft_store::Store>>,
     alerts: Arc<alerts::LatestReport>,
@@ -183,14 +185,21 @@ async fn begin(start: Start) -> Result<Setup, Error> {
         lifecycle.clone(),
     ));
     tasks::spawn(open_control(&config)?.serve(answers, lifecycle.clone()));
+    let secrets = KeyRing::new(eider_base::random::token::<32>(&SystemRandom::new()).as_bytes());
     // Open these before the database, so that probes can report that the server is starting.
-    let internal = Internal::new(reloader.watch(), commands.subscribe(), lifecycle.clone());
+    let internal = Internal::new(
+        reloader.watch(),
+        &secrets,
+        commands.subscribe(),
+        lifecycle.clone(),
+    );
     let probes = probes::serve(&config, &internal, &metrics, &lifecycle).await?;
     Ok(Setup {
         reloader,
         lifecycle,
         metrics,
         calls: Arc::default(),
+        secrets,
         member_records: Arc::default(),
         alerts: Arc::default(),
         withheld: Arc::default(),

@@ -20,6 +20,7 @@ mod handshake;
 mod health;
 mod hooks;
 pub(crate) mod hosts;
+mod join_secret;
 pub(crate) mod listeners;
 pub(crate) mod logins;
 pub mod page;
@@ -68,6 +69,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         health::KINDS,
         cluster::KINDS,
         same_config::KINDS,
+        join_secret::KINDS,
         disk::KINDS,
         system::KINDS,
     ]

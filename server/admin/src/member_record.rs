@@ -41,6 +41,31 @@ pub struct MemberDetails {
     /// The names of the archive databases in its configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive_databases: Option<Vec<String>>,
+    /// The state of its join secrets. Version 0.6.0 reports none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub join_secrets: Option<JoinSecrets>,
+}
+
+/// What a member reports about its join secrets. Each is named by a digest.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct JoinSecrets {
+    /// The secrets in its configuration, the new one first.
+    pub listed: Vec<String>,
+    /// The one with which it encrypts and issues tokens.
+    pub in_use: String,
+    /// The one that opens the cluster's CA, if any does.
+    pub authority: Option<String>,
+    /// Set once only logins can depend on the second secret.
+    pub old_logins: Option<OldLogins>,
+}
+
+/// The logins that may depend on the old join secret.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct OldLogins {
+    /// The number of devices with such a login token.
+    pub devices: u64,
+    /// When the last of these tokens and web sessions expires; null if none is left.
+    pub until: Option<String>,
 }
 
 /// A member's settings and capabilities for serving slots, the units in which accounts and rooms are distributed.

@@ -22,7 +22,7 @@ use raft_store::ids::{ClusterId, Incarnation, MemberId};
 use raft_store::random::SystemRandom;
 use raft_store::spawner::Threads;
 use raft_store::tasks::Tasks;
-use raft_store::transport::{BoxFuture, JoinSecret, TcpParts, TcpSettings, TcpTransport};
+use raft_store::transport::{BoxFuture, TcpParts, TcpSettings, TcpTransport};
 use raft_store::{FatalWatch, Parts, Settings, Store};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
@@ -129,6 +129,8 @@ impl Error {
 pub struct Joined {
     /// The Raft store.
     pub store: Store,
+    /// The cluster port.
+    pub port: Arc<TcpTransport>,
     /// Reports a fatal failure of the store.
     pub fatal: FatalWatch,
     /// The identity under which this process writes to the database.
@@ -175,7 +177,8 @@ pub struct Opened {
 #[derive(Clone)]
 pub struct LocalStateProbe {
     store: Store,
-    port: Arc<TcpTransport>,
+    /// The cluster port.
+    pub port: Arc<TcpTransport>,
     started_empty: bool,
     join_gate: Arc<JoinGate>,
     /// Shared with the `DatabaseDiscovery`.
@@ -256,6 +259,7 @@ impl Opened {
         self.local.has_joined.store(true, Ordering::Relaxed);
         Ok(Joined {
             store: self.store,
+            port: self.local.port,
             fatal: self.fatal,
             run,
             is_new: self.local.started_empty,
@@ -384,10 +388,13 @@ async fn open_store(
     let disk = Arc::new(FileDisk::open(&directory(&config.data_directory))?);
     let dir = PathBuf::from(MEMBER);
     let listen = cluster.bind_ip(Some(address));
+    let key = "join_secret";
+    let secrets = cluster.parsed_secrets();
+    let secrets = secrets.map_err(|what| Error::Setting { key, what })?;
     let tcp = TcpSettings {
         listen: SocketAddr::new(listen.unwrap_or(Ipv6Addr::UNSPECIFIED.into()), cluster.port),
         dir: dir.clone(),
-        secrets: vec![secret(cluster)?],
+        secrets: secrets.clone(),
     };
     let parts = TcpParts {
         disk: disk.clone(),
@@ -397,6 +404,8 @@ async fn open_store(
         tasks: Tasks::system(),
     };
     let port = Arc::new(TcpTransport::bind(tcp, parts).await?);
+    // The CA must not be encrypted with a new secret before all members have it.
+    port.accept_secrets(secrets);
     let started_empty = !port.has_certificate();
     let reachable = SocketAddr::new(address, port.local_address().port()).to_string();
     // Refuse a data directory that was copied from a running member, before the others see two processes with one id.
@@ -438,17 +447,6 @@ async fn open_store(
         has_joined,
     };
     Ok((local, fatal, reachable))
-}
-
-fn secret(cluster: &Cluster) -> Result<JoinSecret, Error> {
-    let text = cluster
-        .join_secret
-        .as_ref()
-        .map_or("", |secret| secret.reveal());
-    JoinSecret::parse(text).map_err(|error| Error::Setting {
-        key: "join_secret",
-        what: error.to_string(),
-    })
 }
 
 /// This member's IP address: the configured one, or else the local address of the route to the database. The other members are

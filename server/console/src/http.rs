@@ -34,6 +34,7 @@ use eider_admin::socket::Starting;
 use eider_base::lifecycle::Lifecycle;
 use eider_config::ConfigWatch;
 use eider_net::stream::StreamParts;
+use eider_tls::KeyRing;
 use futures_util::StreamExt as _;
 
 pub use self::connection::serve;
@@ -70,8 +71,13 @@ struct Peer {
 
 impl Internal {
     /// Until [`Internal::open`] is called and `answers` has the commands, only the probes are served.
-    pub fn new(config: ConfigWatch, answers: Starting, lifecycle: Lifecycle) -> Arc<Self> {
-        let sessions = Sessions::new(&config.borrow());
+    pub fn new(
+        config: ConfigWatch,
+        secrets: &KeyRing,
+        answers: Starting,
+        lifecycle: Lifecycle,
+    ) -> Arc<Self> {
+        let sessions = Sessions::new(&config.borrow(), secrets);
         Arc::new(Self {
             links: Arc::default(),
             audit: Arc::default(),

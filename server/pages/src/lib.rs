@@ -30,6 +30,7 @@ use eider_config::Config;
 use eider_core::account::changes::AccountChanges;
 use eider_core::account::invitations::Invitations;
 use eider_net::stream::StreamParts;
+use eider_tls::KeyRing;
 use eider_xep::pep::Pep;
 
 use self::download::Downloads;
@@ -43,6 +44,8 @@ pub struct PageParts {
     pub invitations: Arc<Invitations>,
     /// Lists and deletes OMEMO devices.
     pub pep: Arc<Pep>,
+    /// Encrypt the proofs of a login.
+    pub secrets: KeyRing,
 }
 
 struct Pages {
@@ -60,7 +63,7 @@ impl Pages {
 /// The routes of both pages. Messengers fetch links to show a preview, so GET requests change nothing. The exception is the
 /// redirect from an OpenID Connect provider, which needs the sign-in cookie.
 pub fn routes(parts: PageParts) -> Router {
-    let tickets = Tickets::new(&parts.streams.config.borrow(), &*parts.streams.random);
+    let tickets = Tickets::new(&parts.secrets);
     Router::new()
         .route("/invite/{token}", get(invite::show).post(invite::submit))
         .route("/invite/{token}/qr", get(invite::qr_code))

@@ -1,14 +1,11 @@
 //! The proof of a login to the account page. It travels in a hidden form field, because a cookie would also be sent with the
 //! requests of `/chat`, which shares the origin.
 
-use aws_lc_rs::rand::SecureRandom;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use eider_base::random;
-use eider_config::Config;
 use eider_net::stream::{is_same_password, password_fingerprint};
 use eider_storage::{LoginRecord, Timestamp};
-use eider_tls::Seal;
+use eider_tls::{KeyRing, Seal};
 use eider_xmpp::jid::BareJid;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -45,13 +42,8 @@ impl Ticket {
 pub struct Tickets(Seal);
 
 impl Tickets {
-    /// Members derive the key from the join secret. A single server generates one at each start.
-    pub fn new(config: &Config, source: &dyn SecureRandom) -> Tickets {
-        Tickets(if config.cluster.is_on() {
-            Seal::new(config.cluster.secret(), PURPOSE)
-        } else {
-            Seal::new(random::token::<32>(source).as_bytes(), PURPOSE)
-        })
+    pub fn new(secrets: &KeyRing) -> Tickets {
+        Tickets(Seal::of(secrets, PURPOSE))
     }
 
     /// Encrypts a ticket, or the state of a sign-in, with the time.
@@ -70,14 +62,11 @@ impl Tickets {
 
 #[cfg(test)]
 mod tests {
-    use aws_lc_rs::rand::SystemRandom;
-
     use super::*;
 
     #[test]
     fn a_ticket_is_valid_for_fifteen_minutes_under_its_own_key() {
-        let tickets = || Tickets::new(&Config::default(), &SystemRandom::new());
-        let (ours, others) = (tickets(), tickets());
+        let [ours, others] = [b"a", b"b"].map(|secret| Tickets::new(&KeyRing::new(secret)));
         let minute = |minute: i64| Timestamp(minute * 60_000_000);
         let text = ours.seal(&7, minute(100));
         assert_eq!(ours.unseal::<u8>(&text, minute(114)), Some(7));

@@ -7,19 +7,20 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use aws_lc_rs::hmac;
 use eider_admin::audit;
 use eider_base::{clock, retry, tasks};
 use eider_cluster::recovery::{INTERVAL, Progress, Recovered, Renewal, Renewer, Watch};
 use eider_cluster::{Joined, LeaseCheck, LocalStateProbe};
 use eider_config::Cluster;
 use eider_storage::Members;
+use eider_tls::KeyRing;
 use parking_lot::Mutex;
 use raft_store::Store;
 use raft_store::ids::ClusterId;
 use raft_store::random::{Random as _, SystemRandom};
 use tokio::time::sleep;
 
+use super::join_secret::digest;
 use super::{EXIT_FENCED, Member, replacement, saved_pins};
 
 /// A starting member writes the audit entry only of a recovery this recent. An older entry may have expired.
@@ -30,14 +31,6 @@ const OBSTACLE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The recovery that created this cluster, once the heartbeat has shown one.
 type KnownRecovery = Arc<OnceLock<Recovered>>;
-
-/// A digest of the join secret, stored in the heartbeat. A waiting member with another secret does not replace the cluster.
-fn secret_digest(config: &Cluster) -> Vec<u8> {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, config.secret());
-    hmac::sign(&key, b"eider cluster heartbeat")
-        .as_ref()
-        .to_vec()
-}
 
 /// Watches the heartbeat while this member waits to join. Returns when the member must restart with an empty directory.
 pub(super) async fn watch(
@@ -50,7 +43,9 @@ pub(super) async fn watch(
         return std::future::pending().await;
     }
     let timeout = Duration::from_secs(config.auto_recover_seconds.into());
-    let mut watch = Watch::new(members, local.member(), secret_digest(config), timeout);
+    // A member without the secret that the heartbeat names does not replace the cluster.
+    let digests = config.secrets().map(|secret| digest(secret.as_bytes()));
+    let mut watch = Watch::new(members, local.member(), digests.collect(), timeout);
     loop {
         let polled = watch.poll(local.state(), &SystemRandom).await;
         let now = polled
@@ -86,6 +81,7 @@ pub(super) fn describe(waiting: String, progress: &Progress) -> String {
 /// Starts renewing the heartbeat. This comes before the rest of the start, so that a slow start is not taken for a lost cluster.
 pub(super) fn start_heartbeat(
     config: &Cluster,
+    secrets: &KeyRing,
     members: Arc<Members>,
     joined: &Joined,
 ) -> KnownRecovery {
@@ -94,10 +90,11 @@ pub(super) fn start_heartbeat(
         let renewer = Renewer {
             database: members,
             cluster: ClusterId(joined.run.cluster),
-            secret_digest: secret_digest(config),
+            secret_digest: Vec::new(),
         };
         joined.runtime.spawn(keep_renewing(
             renewer,
+            secrets.clone(),
             joined.store.clone(),
             recovery.clone(),
         ));
@@ -105,10 +102,16 @@ pub(super) fn start_heartbeat(
     recovery
 }
 
-async fn keep_renewing(renewer: Renewer, store: Store, recovery: KnownRecovery) {
+async fn keep_renewing(
+    mut renewer: Renewer,
+    secrets: KeyRing,
+    store: Store,
+    recovery: KnownRecovery,
+) {
     let lease = LeaseCheck::new(store.lease());
     let mut logged = None;
     loop {
+        renewer.secret_digest = digest(&secrets.secrets()[0]);
         let renewal = match lease.is_held() {
             Some(true) => renewer.renew(clock::timestamp()).await,
             _ => Ok(Renewal::Skipped),

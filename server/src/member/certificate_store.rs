@@ -11,6 +11,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use eider_base::tasks;
 use eider_storage::{Members, Storage};
+use eider_tls::Seal;
 use eider_tls::acme::{Error, Records, Versioned};
 use raft_store::ids::Revision;
 use raft_store::watch::Event;
@@ -107,6 +108,24 @@ impl SharedRecords {
         }
     }
 
+    /// Encrypts the records again that an older secret has encrypted, and returns whether there were any. Only the holder of the
+    /// lock may call this, because it alone keeps the copies in order.
+    pub async fn reseal(&self, seal: &Seal) -> Result<bool, Error> {
+        let (mut after, mut has_found) = (None::<Bytes>, false);
+        loop {
+            let next = self.store.scan(PREFIX.as_bytes(), after.as_deref(), 1);
+            let Some(record) = next.map_err(unavailable)?.0.pop() else {
+                return self.copy_changed().await.map(|()| has_found);
+            };
+            if let Some(sealed) = seal.reseal(&record.versioned.value) {
+                let key = String::from_utf8_lossy(&record.key[PREFIX.len()..]);
+                self.put(&key, sealed, record.versioned.revision.0).await?;
+                has_found = true;
+            }
+            after = Some(record.key);
+        }
+    }
+
     async fn copy(&self, key: &str, value: &[u8]) -> Result<(), Error> {
         let key = format!("{COPY_PREFIX}{key}");
         self.storage
@@ -139,7 +158,7 @@ impl SharedRecords {
     }
 
     /// Takes the lock if it is free, and returns whether this process holds it. An orphaned lock can be taken over.
-    async fn try_lock(&self) -> bool {
+    pub async fn try_lock(&self) -> bool {
         let (Ok((entry, _)), Some(own)) = (self.store.get(ORDERER), self.store.incarnation())
         else {
             return false;

@@ -10,7 +10,7 @@ use eider_storage::Members;
 use parking_lot::Mutex;
 
 use super::lost_cluster::LostCluster;
-use super::{EXIT_FENCED, auto_recovery, autoscaling, unsupported};
+use super::{EXIT_FENCED, auto_recovery, autoscaling, join_secret, unsupported};
 use crate::server::{Error, Setup, database};
 
 /// Joins the cluster, or creates it. `None` if the server is told to stop meanwhile.
@@ -41,6 +41,7 @@ pub(super) async fn join(setup: &Setup) -> Result<Option<(Arc<Members>, Joined)>
 /// Opens the Raft store and waits to join. Meanwhile, automatic recovery or `eider cluster recover` can replace a lost cluster.
 async fn open_and_join(setup: &Setup, members: &Arc<Members>) -> Result<Joined, Error> {
     let config = setup.reloader.current();
+    join_secret::note_if_new(&config)?;
     let opened = eider_cluster::open(&config, members.clone()).await?;
     let lost = LostCluster::new(members.clone(), &opened, &setup.program);
     setup.commands.send_replace(Answers::Recovery(lost.clone()));
@@ -61,6 +62,7 @@ async fn open_and_join(setup: &Setup, members: &Arc<Members>) -> Result<Joined, 
             _ => return Ok(joined?),
         },
         () = auto_recovery::watch(&config.cluster, members.clone(), &local, &progress) => {}
+        never = join_secret::offer_reloaded(setup.reloader.watch(), &local.port) => match never {},
         never = lost.follow(needs_operator) => match never {},
         never = autoscaling::extend_launch_hook(&config.cluster, is_waiting) => match never {},
     }

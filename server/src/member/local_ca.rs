@@ -4,20 +4,26 @@ use std::time::SystemTime;
 
 use eider_config::Config;
 use eider_storage::Storage;
-use eider_tls::{Authority, Seal};
+use eider_tls::{Authority, KeyRing, Seal};
 
 use crate::server::Error;
 
 /// The database entry with the CA, encrypted with a key derived from the join secret.
-const KEY: &str = "local_authority";
+pub(super) const KEY: &str = "local_authority";
+pub(super) const PURPOSE: &str = "eider local authority";
 
 /// Synchronises the CA in the data directory with the cluster's. The first member stores its CA in the database, and later members
 /// adopt that CA.
-pub async fn share(storage: &dyn Storage, config: &Config, now: SystemTime) -> Result<(), Error> {
+pub async fn share(
+    storage: &dyn Storage,
+    config: &Config,
+    secrets: &KeyRing,
+    now: SystemTime,
+) -> Result<(), Error> {
     if !config.tls.local_ca {
         return Ok(());
     }
-    let seal = Seal::new(config.cluster.secret(), "eider local authority");
+    let seal = Seal::of(secrets, PURPOSE);
     let own = Authority::open(&config.data_directory, now)?;
     let sealed = seal.seal(&own.to_pem());
     let stored = storage.meta_init(KEY, &sealed).await?;

@@ -30,6 +30,7 @@ use tokio::sync::{OnceCell, watch};
 use tokio::time::{Instant, sleep};
 
 use super::Member;
+use super::join_secret::Rotation;
 use super::record_cache::RecordCache;
 
 /// How often the certificates and the clock are checked.
@@ -57,6 +58,7 @@ struct OwnRecord {
     config: ConfigWatch,
     tls: Arc<TlsContext>,
     calls: Arc<Calls>,
+    rotation: Arc<Rotation>,
     election: Arc<OnceCell<Arc<KeeperElection>>>,
     readiness: watch::Receiver<Readiness>,
     /// The time from which this member accepts slots (`cluster.settle_seconds`).
@@ -74,6 +76,7 @@ pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &St
     let mut record = OwnRecord {
         store: member.store.clone(),
         calls,
+        rotation: member.rotation.clone(),
         members: members.clone(),
         config: streams.config.clone(),
         tls: streams.tls.clone(),
@@ -204,10 +207,12 @@ impl OwnRecord {
                     }
                 }
             }
-            let links_change = async {
+            let changes = async {
                 loop {
                     sleep(LINK_POLL_INTERVAL).await;
-                    if unreachable(&self.store, &self.election) != published.unheard {
+                    if unreachable(&self.store, &self.election) != published.unheard
+                        || published.join_secrets != Some(self.rotation.report())
+                    {
                         break;
                     }
                 }
@@ -217,7 +222,7 @@ impl OwnRecord {
             let has_changed = |now: &Readiness| now.reason().is_some() != is_degraded;
             tokio::select! {
                 () = sleep(pause) => {}
-                () = links_change => {}
+                () = changes => {}
                 Ok(()) = self.config.changed() => {}
                 true = self.readiness.wait_for(has_changed).map(|seen| seen.is_ok()) => {}
             }
@@ -260,6 +265,7 @@ impl OwnRecord {
         let archives = config.storage.archives.iter();
         MemberDetails {
             archive_databases: Some(archives.map(|archive| archive.name.clone()).collect()),
+            join_secrets: Some(self.rotation.report()),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             configuration: config.digests(),
             certificates: self.certificates(config),

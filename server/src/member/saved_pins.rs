@@ -15,7 +15,8 @@ use tokio::time::sleep;
 use super::Member;
 
 /// The database entry with the pins, encrypted with a key derived from the join secret.
-const KEY: &str = "cluster_pins";
+pub(super) const KEY: &str = "cluster_pins";
+pub(super) const PURPOSE: &str = "eider pins";
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a new cluster waits for its members before it puts the pins of several old members on one.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(120);
@@ -60,10 +61,7 @@ pub(super) async fn keep(member: Arc<Member>) {
         .subscribe()
         .wait_for(|is_keeper| *is_keeper)
         .await;
-    let seal = Seal::new(
-        member.setup.reloader.current().cluster.secret(),
-        "eider pins",
-    );
+    let seal = Seal::of(&member.setup.secrets, PURPOSE);
     while let Err(failure) = restore_and_save(&member, &seal).await {
         tracing::debug!("cannot save the pins in the database: {}", failure.what);
         sleep(POLL_INTERVAL).await;

@@ -36,6 +36,7 @@ impl Setup {
             changes: extensions.changes.clone(),
             invitations: extensions.invitations.clone(),
             pep: extensions.pep.clone(),
+            secrets: self.secrets.clone(),
         }));
         let pages = chat.merge(web::routes(self.reloader.watch(), bosh));
         let Some(files) = files else {

@@ -25,6 +25,9 @@ pub enum Error {
     /// The certificates cannot be loaded.
     #[error(transparent)]
     Tls(#[from] eider_tls::Error),
+    /// The member's join secret is not the cluster's.
+    #[error("cluster.join_secret {0}")]
+    JoinSecret(String),
     /// The cluster cannot be joined.
     #[error(transparent)]
     Cluster(eider_cluster::Error),

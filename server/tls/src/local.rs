@@ -172,7 +172,10 @@ fn is_current(file: &Path, host: &str, authority: &str, now: SystemTime) -> bool
 }
 
 /// Writes a file atomically, by renaming a temporary file.
-pub(crate) fn write(file: &Path, bytes: impl AsRef<[u8]>, mode: u32) -> Result<(), Error> {
+///
+/// # Errors
+/// [`Error::Io`] if it cannot be written.
+pub fn write(file: &Path, bytes: impl AsRef<[u8]>, mode: u32) -> Result<(), Error> {
     let temporary = file.with_extension("new");
     let result = (|| {
         let mut out = fs::OpenOptions::new()

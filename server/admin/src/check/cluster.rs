@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use super::same_config;
+use super::{join_secret, same_config};
 use crate::protocol::{ClusterMember, ClusterStatus, Failure};
 
 /// How long a member's port may take to accept a connection.
@@ -156,6 +156,7 @@ pub async fn check(status: &ClusterStatus) -> Vec<Finding> {
     let others = others.filter(|one| one.role != "removed" && one.member != status.member);
     findings.extend(join_all(others.map(probe)).await.into_iter().flatten());
     findings.extend(same_config::check(status));
+    findings.extend(join_secret::check(status));
     findings
 }
 

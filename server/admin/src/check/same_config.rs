@@ -230,6 +230,7 @@ mod tests {
         MemberDetails {
             part: None,
             archive_databases: None,
+            join_secrets: None,
             degraded: None,
             turn: None,
             version: version.to_owned(),

@@ -16,6 +16,9 @@ use crate::protocol::PendingChanges;
 /// Applies a configuration, and returns warnings.
 type ReloadCallback = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
 
+/// Finds a problem that only the running server can see in a configuration.
+type Objection = Box<dyn Fn(&Config) -> Option<Problem> + Send + Sync>;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reload {
     pub changes: Changes,
@@ -46,6 +49,7 @@ pub struct Reloader {
     config: watch::Sender<Arc<Config>>,
     log: LogControl,
     callbacks: Mutex<Vec<ReloadCallback>>,
+    objections: Mutex<Vec<Objection>>,
     /// Components that were added by command. Configured ones take precedence.
     stored_components: Mutex<Vec<ExternalComponent>>,
     /// Held from a read of those components until they are applied, so that an older list cannot replace a newer one.
@@ -74,6 +78,7 @@ impl Reloader {
             config: watch::Sender::new(Arc::new(config)),
             log,
             callbacks: Mutex::default(),
+            objections: Mutex::default(),
             stored_components: Mutex::default(),
             loading_components: tokio::sync::Mutex::default(),
             stored_hosts: Mutex::default(),
@@ -88,6 +93,22 @@ impl Reloader {
         callback: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static,
     ) {
         self.callbacks.lock().push(Box::new(callback));
+    }
+
+    /// Registers `objection`, which can make a reload fail.
+    pub fn refuse_if(
+        &self,
+        objection: impl Fn(&Config) -> Option<Problem> + Send + Sync + 'static,
+    ) {
+        self.objections.lock().push(Box::new(objection));
+    }
+
+    fn unless_refused(&self, config: Config) -> Result<Config, Error> {
+        let objections = self.objections.lock();
+        match objections.iter().find_map(|objection| objection(&config)) {
+            Some(problem) => Err(Error::Problems(vec![problem])),
+            None => Ok(config),
+        }
     }
 
     /// Runs `work` with the current configuration, and blocks reloads meanwhile.
@@ -144,7 +165,8 @@ impl Reloader {
         let _guard = self.reloading.lock();
         // This comes first, so that an edit between the two reads is reported as pending.
         let read = load_without_secrets(&self.sources);
-        let new = match self.sources.load().and_then(|new| self.with_stored(new)) {
+        let loaded = self.sources.load().and_then(|new| self.with_stored(new));
+        let new = match loaded.and_then(|new| self.unless_refused(new)) {
             Ok(new) => new,
             Err(e) => {
                 tracing::error!("configuration not reloaded; keeping the old one: {e}");

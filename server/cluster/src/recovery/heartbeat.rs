@@ -97,11 +97,11 @@ impl Heartbeat {
         is_unknown.then_some(RecoveryObstacle::UnknownDatabase)
     }
 
-    /// Why a member with this database and join secret must not recover this cluster.
+    /// Why a member with this database and these join secrets must not recover this cluster.
     pub(super) fn obstacle_for(
         &self,
         database: &DatabaseIdentity,
-        secret_digest: &[u8],
+        secret_digests: &[Vec<u8>],
     ) -> Option<RecoveryObstacle> {
         if let Some(obstacle) = self.obstacle() {
             Some(obstacle)
@@ -114,7 +114,7 @@ impl Heartbeat {
         } else if database.timeline != self.database.timeline {
             Some(RecoveryObstacle::OtherDatabase("timeline"))
         } else {
-            (secret_digest != self.secret_digest).then_some(RecoveryObstacle::OtherSecret)
+            (!secret_digests.contains(&self.secret_digest)).then_some(RecoveryObstacle::OtherSecret)
         }
     }
 
@@ -174,7 +174,7 @@ pub(super) async fn unconfirmed_hosts(
 pub struct Renewer {
     pub database: Arc<dyn Ownership>,
     pub cluster: ClusterId,
-    /// A digest of the join secret.
+    /// A digest of the join secret that the cluster uses.
     pub secret_digest: Vec<u8>,
 }
 
@@ -253,7 +253,7 @@ mod tests {
         let obstacle = |change: fn(&mut Heartbeat)| {
             let mut recorded = armed();
             change(&mut recorded);
-            recorded.obstacle_for(&armed().database, &[5])
+            recorded.obstacle_for(&armed().database, &[vec![6], vec![5]])
         };
         let other = |part| Some(RecoveryObstacle::OtherDatabase(part));
         assert_eq!(obstacle(|_| {}), None);

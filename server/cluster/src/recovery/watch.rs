@@ -53,8 +53,8 @@ pub enum Progress {
 pub struct Watch {
     database: Arc<dyn Ownership>,
     member: MemberId,
-    /// A digest of this member's join secret, which must match the one in the heartbeat.
-    secret_digest: Vec<u8>,
+    /// The digests of this member's join secrets, one of which must be that in the heartbeat.
+    secret_digests: Vec<Vec<u8>>,
     /// The silence after which the cluster is replaced.
     timeout: Duration,
     /// The cluster that owned the database at the previous poll, with its heartbeat. `None` if that poll failed or ended early.
@@ -70,13 +70,13 @@ impl Watch {
     pub fn new(
         database: Arc<dyn Ownership>,
         member: MemberId,
-        secret_digest: Vec<u8>,
+        secret_digests: Vec<Vec<u8>>,
         timeout: Duration,
     ) -> Watch {
         Watch {
             database,
             member,
-            secret_digest,
+            secret_digests,
             timeout,
             seen: None,
             silence: Duration::ZERO,
@@ -184,7 +184,7 @@ impl Watch {
     /// fencing there would not stop the cluster that uses the original.
     async fn obstacle(&self, heartbeat: &Heartbeat) -> Result<Option<RecoveryObstacle>, Error> {
         let identity = self.database.identity().await?;
-        if let Some(obstacle) = heartbeat.obstacle_for(&identity, &self.secret_digest) {
+        if let Some(obstacle) = heartbeat.obstacle_for(&identity, &self.secret_digests) {
             return Ok(Some(obstacle));
         }
         // These hosts are PostgreSQL servers from the connection URL that do not answer, or that are another primary. The cluster

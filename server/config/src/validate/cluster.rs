@@ -2,8 +2,6 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use raft_store::transport::JoinSecret;
-
 use super::Findings;
 use crate::listeners::addresses_conflict;
 use crate::schema::Describe;
@@ -14,10 +12,9 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     let Some(secret) = &cluster.join_secret else {
         return;
     };
-    if let Err(error) = JoinSecret::parse(secret.reveal())
+    if let Err(what) = cluster.parsed_secrets()
         && !secret.is_reference()
     {
-        let what = format!("is invalid: {error}; generate one with `eider cluster secret`");
         found.add("cluster.join_secret", secret, what);
     }
     found.ranges("cluster", cluster, &Cluster::fields());

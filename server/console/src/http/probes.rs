@@ -89,7 +89,8 @@ mod tests {
         let (metrics, lifecycle) = (Arc::new(Metrics::new()), Lifecycle::new());
         let config = tokio::sync::watch::channel(Arc::new(Config::default())).1;
         let answers = tokio::sync::watch::channel(Answers::Nothing).1;
-        let internal = Internal::new(config, answers, lifecycle.clone());
+        let secrets = eider_tls::KeyRing::new(b"secret");
+        let internal = Internal::new(config, &secrets, answers, lifecycle.clone());
         let served = tokio::spawn(serve(listener, internal, metrics));
         assert!(fetch(port, "/healthz").await.starts_with("HTTP/1.1 200"));
         assert!(fetch(port, "/readyz").await.starts_with("HTTP/1.1 503"));

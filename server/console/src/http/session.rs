@@ -24,7 +24,7 @@ use eider_net::access::Subject;
 use eider_net::access::grants::token_problem;
 use eider_net::stream::{StreamParts, WebLogin, WebRefusal, is_same_password};
 use eider_storage::Timestamp;
-use eider_tls::Seal;
+use eider_tls::{KeyRing, Seal};
 use eider_xmpp::jid::BareJid;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -92,15 +92,9 @@ pub(super) struct Sessions {
 }
 
 impl Sessions {
-    /// Members derive the key from the join secret. A single server generates one at each start. The key is never in the
-    /// database, so a backup logs nobody in.
-    pub(super) fn new(config: &Config) -> Self {
-        let seal = if config.cluster.is_on() {
-            Seal::new(config.cluster.secret(), PURPOSE)
-        } else {
-            let secret = random::token::<32>(&SystemRandom::new());
-            Seal::new(secret.as_bytes(), PURPOSE)
-        };
+    /// `secrets` must not be in the database, so that a backup logs nobody in.
+    pub(super) fn new(config: &Config, secrets: &KeyRing) -> Self {
+        let seal = Seal::of(secrets, PURPOSE);
         let server = hash(config.hosts.first().map_or("", |host| host.name.as_str()));
         let cookie_name = format!("eider_console_{}", &server[..8]);
         Self {
@@ -340,8 +334,9 @@ mod tests {
     #[test]
     fn a_session_needs_exactly_one_own_cookie_and_expires() {
         let config = Config::default();
-        // By default, the server is not in a cluster, so each of these has its own random key. A session lasts 12 hours.
-        let (ours, others) = (Sessions::new(&config), Sessions::new(&config));
+        // By default, a session lasts 12 hours.
+        let [ours, others] =
+            [b"a", b"b"].map(|secret| Sessions::new(&config, &KeyRing::new(secret)));
         let basis = Basis::Link {
             grant: Grant::default(),
             token: None,

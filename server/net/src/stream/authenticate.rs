@@ -36,8 +36,8 @@ pub struct VerifiedLogin {
     pub session: SessionPermit,
     /// The id of the device password that the client used, or that it got its token with.
     pub device_password: Option<i64>,
-    /// Set if the client has sent the password of an account source.
-    pub password_tag: Option<i64>,
+    /// If the client has sent the password of an account source, its tag under each token key.
+    pub password_tags: Vec<i64>,
     /// The record of a SASL2 client that has identified itself.
     pub client: Option<KnownClient>,
     /// A SASL2 client's requests to bind or resume. The account's home (the cluster member that serves it) answers them.
@@ -169,9 +169,11 @@ impl Negotiation<'_> {
         verified.device_password = device;
         let account = &verified.identity.account;
         if device.is_none() && host.is_from_source(account.localpart().unwrap_or_default()) {
-            let tokens = &self.parts.keys.tokens;
-            verified.password_tag =
-                Some(tokens.password_tag(account, plain.password.as_received()));
+            let keys = self.parts.keys.token_keys();
+            let tags = keys
+                .iter()
+                .map(|key| key.password_tag(account, plain.password.as_received()));
+            verified.password_tags = tags.collect();
         }
         // Derive the SCRAM keys that the account lacks from its own password. This must wait until the login is admitted, because
         // the time that it takes would reveal a right password.
@@ -273,7 +275,7 @@ impl Negotiation<'_> {
             login,
             session,
             device_password: None,
-            password_tag: None,
+            password_tags: Vec::new(),
             client: None,
             inline: None,
         })

@@ -86,6 +86,8 @@ struct LoginEvent {
     keys_fingerprint: i64,
     /// The mechanism and the expiry of the token, if the client used one.
     used: Option<(Mechanism, Timestamp)>,
+    /// Whether that token is derived from a secret that is being replaced.
+    has_old_key: bool,
     options: TokenOptions,
 }
 
@@ -110,7 +112,8 @@ impl LoginEvent {
         let expiry = Timestamp(self.now.0 + self.lifetime_micros);
         // Replace a token that is at least a day old. The difference between the expiry times is the token's age, unless the
         // configured lifetime has changed.
-        let to_rotate = used.filter(|(_, old)| (expiry.0 - old.0).abs() >= DAY_MICROS);
+        let to_rotate =
+            used.filter(|(_, old)| self.has_old_key || (expiry.0 - old.0).abs() >= DAY_MICROS);
         let issued = self
             .options
             .request
@@ -166,12 +169,13 @@ impl Negotiation<'_> {
             is_renewable,
             keys_fingerprint: fingerprint.unwrap_or_else(|| password_fingerprint(login)),
             used: used.as_ref().map(|used| (mechanism, used.expiry)),
+            has_old_key: used.as_ref().is_some_and(|used| used.has_old_key),
             options,
         };
         let mut client = stored.clone().unwrap_or_else(|| new_record(id, event.now));
         (client.software, client.device) = (agent.software.clone(), agent.device.clone());
         if used.is_none() {
-            client.password_tag = verified.password_tag;
+            client.password_tag = verified.password_tags.first().copied();
         }
         let mut issued = event.apply(&mut client);
         if stored.as_ref() != Some(&client) || event.should_record_time(&client) {
@@ -193,10 +197,10 @@ impl Negotiation<'_> {
             }
         }
         let token = issued.zip(client.token_expiry).map(|(mechanism, expiry)| {
-            let tokens = &self.parts.keys.tokens;
+            let key = self.parts.keys.token_key();
             Element::new("token", ns::FAST)
                 .with_attr("expiry", datetime::format_seconds(expiry.0))
-                .with_attr("token", tokens.token(login.id, &client, mechanism, expiry))
+                .with_attr("token", key.token(login.id, &client, mechanism, expiry))
         });
         verified.client = Some(KnownClient {
             id: client.id,
@@ -253,7 +257,7 @@ impl Negotiation<'_> {
         };
 
         // A source that shows no such time leaves only the tag to recognise a new password by.
-        let is_new = is_other_password(logout.client.password_tag, verified.password_tag);
+        let is_new = is_other_password(logout.client.password_tag, &verified.password_tags);
         let shows_changes = login.status.source_password_at.is_some()
             || accepts_own_password(host, account.localpart().unwrap_or_default(), &login.status);
         let text = match is_new {
@@ -316,6 +320,7 @@ mod tests {
             is_renewable: true,
             keys_fingerprint: 7,
             used: used.map(|expiry| (UNBOUND_TOKEN, expiry)),
+            has_old_key: false,
             options: TokenOptions {
                 request,
                 ..TokenOptions::default()

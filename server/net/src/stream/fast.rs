@@ -25,18 +25,20 @@ use super::sasl::{Failed, Refusal};
 
 const TAG_BITS: u32 = u16::BITS;
 
-/// Whether two results of [`TokenKey::password_tag`] are of different passwords. `None` if they cannot be compared.
-pub(super) fn is_other_password(one: Option<i64>, other: Option<i64>) -> Option<bool> {
-    let (one, other) = one.zip(other)?;
-    (one >> TAG_BITS == other >> TAG_BITS).then_some(one != other)
+/// Whether a stored result of [`TokenKey::password_tag`] is of another password than `tags`, which has one for each key. `None` if
+/// they cannot be compared.
+pub(super) fn is_other_password(stored: Option<i64>, tags: &[i64]) -> Option<bool> {
+    let stored = stored?;
+    let is_comparable = tags.iter().any(|tag| tag >> TAG_BITS == stored >> TAG_BITS);
+    is_comparable.then_some(!tags.contains(&stored))
 }
 
 /// The key from which tokens are derived.
-pub struct TokenKey(hmac::Key);
+pub(super) struct TokenKey(hmac::Key);
 
 impl TokenKey {
     /// Derives the key from a secret, which may have other uses.
-    pub fn new(secret: &[u8]) -> TokenKey {
+    pub(super) fn new(secret: &[u8]) -> TokenKey {
         let key = hmac::sign(
             &hmac::Key::new(hmac::HMAC_SHA256, secret),
             b"eider FAST tokens",
@@ -114,6 +116,16 @@ impl TokenOptions {
 pub(super) struct UsedToken {
     pub client: ClientRecord,
     pub expiry: Timestamp,
+    /// Whether it is derived from another secret than new tokens are.
+    pub has_old_key: bool,
+}
+
+/// A token that a client's proof matches.
+struct ProvedToken {
+    expiry: Timestamp,
+    has_old_key: bool,
+    /// The server's own proof.
+    answer: Vec<u8>,
 }
 
 /// The refusal for every token that is not valid. It does not reveal whether the account exists.
@@ -154,9 +166,8 @@ impl Negotiation<'_> {
             // Only a token that was current at the logout counts, because the device may have logged in again since.
             let mut refusal = expired(&account);
             refusal.is_logged_out = logout.is_some_and(|logout| {
-                let mut proved =
-                    self.proved_tokens(logout.account, &logout.client, binding, &proof);
-                proved.next().is_some()
+                let proved = self.proved_tokens(logout.account, &logout.client, binding, &proof);
+                !proved.is_empty()
             });
             return Err(refusal.into());
         }
@@ -174,36 +185,66 @@ impl Negotiation<'_> {
         let (mechanism, now) = (Mechanism::Token(binding), eider_base::clock::timestamp());
         let matching = self
             .proved_tokens(login.id, &client, binding, &proof)
-            .find(|(expiry, _)| now < *expiry);
-        let (expiry, answer) = matching.ok_or_else(|| expired(&account))?;
+            .into_iter()
+            .find(|token| now < token.expiry);
+        let proved = matching.ok_or_else(|| expired(&account))?;
         // The limit on logins per minute applies to tokens too. `confirm` checks that the account source, if there is one, still
         // accepts the account.
         self.check(&account).begin()?;
         self.check(&account).confirm(&mut login).await?;
         let mut verified = self.admit(account, mechanism, Some(login))?;
         verified.device_password = device;
-        Ok((verified, UsedToken { client, expiry }, answer))
+        let used = UsedToken {
+            client,
+            expiry: proved.expiry,
+            has_old_key: proved.has_old_key,
+        };
+        Ok((verified, used, proved.answer))
     }
 
-    /// The expiry of each of a client's tokens that the proof matches, with the server's own proof. A client has at most two
-    /// tokens, the newest and the one before it. Each is derived again from its expiry.
+    /// The client's tokens that the proof matches. A client has at most two tokens, the newest and the one before it. Each is
+    /// derived again from its expiry, with each key.
     fn proved_tokens(
         &self,
         account: AccountId,
         client: &ClientRecord,
         binding: Option<BindingKind>,
         proof: &TokenProof<'_>,
-    ) -> impl Iterator<Item = (Timestamp, Vec<u8>)> {
+    ) -> Vec<ProvedToken> {
         // The channel binding data that the proof covers. `None` if this connection lacks that type, so that no token matches.
         let channel = match binding {
             Some(kind) => self.bindings.of(kind),
             None => Some(&[][..]),
         };
-        let (tokens, mechanism) = (&self.parts.keys.tokens, Mechanism::Token(binding));
         let expiries = [client.token_expiry, client.previous_expiry];
-        expiries.into_iter().flatten().filter_map(move |expiry| {
-            let token = tokens.token(account, client, mechanism, expiry);
-            Some((expiry, proof.verify(&token, channel?)?))
-        })
+        let mut proved = Vec::new();
+        for (position, key) in self.parts.keys.token_keys().iter().enumerate() {
+            proved.extend(expiries.into_iter().flatten().filter_map(|expiry| {
+                let token = key.token(account, client, Mechanism::Token(binding), expiry);
+                let answer = proof.verify(&token, channel?)?;
+                Some(ProvedToken {
+                    expiry,
+                    has_old_key: position > 0,
+                    answer,
+                })
+            }));
+        }
+        proved
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_is_recognised_while_its_key_is_valid() {
+        let account = BareJid::parse("anna@example.org").unwrap();
+        let tag = |key: &[u8], password| TokenKey::new(key).password_tag(&account, password);
+        let stored = Some(tag(b"old", "first"));
+        let both = |password| [tag(b"new", password), tag(b"old", password)];
+        assert_eq!(is_other_password(stored, &both("first")), Some(false));
+        assert_eq!(is_other_password(stored, &both("second")), Some(true));
+        assert_eq!(is_other_password(stored, &[tag(b"new", "first")]), None);
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use aws_lc_rs::rand::SecureRandom;
 use eider_sources::oidc::Grants;
 use eider_storage::Storage;
-use eider_tls::Seal;
+use eider_tls::{KeyRing, Seal};
 use eider_xmpp::sasl::DecoySecret;
 
 use super::fast::TokenKey;
@@ -20,20 +20,31 @@ const SECRET_BYTES: usize = 32;
 pub struct LoginKeys {
     /// Generates decoy keys for accounts that do not exist.
     pub decoys: DecoySecret,
-    /// Derives FAST tokens.
-    pub tokens: TokenKey,
+    /// The secrets from which FAST tokens are derived.
+    secrets: KeyRing,
     /// Encrypts the refresh tokens from OpenID Connect providers.
     seal: Arc<Seal>,
 }
 
 impl LoginKeys {
-    /// Derives the keys. `secret` must not be stored in the database.
-    pub fn new(decoy_key: &[u8], secret: &[u8]) -> LoginKeys {
+    /// Derives the keys. `secrets` must not be stored in the database.
+    pub fn new(decoy_key: &[u8], secrets: &KeyRing) -> LoginKeys {
         LoginKeys {
             decoys: DecoySecret::new(decoy_key),
-            tokens: TokenKey::new(secret),
-            seal: Arc::new(Seal::new(secret, "eider refresh tokens")),
+            secrets: secrets.clone(),
+            seal: Arc::new(Seal::of(secrets, "eider refresh tokens")),
         }
+    }
+
+    /// The key for new tokens.
+    pub(super) fn token_key(&self) -> TokenKey {
+        TokenKey::new(&self.secrets.secrets()[0])
+    }
+
+    /// That key, and after it the other one that is valid during a rotation.
+    pub(super) fn token_keys(&self) -> Vec<TokenKey> {
+        let secrets = self.secrets.secrets();
+        secrets.iter().map(|secret| TokenKey::new(secret)).collect()
     }
 
     /// The refresh tokens in this database.
@@ -51,7 +62,7 @@ impl LoginKeys {
     pub fn in_directory(directory: &Path, random: &dyn SecureRandom) -> io::Result<LoginKeys> {
         let decoy_key = read_or_create(&directory.join("decoy.key"), random)?;
         let secret = read_or_create(&directory.join("token.key"), random)?;
-        Ok(LoginKeys::new(&decoy_key, &secret))
+        Ok(LoginKeys::new(&decoy_key, &KeyRing::new(&secret)))
     }
 }
 

@@ -15,6 +15,8 @@ use crate::{Fault, Person};
 
 /// The maximum attempts to update a grant that others are changing concurrently.
 const ATTEMPTS: usize = 8;
+/// How many grants are read at once to encrypt them again.
+const RESEAL_PAGE: u32 = 100;
 /// How long one cluster member has the exclusive right to redeem a token. It exceeds the timeouts of a refresh's three requests.
 const CLAIM_SECONDS: i64 = 4 * 60;
 /// For this long, a refusal may be an outage: Keycloak refuses all tokens while the directory behind it is down.
@@ -184,6 +186,30 @@ impl Grants {
             None => grant.refused(now()),
         };
         self.update(account, conclude).await
+    }
+
+    /// Encrypts the grants again that an older secret has encrypted, and returns whether there were any. A grant that changes
+    /// meanwhile is skipped, so repeat this until there are none.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn reseal(&self) -> Result<bool, eider_storage::Error> {
+        let (mut after, mut has_found) = (AccountId(0), false);
+        loop {
+            let page = self.storage.oidc_grants_after(after, RESEAL_PAGE).await?;
+            if page.is_empty() {
+                return Ok(has_found);
+            }
+            for (account, stored) in page {
+                if let Some(sealed) = self.seal.reseal(&stored) {
+                    self.storage
+                        .oidc_grant_swap(account, &stored, &sealed)
+                        .await?;
+                    has_found = true;
+                }
+                after = account;
+            }
+        }
     }
 
     /// Changes a grant atomically. A grant that was encrypted with another key is treated as missing.

@@ -245,7 +245,7 @@ impl Process {
         let mut watch = Watch::new(
             self.database.clone(),
             self.id,
-            Vec::new(),
+            vec![Vec::new()],
             AUTO_RECOVER_TIMEOUT,
         );
         loop {
