@@ -46,13 +46,10 @@ class Deb(SystemdDeployment):
             raise Refused(error) from error
 
     def back_up(self) -> None:
-        self.vps.type(block(BACKUP, "Backup and restore"))
-        self.vps.type(block(BACKUP, "A nightly backup"))
+        self.vps.type(block(BACKUP, "Try it"))
 
     def restore(self) -> None:
-        # The block between these two is only for a lost volume.
-        for index in (0, 2):
-            self.vps.type(block(BACKUP, "Restore with SQLite", index=index))
+        self.vps.type(block(BACKUP, "Restore", index=1))
 
     def rotate_database_password(self) -> None:
         database = Postgres(self.directory / "postgres", SERVICES_AT)
