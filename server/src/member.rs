@@ -217,7 +217,15 @@ async fn build_member(
     let (tls, policy) = server::follow(&setup.reloader)?;
     server::watch_certificates(&setup.reloader, &tls, &setup.lifecycle);
     let records = SharedRecords::open(joined.store.clone(), storage.clone(), members).await?;
-    certificates::share(&records, &storage, &setup.reloader, &tls, &setup.lifecycle).await;
+    certificates::share(
+        &records,
+        &setup.secrets,
+        &storage,
+        &setup.reloader,
+        &tls,
+        &setup.lifecycle,
+    )
+    .await;
     let (bound, mut listeners) = listeners::bind(&config)?;
     listeners.extend(listeners::start_relay(&setup, &storage, &tls).await?);
     listeners.extend(setup.probes.clone());
