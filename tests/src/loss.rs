@@ -42,6 +42,7 @@ mod receiver;
 mod record;
 mod remote;
 mod rooms;
+mod rotation;
 mod run;
 mod scale;
 mod sender;
@@ -116,6 +117,8 @@ pub enum Fault {
     HistoryMoves,
     /// All members are deleted with their disks, and then a majority.
     MembersDeleted,
+    /// The join secret is rotated, and a new member then joins.
+    SecretRotated,
 }
 
 impl Fault {
@@ -127,6 +130,7 @@ impl Fault {
                 | Fault::RollingRestart
                 | Fault::Upgrade
                 | Fault::Scaled
+                | Fault::SecretRotated
                 | Fault::KilledInTurn
                 | Fault::OutageDuring(_)
         )
@@ -164,6 +168,7 @@ impl Fault {
             Fault::KilledInTurn => "each killed in turn",
             Fault::MembersDeleted => "members deleted",
             Fault::HistoryMoves => "history moves",
+            Fault::SecretRotated => "secret rotated",
         }
     }
 }

@@ -20,6 +20,7 @@ mod forwarded;
 mod gaps;
 pub mod homes;
 mod idle;
+mod join_secret;
 mod joins;
 mod large_rooms;
 mod moves;

@@ -31,6 +31,7 @@ pub struct Bucket {
     port: u16,
     /// The origin that CORS allows.
     origin: String,
+    secret_key: &'static str,
     directory: PathBuf,
     gateway: Option<Child>,
 }
@@ -44,6 +45,7 @@ impl Bucket {
             trusted: certificate(&directory)?,
             port,
             origin: origin.to_owned(),
+            secret_key: SECRET_KEY,
             directory,
             gateway: None,
         };
@@ -68,7 +70,7 @@ impl Bucket {
         command.arg("--key").arg(self.directory.join("key.pem"));
         command.arg("posix").arg(self.directory.join("buckets"));
         command.env("ROOT_ACCESS_KEY", ACCESS_KEY);
-        command.env("ROOT_SECRET_KEY", SECRET_KEY);
+        command.env("ROOT_SECRET_KEY", self.secret_key);
         Ok(command)
     }
 
@@ -95,6 +97,13 @@ impl Bucket {
         }
     }
 
+    /// Restarts the server with another secret key, which [`Bucket::config`] then has. Garage keeps its key.
+    pub fn replace_key(&mut self, secret_key: &'static str) -> Result<()> {
+        self.stop();
+        self.secret_key = secret_key;
+        self.run()
+    }
+
     /// Where the files of the bucket are.
     pub fn files(&self) -> PathBuf {
         self.directory.join("buckets").join(NAME)
@@ -105,7 +114,7 @@ impl Bucket {
         let (access_key, secret_key) = if is_garage() {
             GARAGE_KEYS
         } else {
-            (ACCESS_KEY, SECRET_KEY)
+            (ACCESS_KEY, self.secret_key)
         };
         format!(
             "[uploads.bucket]\nname = '{NAME}'\nendpoint = '{}'\naccess_key = '{access_key}'\nsecret_key = '{secret_key}'\n",

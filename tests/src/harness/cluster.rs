@@ -18,7 +18,7 @@ const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 const BALANCE_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Clusters can share a secret, because each has its own ports and database.
-const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
+pub const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
 const DATABASE_SETTINGS: [&str; 2] = ["fsync=off", "max_connections=300"];
 /// The number of voters that tolerates one failure.

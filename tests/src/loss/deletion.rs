@@ -60,18 +60,32 @@ pub async fn delete_members(cluster: &Cluster, crowd: &Crowd) -> Result<u32> {
     Ok(rounds.len() as u32)
 }
 
-async fn order_certificate(cluster: &Cluster, ca: &Authority) -> Result<CertificateDer<'static>> {
+/// Switches ACME on, and waits until the running members present the certificate.
+pub async fn order_certificate(
+    cluster: &Cluster,
+    ca: &Authority,
+) -> Result<CertificateDer<'static>> {
     let challenge = format!(
         "challenge = 'dns-01'\ndns_command = {}",
         json!(ca.dns_command()?)
     );
     for member in &cluster.members {
         member.change_config(&(ca.config() + &challenge))?;
-        member.command(&["reload".to_owned()], "").await?;
+        if member.runs() {
+            member.command(&["reload".to_owned()], "").await?;
+        }
     }
+    let mut presented = None;
+    for member in cluster.running() {
+        presented = Some(await_certificate(&cluster.members[member], ca).await?);
+    }
+    presented.context("no member is running")
+}
+
+async fn await_certificate(member: &Server, ca: &Authority) -> Result<CertificateDer<'static>> {
     let began = Instant::now();
     loop {
-        match certificate(&cluster.members[0], ca).await {
+        match certificate(member, ca).await {
             Err(_) if began.elapsed() < ORDER_TIMEOUT => {
                 tokio::time::sleep(Duration::from_millis(500)).await
             }
@@ -80,7 +94,7 @@ async fn order_certificate(cluster: &Cluster, ca: &Authority) -> Result<Certific
     }
 }
 
-async fn renew_with_the_same_account(cluster: &Cluster, ca: &Authority) -> Result<()> {
+pub async fn renew_with_the_same_account(cluster: &Cluster, ca: &Authority) -> Result<()> {
     let renew = ["certificate", "renew"].map(str::to_owned);
     cluster.members[0].command(&renew, "").await?;
     let began = Instant::now();
@@ -99,7 +113,7 @@ async fn renew_with_the_same_account(cluster: &Cluster, ca: &Authority) -> Resul
 }
 
 /// The certificate that a member presents. It must be from this CA.
-async fn certificate(member: &Server, ca: &Authority) -> Result<CertificateDer<'static>> {
+pub async fn certificate(member: &Server, ca: &Authority) -> Result<CertificateDer<'static>> {
     let connector = TlsConnector::from(trusting(vec![ca.root().await?])?);
     let socket = TcpStream::connect((member.address, member.direct_port)).await?;
     let stream = connector

@@ -25,7 +25,7 @@ use super::remote::{self, Remote};
 use super::run::Options;
 use super::sleepers::PushService;
 use super::verdict::Verdict;
-use super::{Fault, cuts, deletion, interrupted_moves, points, scale, upgrade};
+use super::{Fault, cuts, deletion, interrupted_moves, points, rotation, scale, upgrade};
 use crate::harness::{Cluster, network};
 use crate::load::certs;
 use crate::load::client::{Clients, localpart};
@@ -94,6 +94,7 @@ fn start(options: &Options, sections: &str) -> Result<Cluster> {
     block_in_place(|| {
         let cluster = match options.scale {
             Some(_) => scale::begin(options.members, &extra),
+            None if options.rotate_secret => rotation::begin(options.members, &extra),
             None if options.upgrade => upgrade::begin(options.members, &extra),
             None if options.needs_network() => Cluster::start_on_own_hosts(options.members, &extra),
             None => Cluster::start(options.members, &extra),
@@ -151,6 +152,7 @@ async fn inject(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verd
                 old_history.move_under_kills(&cluster, &crowd).await?
             }
             Fault::MembersDeleted => deletion::delete_members(&cluster, &crowd).await?,
+            Fault::SecretRotated => rotation::rotate(&cluster, &crowd).await?,
             Fault::Scaled => scale::repeat(&cluster, times, options.stop_together).await?,
             Fault::Delay(delayed) => {
                 let proxies = proxies.as_ref().context("no proxies")?;

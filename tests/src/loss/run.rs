@@ -208,6 +208,9 @@ pub struct Options {
     /// this `cluster.auto_recover_seconds`, and keep its ACME certificate. Needs `--members`.
     #[arg(long, value_name = "SECONDS", requires = "members", conflicts_with_all = ["upgrade", "archives", "scale"])]
     pub auto_recover: Option<u32>,
+    /// Run only this: the members rotate the join secret, and a new one then joins. Needs `--members`.
+    #[arg(long, requires = "members", conflicts_with_all = ["upgrade", "archives", "scale", "auto_recover"])]
+    pub rotate_secret: bool,
     /// Turns archiving off, so that messages are stored only until they are delivered.
     #[arg(long)]
     pub no_archive: bool,
@@ -291,6 +294,9 @@ impl Options {
         }
         if self.auto_recover.is_some() {
             return vec![(Fault::MembersDeleted, 2)];
+        }
+        if self.rotate_secret {
+            return vec![(Fault::SecretRotated, 1)];
         }
         if self.archives.is_some() {
             return vec![(Fault::HistoryMoves, 1)];

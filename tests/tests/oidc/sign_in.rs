@@ -173,6 +173,23 @@ async fn on_three_members() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refresh_token_outlasts_the_join_secret() -> Result<()> {
+    use eider_tests::harness::{JOIN_SECRET as OLD, NEW_JOIN_SECRET as NEW};
+
+    let provider = OidcProvider::start()?;
+    // A periodic check would encrypt the token again by itself.
+    let unchecked = config(&provider).replace("recheck_seconds = 1", "recheck_seconds = 0");
+    let cluster = Cluster::start(1, &unchecked)?;
+    let member = &*cluster.members[0];
+    sign_in([member; 3], &provider, "anna").await?;
+    member.reload_join_secrets(&[NEW, OLD]).await?;
+    member.await_join_secret_finding("join-secret-old-in-use")?;
+    member.change_config(&config(&provider))?;
+    member.reload_join_secrets(&[NEW]).await?;
+    grows(&provider, "refreshes").await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_sixth_browser_ends_the_oldest_login_but_does_not_log_it_out() -> Result<()> {
     let provider = OidcProvider::start()?;
     let server = Server::start(Kind::Eider, &config(&provider))?;

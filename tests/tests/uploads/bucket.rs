@@ -190,6 +190,27 @@ async fn a_bucket_may_go_and_come_back() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn new_keys_need_no_restart() -> Result<()> {
+    let (mut bench, browser, mut anna) = Bench::start(FileLocation::Bucket, "").await?;
+    let bucket = bench.bucket.as_mut().context("a bucket")?;
+    let before = slot(&mut anna, "a.txt", 3, "").await?;
+    ensure!(browser.put(&before.put, b"abc").await? == 200);
+    bucket.replace_key("the second key")?;
+    bench.server.change_config(&bucket.config())?;
+    // The first download makes the server ask the bucket, which refuses the old key.
+    until_taken(&mut anna, true).await?;
+    ensure!(browser.get(&before.get, "").await?.body == b"abc");
+
+    // After a reload, even the first URL is signed with the new key.
+    bucket.replace_key("the third key")?;
+    bench.server.change_config(&bucket.config())?;
+    let output = bench.server.command(&["reload".to_owned()], "").await?;
+    ensure!(!output.contains("after a restart"), "{output}");
+    let after = until_taken(&mut anna, true).await?.context("an address")?;
+    browser.exchange(&after, b"def").await
+}
+
 /// Members that share a bucket need no shared directory.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_share_a_bucket() -> Result<()> {
