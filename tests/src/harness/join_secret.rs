@@ -102,9 +102,7 @@ impl SavedLogin {
             endpoint,
             keys: Arc::default(),
         };
-        let (mut connection, _) = self.0.log_in(&clients, ACCOUNT, None).await?;
-        // Otherwise the session would stay resumable.
-        connection.push("</stream:stream>");
-        connection.flush().await
+        let (connection, _) = self.0.log_in(&clients, ACCOUNT, None).await?;
+        connection.close().await
     }
 }

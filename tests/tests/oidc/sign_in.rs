@@ -186,7 +186,7 @@ async fn a_refresh_token_outlasts_the_join_secret() -> Result<()> {
     member.await_join_secret_finding("join-secret-old-in-use")?;
     member.change_config(&config(&provider))?;
     member.reload_join_secrets(&[NEW]).await?;
-    grows(&provider, "refreshes").await
+    grows(&provider, "refreshed").await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
