@@ -184,6 +184,13 @@ async fn begin(start: Start) -> Result<Setup, Error> {
         metrics.clone(),
         lifecycle.clone(),
     ));
+    let applying = eider_admin::declared::run(answers.clone());
+    tasks::spawn(
+        lifecycle
+            .soft_stop()
+            .clone()
+            .run_until_cancelled_owned(applying),
+    );
     tasks::spawn(open_control(&config)?.serve(answers, lifecycle.clone()));
     let secrets = KeyRing::new(eider_base::random::token::<32>(&SystemRandom::new()).as_bytes());
     // Open these before the database, so that probes can report that the server is starting.

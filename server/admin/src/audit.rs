@@ -245,6 +245,7 @@ pub fn finish(entry: &mut AuditEntry, failure: Option<&Failure>) {
 fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry {
     let front_end = match caller.identity {
         Identity::SystemUser | Identity::Member => "control-socket",
+        Identity::Configuration => "server",
         Identity::Account(_) => "ad-hoc",
         Identity::Token { .. } => "api",
         Identity::Console { .. } => "console",

@@ -12,6 +12,7 @@ pub(crate) mod cluster;
 pub mod configuration;
 pub(crate) mod database;
 mod decisions;
+mod declared;
 mod disk;
 pub mod dns;
 mod file_proxy;
@@ -60,6 +61,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         stores::KINDS,
         backups::KINDS,
         decisions::KINDS,
+        declared::KINDS,
         calls::KINDS,
         file_proxy::KINDS,
         push::KINDS,

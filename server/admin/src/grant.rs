@@ -127,7 +127,10 @@ pub(crate) fn own_account(caller: &Caller) -> Option<BareJid> {
     match &caller.identity {
         Identity::Account(session) => Some(session.bare.clone()),
         Identity::Console { account, .. } => BareJid::parse(account.as_deref()?).ok(),
-        Identity::SystemUser | Identity::Member | Identity::Token { .. } => None,
+        Identity::SystemUser
+        | Identity::Member
+        | Identity::Configuration
+        | Identity::Token { .. } => None,
     }
 }
 

@@ -15,6 +15,7 @@ pub mod check;
 pub mod cluster_recovery;
 pub mod commands;
 pub mod console_links;
+pub mod declared;
 pub mod erasure;
 pub mod grant;
 pub mod groups;

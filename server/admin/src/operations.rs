@@ -80,6 +80,7 @@ pub mod conversations;
 pub mod custom;
 pub(crate) mod data;
 mod declaration;
+pub mod declared;
 pub mod deletions;
 pub mod devices;
 pub mod erasure;
@@ -153,6 +154,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         cluster::OPERATIONS,
         components::OPERATIONS,
         custom::OPERATIONS,
+        declared::OPERATIONS,
         devices::OPERATIONS,
         erasure::OPERATIONS,
         export::OPERATIONS,

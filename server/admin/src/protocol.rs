@@ -392,6 +392,9 @@ pub struct Reloaded {
     /// The deletions that wait for a confirmation, if the changed options cause any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
+    /// A line for each declared account, group, room or token that is not applied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub declared: Vec<String>,
 }
 
 /// One table of the database.

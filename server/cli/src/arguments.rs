@@ -175,7 +175,9 @@ impl Command {
             Command::Idle | Command::Completions { .. } | Command::Man { .. } => false,
             Command::Config(command) => matches!(
                 command,
-                crate::config::Config::Check { .. } | crate::config::Config::PrometheusRules
+                crate::config::Config::Check { .. }
+                    | crate::config::Config::Plan { .. }
+                    | crate::config::Config::PrometheusRules
             ),
             _ => true,
         }
@@ -216,6 +218,9 @@ pub fn main(serve: fn(&Global) -> Result<(), Failure>, long_version: &'static st
     let result = match command {
         Command::Serve => serve(&global),
         Command::Idle => crate::idle::run(),
+        command @ Command::Config(crate::config::Config::Plan { .. }) => {
+            run_async(&global, command)
+        }
         Command::Config(command) => crate::config::run(&global, &command),
         Command::Completions { shell } => {
             crate::output::text(crate::manual::completions(shell));
@@ -286,6 +291,9 @@ fn dispatch(global: &Global, command: Command) -> LocalBoxFuture<'_, Result<(), 
         Command::Storage(command) => Box::pin(crate::storage::run(global, command)),
         Command::Log(command) => Box::pin(crate::log::run(global, command)),
         Command::Trace { account } => Box::pin(crate::trace::run(global, account)),
+        Command::Config(crate::config::Config::Plan { check }) => {
+            Box::pin(crate::config::plan(global, check))
+        }
         Command::Serve
         | Command::Idle
         | Command::Config(_)

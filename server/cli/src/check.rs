@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use clap::Args;
 use eider_admin::check::run::{Options, Server, all};
 use eider_admin::check::{FindingInfo, Severity, configuration, page};
+use eider_admin::declared::validate;
 use eider_admin::operations;
 use eider_admin::operations::Request;
 use eider_admin::protocol::{Failure, FailureKind};
@@ -73,7 +74,7 @@ pub async fn run(global: &Global, check: Check) -> Result<(), Failure> {
         no_dns,
         dns_server: check.dns_server,
     };
-    let findings = match global.sources().load() {
+    let findings = match global.sources().load().and_then(validate) {
         Ok(config) => all(global, &config, &options).await,
         Err(Error::Problems(problems)) => configuration::invalid(&problems),
         Err(e) => return Err(Failure::new(FailureKind::Configuration, e.to_string())),

@@ -2,10 +2,12 @@
 
 use clap::Subcommand;
 use eider_admin::monitoring::alerts::{grafana, prometheus};
-use eider_admin::protocol::Failure;
+use eider_admin::operations::declared::ConfigPlan;
+use eider_admin::protocol::{Failure, FailureKind};
 use eider_config::render;
 use eider_xep::published;
 
+use crate::request::ask;
 use crate::{Global, manual, output};
 
 /// Check the configuration, or print an example, the systemd unit or a reference page
@@ -37,6 +39,14 @@ pub enum Config {
         #[arg(long)]
         no_files: bool,
     },
+    /// Print what the declared accounts, groups, rooms and tokens would change
+    ///
+    /// It reads the configuration file as it is now, so you can run it before a reload.
+    Plan {
+        /// Exit with 8 if there is a change or a conflict
+        #[arg(long)]
+        check: bool,
+    },
 }
 
 /// The systemd unit, including the sandbox settings. Every way of installing Eider uses this one file.
@@ -61,6 +71,41 @@ pub fn run(global: &Global, command: &Config) -> Result<(), Failure> {
         Config::Specs => output::text(published::table()),
         Config::Doap => output::text(published::doap()),
         Config::Check { no_files } => check(global, *no_files)?,
+        // It needs a runtime, so the caller runs `plan` instead.
+        Config::Plan { .. } => {}
+    }
+    Ok(())
+}
+
+/// Runs `eider config plan`.
+///
+/// # Errors
+/// If the configuration is invalid or the database fails. With `check`, also if there is a change or a conflict.
+pub async fn plan(global: &Global, check: bool) -> Result<(), Failure> {
+    let file = global
+        .config
+        .as_ref()
+        .and_then(|file| std::path::absolute(file).ok());
+    let plan = ask(global, ConfigPlan { file }).await?;
+    let (changes, conflicts) = (plan.changes.len(), plan.conflicts.len());
+    if global.json {
+        output::json(&plan);
+    } else if changes + conflicts == 0 {
+        output::line("nothing to change");
+    } else {
+        plan.changes
+            .iter()
+            .for_each(|change| output::line(&change.what));
+        plan.conflicts
+            .iter()
+            .for_each(|one| output::line(one.line()));
+    }
+
+    if check && changes + conflicts > 0 {
+        let what = format!(
+            "the database differs from the declarations: changes: {changes}, conflicts: {conflicts}"
+        );
+        return Err(Failure::new(FailureKind::Findings, what));
     }
     Ok(())
 }

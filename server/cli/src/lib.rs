@@ -138,7 +138,8 @@ impl Global {
         if self.remote.is_set() {
             return Err(remote::local_only());
         }
-        sources.load().map_err(|e| {
+        let loaded = sources.load().and_then(eider_admin::declared::validate);
+        loaded.map_err(|e| {
             let hint = if matches!(e, eider_config::Error::Read { .. }) {
                 "check the path, and that this user can read the file and its directory".to_owned()
             } else {

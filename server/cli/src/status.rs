@@ -150,6 +150,7 @@ fn print_reloaded(reloaded: &Reloaded) {
     if let Some(waiting) = &reloaded.waiting {
         output::line(waiting);
     }
+    reloaded.declared.iter().for_each(output::line);
     for finding in &reloaded.findings {
         output::line(format_args!("problem: {finding}"));
     }

@@ -11,7 +11,7 @@ use crate::cell::Text;
 use crate::pages::MENU;
 use crate::view::{Notice, Page, Section};
 use crate::visit::Visit;
-use crate::{assets, visit, wording};
+use crate::{assets, declared, visit, wording};
 
 /// Allows only the console's own files: no inline script or style, and no `eval`. Firefox loads icons under `default-src`.
 const POLICY: &str = "default-src 'self'; object-src 'none'; frame-src 'none'; base-uri 'none'; form-action 'self'; \
@@ -93,7 +93,12 @@ pub fn status_of(failure: &Failure) -> StatusCode {
 /// Shows a page, or why there is none.
 pub async fn show(visit: &Visit, page: Result<Page, Failure>) -> Response {
     let failure = match page {
-        Ok(page) => return render(visit, StatusCode::OK, page).await,
+        Ok(mut page) => {
+            if let Some(notice) = declared::notice(visit) {
+                page.sections.insert(0, notice);
+            }
+            return render(visit, StatusCode::OK, page).await;
+        }
         Err(failure) => failure,
     };
     let (title, summary) = match failure.kind {

@@ -6,6 +6,7 @@
 mod assets;
 mod cell;
 mod chart;
+mod declared;
 mod field;
 mod form;
 mod format;

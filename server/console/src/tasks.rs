@@ -33,7 +33,7 @@ use crate::field::Field;
 use crate::form::{Form, back, redirect_when_done};
 use crate::view::{Notice, Page, Section};
 use crate::visit::{Pairs, Visit};
-use crate::{layout, result};
+use crate::{declared, layout, result};
 
 type Step<'a, T> = BoxFuture<'a, Result<T, Failure>>;
 
@@ -105,7 +105,8 @@ impl TaskForm {
         Self { submit, ..self }
     }
 
-    fn page(self, visit: &Visit, problem: Prose) -> Page {
+    fn page(mut self, visit: &Visit, problem: Prose) -> Page {
+        declared::mark(visit, &mut self.fields);
         let form = Form {
             problem,
             ..Form::new(visit, self.submit, self.fields)

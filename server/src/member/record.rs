@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eider_admin::accounts::date;
+use eider_admin::declared::members::{self as declared, OwnDigest};
 use eider_admin::member_record::{Certificate, Clock, MemberDetails, Part};
 use eider_base::lifecycle::Readiness;
 use eider_base::{clock, tasks};
@@ -21,7 +22,7 @@ use eider_config::{Config, ConfigWatch};
 use eider_core::peers::{FeatureLevel, Peers};
 use eider_net::calls::Calls;
 use eider_net::stream::StreamParts;
-use eider_storage::{Members, Timestamp};
+use eider_storage::{Members, Storage, Timestamp};
 use eider_tls::TlsContext;
 use futures_util::FutureExt as _;
 use raft_store::ids::MemberId;
@@ -55,6 +56,7 @@ struct OwnRecord {
     store: Store,
     /// The database's clock is the reference for the clock offset.
     members: Arc<Members>,
+    storage: Arc<dyn Storage>,
     config: ConfigWatch,
     tls: Arc<TlsContext>,
     calls: Arc<Calls>,
@@ -78,6 +80,7 @@ pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &St
         calls,
         rotation: member.rotation.clone(),
         members: members.clone(),
+        storage: streams.storage.clone(),
         config: streams.config.clone(),
         tls: streams.tls.clone(),
         election: member.election.clone(),
@@ -184,10 +187,15 @@ fn unreachable(store: &Store, election: &OnceCell<Arc<KeeperElection>>) -> BTree
 
 impl OwnRecord {
     async fn keep_updated(&mut self) {
-        let mut published = MemberDetails::default();
+        let (mut published, mut own) = (MemberDetails::default(), OwnDigest::default());
         loop {
             let config = self.config.borrow_and_update().clone();
-            let details = self.collect_details(&config, published.clock).await;
+            let mut details = self.collect_details(&config, published.clock).await;
+            if let Some(digest) = own.of(&*self.storage, &config).await {
+                details
+                    .configuration
+                    .insert(declared::SECTION.to_owned(), digest);
+            }
             let is_degraded = details.degraded.is_some();
             let is_settling = details.part.as_ref().is_some_and(|part| !part.takes);
             let until_settled = self

@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use crate::sql::{Row, Sql, statement};
-use crate::values::split;
+use crate::sql::{Row, Sql, Transaction, statement};
+use crate::values::{joined, split};
 use crate::{AccountId, Error, Timestamp};
 
 /// Who created a hook, a component, an invitation or a password reset link. Names can be reused, so the right of an administrator
@@ -24,6 +24,12 @@ pub struct Creator {
 impl Creator {
     /// Precedes the name of an API token. No other creator's name starts with it.
     pub const TOKEN_PREFIX: &str = "token ";
+    /// The creator of a declared token.
+    pub const CONFIGURATION: &str = "configuration";
+    /// The creator of an earlier value of a declared token.
+    pub const REPLACED: &str = "configuration (replaced)";
+    /// The creator of a token that is no longer declared.
+    pub const TAKEN_OUT: &str = "configuration (taken out)";
 
     /// A creator with no administrator's right that could end: the operator, or a user who invites a contact.
     pub fn named(name: &str) -> Creator {
@@ -78,6 +84,18 @@ pub struct ApiToken {
     pub expires_at: Timestamp,
 }
 
+impl ApiToken {
+    /// Whether the configuration declares it, or once did.
+    pub fn is_declared(&self) -> bool {
+        let creators = [
+            Creator::CONFIGURATION,
+            Creator::REPLACED,
+            Creator::TAKEN_OUT,
+        ];
+        creators.contains(&self.created_by.as_str())
+    }
+}
+
 #[async_trait]
 pub trait AdminAccess: Sql {
     /// Stores a token. Fails with `Conflict` if its name is taken, and with `Full` if there are already `tokens_max`.
@@ -108,6 +126,34 @@ pub trait AdminAccess: Sql {
     async fn token_adopt(&self, id: &str, created_by: &str) -> Result<bool, Error> {
         let sql = "UPDATE api_token SET created_by = $2, can_pause = 1 WHERE id = $1";
         Ok(self.execute(statement!(sql, id, created_by)).await? > 0)
+    }
+
+    /// Replaces everything but the time of creation, if a token has this id. The tokens that it has created follow a new name.
+    async fn token_rewrite(&self, token: &ApiToken) -> Result<(), Error> {
+        let of_children = "UPDATE api_token SET created_by = $2
+                           WHERE created_by = (SELECT 'token ' || name FROM api_token WHERE id = $1)";
+        let own = "UPDATE api_token SET name = $2, scopes = $3, hosts = $4, created_by = $5, expires_at = $6 WHERE id = $1";
+        let (scopes, hosts) = (joined(&token.scopes), joined(&token.hosts));
+        let statements = [
+            statement!(of_children, token.id, Creator::token(token).name),
+            statement!(
+                own,
+                token.id,
+                token.name,
+                scopes,
+                hosts,
+                token.created_by,
+                token.expires_at
+            ),
+        ];
+        self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
+    /// Whether a token with this id has been deleted, as far as the revocations still know.
+    async fn token_was_removed(&self, id: &str) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM revocation WHERE subject = $1";
+        let subject = format!("token {id}");
+        Ok(!self.select(statement!(sql, subject)).await?.is_empty())
     }
 
     /// At most `limit` tokens whose name comes after `after`, ordered by name. With `host`, only those for that host alone.

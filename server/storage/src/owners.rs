@@ -126,6 +126,8 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("compact_archive"),
     MetaKey::of_server("copied_from"),
     MetaKey::of_server("damage"),
+    MetaKey::of_server("declarations_key"),
+    MetaKey::of_server("declared_token/"),
     MetaKey::of_server("decoy_key"),
     MetaKey::of_server("deletion_pace"),
     MetaKey::of_server("dialback_secrets"),

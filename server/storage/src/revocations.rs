@@ -7,7 +7,7 @@
 //! | Subject | Stands for |
 //! |---|---|
 //! | `account ACCOUNT`, `token ID` | An account's logins, and an API token |
-//! | `meta KEY` | The time up to which an account's JWTs are revoked |
+//! | `meta KEY` | The time up to which an account's JWTs are revoked, or the claim of a declared account |
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
 //! | `groups ACCOUNT` | An account's shared groups |
@@ -374,7 +374,7 @@ pub trait Revocations: Sql {
     }
 
     /// Takes away the access that the subject has beyond that of a newer revocation, and records the revocation's time. It
-    /// grants nothing but the end of a block, and does nothing for a token or a local account that does not exist.
+    /// grants nothing but the end of a block, and does nothing for a local account that does not exist.
     async fn revocation_apply(
         &self,
         revocation: &Revocation,
@@ -388,11 +388,10 @@ pub trait Revocations: Sql {
                 }
             }
             (Some(Subject::Token(id)), Access::Nothing) => {
-                let Some(name) = token_name(self, id).await? else {
-                    return Ok(Vec::new());
-                };
+                // The time is recorded even without the token, so that a declaration does not create it again.
                 plan.add(statement!("DELETE FROM api_token WHERE id = $1", id));
-                plan.revoked.push(Revoked::ApiToken(name));
+                plan.revoked
+                    .extend(token_name(self, id).await?.map(Revoked::ApiToken));
             }
             (Some(Subject::Meta(key)), Access::Jwts { until, salt }) => {
                 plan.revoke_jwts(key, until, salt);

@@ -238,6 +238,17 @@ fn check_file_permissions(config: &Config, file: &Path) -> Option<Finding> {
     let mut hosts = hosts.into_iter().flatten();
     let secret = secret_keys().iter().any(|key| has_secret(&values, key))
         || hosts.any(|host| host_keys.iter().any(|key| has_secret(host, key)));
+    let declared = [
+        ("accounts", "password"),
+        ("rooms", "password"),
+        ("tokens", "secret"),
+    ];
+    let has_declared_secret = |(list, key): (&str, &str)| {
+        let entries = values.get(list).and_then(toml::Value::as_array);
+        let mut entries = entries.into_iter().flatten();
+        entries.any(|entry| has_secret(entry, &key.to_owned()))
+    };
+    let secret = secret || declared.into_iter().any(has_declared_secret);
     let user = permissions::server_user(config);
     let finding = || FILE_READABLE.finding(&[("file", &file.display()), ("user", &user)]);
     (secret && permissions::is_open_to_all(file)).then(finding)
@@ -314,6 +325,7 @@ mod tests {
         mode(0o644);
         for (text, has_secret) in [
             ("[first_account]\npassword = \"x\"\n", true),
+            ("[[tokens]]\nsecret = \"x\"\n", true),
             ("[uploads.bucket]\nsecret_key = \"x\"\n", true),
             ("[[hosts]]\nsource.ldap.bind_password = \"x\"\n", true),
             ("[uploads.bucket]\nname = \"x\"\n", false),

@@ -257,6 +257,7 @@ async fn add_database_findings(
     findings.extend(super::stores::check(server, config, is_running).await);
     findings.extend(super::backups::check(server).await);
     findings.extend(super::decisions::check(server).await);
+    findings.extend(super::declared::check(server, config).await);
 }
 
 async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {

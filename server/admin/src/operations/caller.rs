@@ -6,6 +6,7 @@ use std::sync::Arc;
 use eider_config::Config;
 use eider_core::sessions::SessionHandle;
 use eider_net::access::{Policy, Subject};
+use eider_storage::Creator;
 use eider_xmpp::jid::Jid;
 use serde_json::Value;
 
@@ -27,6 +28,8 @@ pub enum Identity {
     SystemUser,
     /// Another member, which has already authorized the original caller.
     Member,
+    /// The server itself, when it applies the declarations.
+    Configuration,
     /// An account, through this session.
     Account(Arc<SessionHandle>),
     /// A program with an API token.
@@ -84,6 +87,8 @@ impl Caller {
     pub const CONTROL_SOCKET: Self = Self::unlimited(Identity::SystemUser);
     /// A member that forwards a request.
     pub const MEMBER: Self = Self::unlimited(Identity::Member);
+    /// The declared accounts, groups, rooms and tokens.
+    pub const CONFIGURATION: Self = Self::unlimited(Identity::Configuration);
 
     const fn unlimited(identity: Identity) -> Self {
         Self {
@@ -128,6 +133,7 @@ impl Caller {
         match &self.identity {
             Identity::SystemUser => "system user".to_owned(),
             Identity::Member => "cluster member".to_owned(),
+            Identity::Configuration => Creator::CONFIGURATION.to_owned(),
             Identity::Account(session) => session.bare.as_str().to_owned(),
             Identity::Token { name, .. } => format!("token {name}"),
             Identity::Console {

@@ -166,6 +166,7 @@ impl Operation for Reload {
             .file
             .as_ref()
             .and_then(|file| std::path::absolute(file).ok());
+        let before = reloader.current();
         let reload = reloader
             .reload()
             .map_err(|e| Failure::new(FailureKind::Configuration, e.to_string()))?;
@@ -178,6 +179,7 @@ impl Operation for Reload {
         }
         Ok(Reloaded {
             waiting,
+            declared: super::declared::after_reload(context, &before).await,
             applied: reload.changes.applied,
             restart: reload.changes.restart,
             reread: reload.changes.reread,

@@ -34,6 +34,9 @@ upload-survey {"request":"upload-survey","seconds":5}
 upload-reconcile {"request":"upload-reconcile","unknown":true,"missing":true,"dry_run":true}
 deletions-confirm {"request":"deletions-confirm","dry_run":true}
 decision-list {"request":"decision-list"}
+config-plan {"request":"config-plan","file":"/b"}
+config-status {"request":"config-status"}
+config-apply {"request":"config-apply"}
 export {"request":"export","only":null,"directory":"/b","for_prosody":true}
 log-show {"request":"log","level":null,"module":null,"for_seconds":null}
 log-set {"request":"log","level":"debug","module":"eider","for_seconds":5}
@@ -324,6 +327,9 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "upload-reconcile",
             "deletions-confirm",
             "decision-list",
+            "config-plan",
+            "config-status",
+            "config-apply",
             "export",
             "source-test",
             "import-start",

@@ -1,5 +1,7 @@
 //! Operations that give access to the HTTP API and the console: tokens and login links.
 
+pub mod declared;
+
 use std::collections::HashMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -15,6 +17,8 @@ use super::{
     ALL_SCOPES, ARCHIVE_SCOPE, Context, Declaration, Entry, Identity, Limit, Needs, Operation,
     Paging,
 };
+// The macros in `declared` look for these in their parent module.
+use super::{AddressField, Input, Request, addresses_in};
 use crate::accounts::date;
 use crate::console_links::{Link, VALID_SECONDS};
 use crate::grant::{Grant, check_has_scopes, creator, hash, later, own_token};
@@ -162,7 +166,7 @@ pub struct LoginLink {
     pub expires: String,
 }
 
-fn check_name(name: &str) -> Result<(), Failure> {
+pub(crate) fn check_name(name: &str) -> Result<(), Failure> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     if (1..=NAME_BYTES).contains(&name.len()) && name.chars().all(is_allowed) {
         return Ok(());
@@ -383,6 +387,10 @@ impl Operation for TokenAdopt {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let token = find(context, &self.name, domain(self.host)?.as_deref()).await?;
         check_has_scopes(&context.caller, &token.scopes)?;
+        if token.is_declared() {
+            let what = format!("the token {} belongs to the configuration", self.name);
+            return Err(Failure::usage(what).hint("declare its value again to resume it"));
+        }
         if let Some(own) = own_token(context).await? {
             check_parent(context, &own, &token).await?;
         }

@@ -165,7 +165,8 @@ impl Reloader {
         let _guard = self.reloading.lock();
         // This comes first, so that an edit between the two reads is reported as pending.
         let read = load_without_secrets(&self.sources);
-        let loaded = self.sources.load().and_then(|new| self.with_stored(new));
+        let loaded = self.sources.load().and_then(crate::declared::validate);
+        let loaded = loaded.and_then(|new| self.with_stored(new));
         let new = match loaded.and_then(|new| self.unless_refused(new)) {
             Ok(new) => new,
             Err(e) => {

@@ -1,7 +1,10 @@
 //! The page that lists the API tokens.
 
+use eider_admin::accounts::date;
+use eider_admin::operations::tokens::declared::NEVER;
 use eider_admin::operations::tokens::{TokenAdopt, TokenList, TokenRemove};
 use eider_admin::protocol::Failure;
+use eider_storage::Creator;
 
 use crate::cell;
 use crate::cell::{Action, Tone, text};
@@ -23,6 +26,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         let expires = match (cell::seconds_until(&one.expires), &one.pause_reason) {
             (Some(..=0), _) => cell::badge(Tone::Bad, "Expired"),
             (_, Some(reason)) => cell::badge(Tone::Bad, "Paused").note(reason),
+            (_, None) if one.expires == date(NEVER) => text("Never"),
             (_, None) => cell::time(&one.expires),
         };
         let adopt = visit.action("Adopt", TokenAdopt::NAME, &fixed);
@@ -40,7 +44,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
             cell::buttons(
                 &one.name,
                 [
-                    adopt.filter(|_| one.paused),
+                    adopt.filter(|_| one.paused && one.created_by != Creator::TAKEN_OUT),
                     visit.action("Revoke", TokenRemove::NAME, &fixed),
                 ],
             ),

@@ -28,7 +28,7 @@ use tokio::sync::{Semaphore, watch};
 
 use self::create::create;
 pub use self::hashed_marks::HashedMark;
-pub use self::names::Mark;
+pub use self::names::{Mark, declared_password_key};
 pub use self::rooms::{ChangedRoom, exclude_from_links};
 use crate::account::cache::AccountCache;
 use crate::account::leftovers;

@@ -36,6 +36,8 @@ pub enum GrantProblem {
     Outranked,
     #[error("it was removed after the backup that has been restored")]
     Withheld,
+    #[error("it is, or comes from, a token that was taken out of the configuration")]
+    TakenOut,
 }
 
 /// What the database says about a creator now.
@@ -82,6 +84,11 @@ impl Origin {
                 Rights::of_account(storage, &name, login).await?
             }
             None if name.is_empty() => Rights::Lost(GrantProblem::Revoked),
+            None if name == Creator::TAKEN_OUT => Rights::Lost(GrantProblem::TakenOut),
+            // An earlier value counts as expired, and no token outlasts its creator.
+            None if name == Creator::REPLACED && token.created_by != name => {
+                Rights::Lost(GrantProblem::Expired)
+            }
             None => Rights::Unlimited,
         };
         Ok(Origin { name, rights })

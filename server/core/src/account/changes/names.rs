@@ -1,13 +1,13 @@
 //! Keeps the next owner of a name from inheriting the rights of the previous one.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap};
 
 use aws_lc_rs::hmac;
 use eider_base::{clock, random};
 use eider_config::{Action, Config};
 use eider_net::stream::Kick;
 use eider_storage::{
-    DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, StatusUpdate, Storage, Timestamp,
+    AccountId, DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, StatusUpdate, Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
@@ -29,6 +29,10 @@ pub enum Mark<'a> {
     Banned(&'a Account),
     /// The account was created with the link that a new server prints, which lets it invite others.
     FirstLink(&'a Account),
+    /// The configuration has created or adopted the account that was created at this time. It never creates another.
+    Declared(&'a Account),
+    /// The same for the room with this address.
+    DeclaredRoom { host: &'a str, room: &'a str },
     /// The host was last erased. Earlier console sessions and audit entries are those of a previous owner.
     HostErased(&'a str),
 }
@@ -38,6 +42,11 @@ pub(super) const SALT_BYTES: usize = 16;
 async fn own_salt(storage: &dyn Storage) -> Result<Vec<u8>, Error> {
     let fresh = random::bytes::<SALT_BYTES>();
     storage.meta_init(SALT_KEY, &fresh).await
+}
+
+/// The key of `meta` with the fingerprint of the password that was last declared for an account or a room.
+pub fn declared_password_key(host: &str, id: AccountId) -> String {
+    format!("name/{host}/password/{}", id.0)
 }
 
 /// The key of the salts with which other servers have hashed the marks that a host has imported from them.
@@ -86,7 +95,9 @@ impl<'a> Mark<'a> {
             | Mark::Disabled(account)
             | Mark::TokensRevoked(account)
             | Mark::Banned(account)
-            | Mark::FirstLink(account) => Some(&account.host),
+            | Mark::FirstLink(account)
+            | Mark::Declared(account) => Some(&account.host),
+            Mark::DeclaredRoom { host, .. } => Some(host),
             Mark::HostErased(_) => None,
         }
     }
@@ -105,6 +116,10 @@ impl<'a> Mark<'a> {
             Mark::TokensRevoked(account) => ("tokens", account),
             Mark::Banned(account) => ("banned", account),
             Mark::FirstLink(account) => ("first", account),
+            Mark::Declared(account) => ("declared", account),
+            Mark::DeclaredRoom { host, room } => {
+                return account_key(host, "room", &salted_hash(salt, room));
+            }
             Mark::HostErased(host) => return format!("host_erased/{}", salted_hash(salt, host)),
         };
         account_key(&account.host, kind, &salted_hash(salt, &account.jid()))
@@ -129,7 +144,11 @@ impl<'a> Mark<'a> {
         Ok(())
     }
 
-    async fn set_at(self, storage: &dyn Storage, at: Timestamp) -> Result<(), Error> {
+    /// Records that the event has happened at this time.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn set_at(self, storage: &dyn Storage, at: Timestamp) -> Result<(), Error> {
         let key = self.key(&own_salt(storage).await?);
         storage.meta_set(&key, &at.0.to_be_bytes()).await?;
         if matches!(self, Mark::TokensRevoked(_)) {
@@ -156,6 +175,18 @@ impl<'a> Mark<'a> {
     /// # Errors
     /// If the database fails.
     pub async fn are_set(marks: &[Mark<'_>], storage: &dyn Storage) -> Result<Vec<bool>, Error> {
+        let times = Mark::times(marks, storage).await?;
+        Ok(times.iter().map(Option::is_some).collect())
+    }
+
+    /// [`Mark::get`] for each of these marks.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn times(
+        marks: &[Mark<'_>],
+        storage: &dyn Storage,
+    ) -> Result<Vec<Option<Timestamp>>, Error> {
         let hosts = marks.iter().filter_map(|mark| mark.host()).collect();
         let salts = salts(storage, hosts).await?;
         let mut keys = Vec::new();
@@ -163,9 +194,12 @@ impl<'a> Mark<'a> {
             keys.extend(salts.iter().map(|salt| mark.key(salt)));
         }
         let found = storage.meta_values(&keys).await?;
-        let found: HashSet<String> = found.into_iter().map(|(key, _)| key).collect();
-        let is_set = |mark: &Mark<'_>| salts.iter().any(|salt| found.contains(&mark.key(salt)));
-        Ok(marks.iter().map(is_set).collect())
+        let found: HashMap<String, Vec<u8>> = found.into_iter().collect();
+        let latest = |mark: &Mark<'_>| {
+            let values = salts.iter().filter_map(|salt| found.get(&mark.key(salt)));
+            values.cloned().filter_map(time_of).max()
+        };
+        Ok(marks.iter().map(latest).collect())
     }
 
     /// Deletes the mark, and returns whether it existed.
@@ -226,6 +260,20 @@ impl Account {
     }
 }
 
+/// Keeps a declaration from creating a disabled or removed account again, if a backup from before its creation is restored.
+async fn keep_claim_through_restores(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &Account,
+) -> Result<(), Error> {
+    let jid = account.jid();
+    if config.accounts.iter().any(|declared| declared.name == jid) {
+        let key = Mark::Declared(account).key(&own_salt(storage).await?);
+        storage.revocation_of_jwts(&key).await?;
+    }
+    Ok(())
+}
+
 impl AccountChanges {
     /// Revokes the rights that refer to an account by name (console sessions, API tokens, hooks, JWTs), if `change` disables or
     /// removes it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner. A new
@@ -258,9 +306,13 @@ impl AccountChanges {
         {
             return Ok(());
         }
+        keep_claim_through_restores(storage, config, account).await?;
         if !matches!(change, Change::Remove) {
             return Mark::Disabled(account).set(storage).await;
         }
+        storage
+            .meta_remove(&declared_password_key(host, found.id))
+            .await?;
         // An app logs in again as soon as its session is closed, and a valid JWT would create the account again.
         if config.host(host).is_some_and(|host| host.needs_jwt(name)) {
             Mark::TokensRevoked(account).set(storage).await?;

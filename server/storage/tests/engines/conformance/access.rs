@@ -41,9 +41,23 @@ pub async fn a_tokens_creators_change_when_one_of_them_is_adopted(bench: &mut Be
         ["root@example.org", "token child", "token parent"]
     );
 
+    let renamed = ApiToken {
+        name: "renamed".into(),
+        scopes: vec!["all".into()],
+        expires_at: at_second(5),
+        ..child.clone()
+    };
+    s.token_rewrite(&renamed).await.unwrap();
+    assert_eq!(s.token_get(&child.id).await.unwrap(), Some(renamed));
+    let follower = s.token_get(&grandchild.id).await.unwrap().unwrap();
+    assert_eq!(follower.created_by, "token renamed");
+    s.token_rewrite(&child).await.unwrap();
+
     assert!(!s.token_adopt("unknown", "system user").await.unwrap());
     assert!(s.token_adopt(&child.id, "system user").await.unwrap());
     assert!(s.token_remove(None, "parent").await.unwrap());
+    assert!(s.token_was_removed(&parent.id).await.unwrap());
+    assert!(!s.token_was_removed(&child.id).await.unwrap());
     let mut creators = s.token_creators(&grandchild).await.unwrap();
     creators.sort();
     assert_eq!(creators, ["system user", "token child"]);

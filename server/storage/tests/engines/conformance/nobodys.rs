@@ -102,6 +102,8 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("token_get", "by the token's hash"),
     ("token_creators", "administrators only"),
     ("token_adopt", "administrators only"),
+    ("token_rewrite", "administrators only"),
+    ("token_was_removed", "by the token's hash"),
     ("token_list", "administrators only"),
     ("token_remove", "administrators only"),
     ("logout_add", "internal"),
