@@ -32,7 +32,7 @@ use crate::load::scram::PASSWORD;
 const TRACES_MAX: usize = 30;
 
 /// What a disturbed cluster may log as a warning or an error.
-const EXPECTED_WARNINGS: [&str; 13] = [
+const EXPECTED_WARNINGS: [&str; 14] = [
     "pause point",
     // Pause points and a busy machine make a member slow.
     "the database or the CPU is overloaded",

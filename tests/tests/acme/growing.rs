@@ -123,11 +123,13 @@ async fn grow() -> Result<()> {
     let (orders, accounts) = (authority.orders(), authority.count("accounts in memory"));
     ensure!((orders, accounts) == (3, 1), "{}", authority.log());
 
+    let status = early.json_rows(&["status"])?;
+    ensure!(status[0]["state"] == "ready", "{status:?}");
     let findings = format!("{:?}", early.json_rows(&["check", "--no-dns"])?);
     for id in [
         "member-configuration",
         "member-certificate",
-        "member-degraded",
+        "members-take-no-files",
     ] {
         ensure!(!findings.contains(id), "{findings}");
     }
