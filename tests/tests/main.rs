@@ -23,6 +23,7 @@ mod conversations;
 mod cost;
 mod crowds;
 mod database_away;
+mod declared;
 mod default_limits;
 mod deleted_messages;
 mod device_passwords;

@@ -1,0 +1,354 @@
+//! Accounts, groups, rooms and tokens that the configuration declares. The planner's unit tests have the single rules.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Cluster, Kind, Server, is_long, older_binary};
+use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
+use serde_json::{Value, json};
+use tokio::task::block_in_place;
+
+use crate::commands::{refused, run};
+
+const ROOM: &str = "警报@conference.localhost";
+const FIRST: &str = "first-value-0123456789abcdef0123456789";
+const SECOND: &str = "second-value-0123456789abcdef012345678";
+const IN_SYNC: &str = "nothing to change\n";
+const SERVER: &str =
+    "hosts = [{ name = 'localhost', registration = true }, { name = 'two.example' }]
+login = { attempts_per_account = 0, attempts_per_address = 0 }";
+const TOKEN: &str = "tokens = [{ name = 'ci', secret_file = 'token', scopes = ['all'] }]";
+const TEAM: &str = "
+accounts = [{ name = 'bot@localhost', password_file = 'password', display_name = 'Build bot', talks_to = 'server' }]
+groups = [{ name = '运维@localhost', members = ['bot@localhost'], room = 'ops@conference.localhost' }]
+[[rooms]]
+name = '警报@conference.localhost'
+owners = ['bot@localhost']
+members = ['anna@localhost']
+complete = true
+settings = { roomname = 'Alerts', moderatedroom = true, maxusers = 50 }
+[[rooms]]
+name = 'ops@conference.localhost'
+members = []
+complete = true
+password_file = 'password'
+";
+
+/// Writes the declarations and their secrets, without a reload.
+fn declare(server: &Server, password: &str, token: &str) -> Result<()> {
+    std::fs::write(server.directory.join("password"), password)?;
+    std::fs::write(server.directory.join("token"), format!("{token}\n"))?;
+    server.change_config(&format!("{TOKEN}{TEAM}"))
+}
+
+async fn eider(server: &Server, arguments: &str) -> Result<String> {
+    run(server, arguments, "by-hand-password\n").await
+}
+
+async fn log_in(server: &Server, user: &str, password: &str) -> Result<Client> {
+    Client::log_in(Transport::Direct, server, (user, password), "desk").await
+}
+
+async fn works(server: &Server, token: &str) -> Result<bool> {
+    let answer = server.api(token, "status", Value::Null).await?;
+    ensure!(matches!(answer.status, 200 | 401), "{answer:?}");
+    Ok(answer.status == 200)
+}
+
+async fn until(what: &str, mut is_done: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+    let began = Instant::now();
+    while !is_done().await? {
+        ensure!(began.elapsed() < 8 * TIMEOUT, "timed out: {what}");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    Ok(())
+}
+
+/// The operations that the configuration has run.
+fn applied(server: &Server) -> Result<usize> {
+    let entries = server.json_rows(&["audit", "--limit", "1000"])?;
+    let own = entries
+        .iter()
+        .filter(|one| one["caller"] == "configuration");
+    Ok(own.count())
+}
+
+fn findings(server: &Server, id: &str) -> Result<Vec<String>> {
+    let all = server.json_rows(&["check", "--no-dns"])?;
+    let found = all.iter().filter(|one| one["id"] == id);
+    Ok(found.map(Value::to_string).collect())
+}
+
+async fn with_team() -> Result<Server> {
+    let server = Server::start(Kind::Eider, SERVER)?;
+    eider(&server, "user add anna@localhost").await?;
+    declare(&server, "declared-one", FIRST)?;
+    let plan = eider(&server, "config plan").await?;
+    ensure!(plan.contains(&format!("create room {ROOM}\n")), "{plan}");
+    refused(&server, "config plan --check", "exit status: 8").await?;
+    ensure!(applied(&server)? == 0);
+
+    eider(&server, "reload").await?;
+    assert_eq!(eider(&server, "config plan --check").await?, IN_SYNC);
+    Ok(server)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_team_keeps_its_bot_and_rooms_in_the_file() -> Result<()> {
+    let server = with_team().await?;
+    log_in(&server, "bot", "declared-one").await?;
+    let message = json!({ "from": "bot@localhost", "to": ROOM, "body": "built" });
+    let sent = server.api(FIRST, "message-send", message).await?;
+    ensure!(sent.status == 200, "{sent:?}");
+    let shown = server.json_rows(&["room", "show", "ops@conference.localhost"])?;
+    assert_eq!(shown[0]["members"], json!(["bot@localhost"]));
+
+    // Declared parts are put back, and the others stay, also after a crash.
+    eider(&server, "user passwd bot@localhost").await?;
+    let change = "roomname=Mine roomdesc=Kept --member eve@far.example --none anna@localhost";
+    eider(&server, &format!("room set {ROOM} {change}")).await?;
+    let before = applied(&server)?;
+    server.kill();
+    let plan =
+        format!("change room {ROOM}: roomname, remove eve@far.example, member anna@localhost\n");
+    assert_eq!(eider(&server, "config plan").await?, plan);
+    block_in_place(|| server.run())?;
+    until("the start", async || {
+        Ok(eider(&server, "config plan").await? == IN_SYNC)
+    })
+    .await?;
+    eider(&server, "reload").await?;
+    assert_eq!(applied(&server)?, before + 1);
+    assert!(
+        eider(&server, &format!("room show {ROOM}"))
+            .await?
+            .contains("Kept")
+    );
+    log_in(&server, "bot", "by-hand-password").await?;
+
+    declare(&server, "declared-two", FIRST)?;
+    eider(&server, "reload").await?;
+    log_in(&server, "bot", "declared-two").await?;
+
+    let query = "room=%E8%AD%A6%E6%8A%A5@conference.localhost";
+    for (rights, path, warnings) in [
+        ("", format!("rooms/show?{query}"), 1),
+        ("", format!("do/edit-room?{query}"), 4),
+        ("", "do/edit-account?account=bot@localhost".to_owned(), 3),
+        ("--host two.example", format!("run/room-set?{query}"), 0),
+    ] {
+        let (cookie, path) = (
+            server.console_cookie(rights).await?,
+            format!("/console/{path}"),
+        );
+        let page = server
+            .http("GET", &path, &[("cookie", &cookie)], "")
+            .await?;
+        let found =
+            page.body.matches("undone within").count() + page.body.matches("undoes").count();
+        assert_eq!((page.status, found), (200, warnings), "{path}");
+    }
+
+    server.change_config("accounts = []\ngroups = []\nrooms = []")?;
+    eider(&server, "reload").await?;
+    log_in(&server, "bot", "declared-two").await?;
+    eider(&server, &format!("room show {ROOM}")).await?;
+    let told =
+        std::fs::read_to_string(server.log_file())? + &eider(&server, "audit --json").await?;
+    assert!(!told.contains("declared-") && !told.contains(FIRST));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_token_follows_its_entry_until_it_is_removed() -> Result<()> {
+    let server = with_team().await?;
+    let arguments = json!({ "name": "child", "scopes": ["all"] });
+    let child = server.api(FIRST, "token-add", arguments).await?.json();
+    let child = child["token"].as_str().unwrap_or_default();
+    let working = async || -> Result<[bool; 3]> {
+        eider(&server, "reload").await?;
+        let (first, second) = (works(&server, FIRST).await?, works(&server, SECOND).await?);
+        Ok([first, works(&server, child).await?, second])
+    };
+    assert_eq!(working().await?, [true, true, false]);
+
+    declare(&server, "declared-one", "short")?;
+    refused(&server, "reload", "32 to 256").await?;
+    std::fs::remove_file(server.directory.join("token"))?;
+    refused(&server, "reload", "cannot be read").await?;
+    assert!(works(&server, FIRST).await?);
+
+    declare(&server, "declared-one", SECOND)?;
+    assert_eq!(working().await?, [false, false, true]);
+    declare(&server, "declared-one", FIRST)?;
+    assert_eq!(working().await?, [true, true, false]);
+    server.change_config("accounts = []\ngroups = []\nrooms = []\ntokens = []")?;
+    assert_eq!(working().await?, [false, false, false]);
+    refused(&server, "token adopt ci", "belongs to the configuration").await?;
+    declare(&server, "declared-one", FIRST)?;
+    assert_eq!(working().await?, [true, true, false]);
+
+    eider(&server, "token remove ci").await?;
+    assert_eq!(working().await?, [false, false, false]);
+    assert!(findings(&server, "declared-conflict")?[0].contains("declare a new value"));
+    declare(&server, "declared-one", SECOND)?;
+    assert_eq!(working().await?, [false, false, true]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
+    let server = Server::start(Kind::Eider, SERVER)?;
+    let mut client = Client::connect(&server, "bot", true).await?;
+    client.open().await?;
+    let form = "<query xmlns='jabber:iq:register'><username>bot</username><password>squatters-own</password></query>";
+    client.ask("set", "register", form).await?;
+    let mut squatter = log_in(&server, "bot", "squatters-own").await?;
+    let join =
+        format!("<presence to='{ROOM}/me'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
+    squatter.send(join.as_bytes()).await?;
+    squatter.until(|stanza| stanza.name == "presence").await?;
+    eider(&server, "user add anna@localhost").await?;
+
+    declare(&server, "declared-one", FIRST)?;
+    let told = eider(&server, "reload").await?;
+    assert!(told.contains("a user has registered this name") && told.contains("user's own room"));
+    log_in(&server, "bot", "squatters-own").await?;
+    assert!(
+        !eider(&server, &format!("room show {ROOM}"))
+            .await?
+            .contains("anna")
+    );
+
+    // The cures.
+    server.change_config(&TEAM.replace("complete = true\nsettings", "adopt = true\nsettings"))?;
+    eider(
+        &server,
+        &format!("room set {ROOM} persistentroom=1 --outcast anna@localhost"),
+    )
+    .await?;
+    eider(&server, "user remove bot@localhost").await?;
+    assert!(eider(&server, "reload").await?.contains("it was removed"));
+    eider(&server, "user release bot@localhost").await?;
+    assert!(eider(&server, "reload").await?.contains("it was removed"));
+    eider(&server, "user add bot@localhost").await?;
+    eider(&server, "reload").await?;
+    log_in(&server, "bot", "declared-one").await?;
+
+    eider(&server, "user disable bot@localhost").await?;
+    eider(&server, "room destroy ops@conference.localhost").await?;
+    eider(&server, "reload").await?;
+    assert!(log_in(&server, "bot", "declared-one").await.is_err());
+    refused(&server, "room show ops@conference.localhost", "no room").await?;
+    let found = findings(&server, "declared-conflict")?.join("\n");
+    for cure in ["eider user enable bot@localhost", "eider room create ops@"] {
+        assert!(found.contains(cure), "{found}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_from_before_the_declarations_revives_nothing() -> Result<()> {
+    let server = Server::start(Kind::Eider, SERVER)?;
+    let backup = server.directory.join("early.backup");
+    eider(&server, &format!("backup {}", backup.display())).await?;
+    let count = if is_long() { 500 } else { 3 };
+    let account =
+        |n| format!("[[accounts]]\nname = 'u{n}@two.example'\npassword = 'declared-{n}'\n");
+    declare(&server, "declared-one", FIRST)?;
+    let accounts = String::from_iter((0..count).map(account));
+    server.change_config(&format!("groups = []\nrooms = []\n{accounts}"))?;
+    eider(&server, "reload").await?;
+    until("the accounts", async || {
+        Ok(eider(&server, "config plan").await? == IN_SYNC)
+    })
+    .await?;
+    eider(&server, "reload").await?;
+
+    eider(&server, "token remove ci").await?;
+    eider(&server, "user remove u0@two.example").await?;
+    eider(&server, "user erase u1@two.example").await?;
+    block_in_place(|| server.terminate())?;
+    eider(&server, &format!("restore --replace {}", backup.display())).await?;
+    block_in_place(|| server.run())?;
+    eider(&server, "reload").await?;
+
+    until("the others", async || {
+        Ok(eider(&server, "user show u2@two.example").await.is_ok())
+    })
+    .await?;
+    assert!(!works(&server, FIRST).await?);
+    for name in ["u0", "u1"] {
+        refused(
+            &server,
+            &format!("user show {name}@two.example"),
+            "no account",
+        )
+        .await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_that_differ_change_nothing() -> Result<()> {
+    let cluster = block_in_place(|| Cluster::start(3, SERVER))?;
+    let members = &cluster.members;
+    if older_binary().is_some() {
+        declare(&members[0], "declared-one", FIRST)?;
+        assert!(
+            eider(&members[0], "reload")
+                .await?
+                .contains("applied later")
+        );
+        assert_eq!(findings(&members[0], "declared-members-differ")?.len(), 1);
+        assert!(!works(&members[0], FIRST).await?);
+        return Ok(());
+    }
+    eider(&members[0], "user add anna@localhost").await?;
+    for member in members {
+        assert_eq!(applied(member)?, 0);
+        declare(member, "declared-one", FIRST)?;
+        eider(member, "reload").await?;
+    }
+    let is_in_sync = async || Ok(eider(&members[0], "config plan").await? == IN_SYNC);
+    until("the first declarations", is_in_sync).await?;
+
+    // Only the secrets differ, and the keeper has the new ones.
+    let keeper = block_in_place(|| cluster.await_keeper())?;
+    let (others, before) = ([(keeper + 1) % 3, (keeper + 2) % 3], applied(&members[0])?);
+    for member in [keeper, others[0]] {
+        declare(&members[member], "declared-two", SECOND)?;
+        assert!(
+            eider(&members[member], "reload")
+                .await?
+                .contains("applied later")
+        );
+    }
+    assert_eq!(
+        findings(&members[keeper], "declared-members-differ")?.len(),
+        1
+    );
+    assert_eq!(applied(&members[0])?, before);
+    assert!(works(&members[keeper], FIRST).await?);
+
+    // The member with the old secrets stops, and comes back with them.
+    let old = &members[others[1]];
+    block_in_place(|| old.terminate())?;
+    let is_in_sync = async || Ok(eider(&members[keeper], "config plan").await? == IN_SYNC);
+    until("the new secrets", is_in_sync).await?;
+    block_in_place(|| old.run())?;
+    assert!(eider(old, "reload").await?.contains("applied later"));
+    assert!(works(old, SECOND).await? && !works(old, FIRST).await?);
+    log_in(old, "bot", "declared-two").await?;
+
+    // The next keeper goes on.
+    declare(old, "declared-two", SECOND)?;
+    eider(old, "reload").await?;
+    block_in_place(|| cluster.stop_together(&[keeper]))?;
+    eider(old, &format!("room set {ROOM} roomname=Mine")).await?;
+    eider(old, "reload").await?;
+    until("the setting", async || {
+        Ok(eider(old, "config plan").await? == IN_SYNC)
+    })
+    .await
+}
