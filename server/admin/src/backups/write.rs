@@ -124,7 +124,7 @@ pub(super) async fn destination(source: &Source<'_>) -> Result<Store, Failure> {
     Store::of_backups(config, source.sources).ok_or_else(no_destination)
 }
 
-pub(super) fn no_destination() -> Failure {
+pub(crate) fn no_destination() -> Failure {
     Failure::usage("no destination for backups is configured")
         .hint("set backup.directory or backup.bucket.name, or name a file")
 }
