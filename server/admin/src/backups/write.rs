@@ -114,7 +114,7 @@ pub(super) async fn destination(source: &Source<'_>) -> Result<Store, Failure> {
             created.map_err(cannot(format_args!("create {}", path.display())))?;
         }
         Some(BackupPlace::Directory(path)) => {
-            let opened = tokio::fs::read_dir(path).await;
+            let opened = tokio::fs::read_dir(path).await.map(drop);
             let work = format!("use backup.directory, {}", path.display());
             let hint = "create it for the server's user, or mount it";
             opened.map_err(|error| cannot(work)(error).hint(hint))?;
