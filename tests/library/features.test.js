@@ -1181,7 +1181,8 @@ describe("the API", { concurrency: 3 }, () => {
 
   test("a pubsub node stays current across a reconnection", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
-    const publish = (id) => anna.chat.pubsub.publish("orders", order(id), { id, public: id === "1" });
+    const publish = (id) =>
+      anna.chat.pubsub.publish("orders", order(id), { id, public: id === "1" });
     await assert.rejects(bert.chat.pubsub.open("orders"), { code: "item-not-found" });
     await publish("1");
     const orders = await bert.chat.pubsub.open("orders");
