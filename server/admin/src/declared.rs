@@ -66,12 +66,12 @@ async fn keep_applying(commands: Arc<Commands>) {
             Ok(None) => POLL_INTERVAL,
             Ok(Some(applied)) if !applied.has_failures => {
                 retry_delay = RETRY_DELAY;
-                // Without declarations, there were only former tokens to stop.
-                if has_declarations {
-                    INTERVAL
-                } else {
-                    Duration::MAX
+                if !has_declarations {
+                    // There were only former tokens to stop. The reloader holds the sender.
+                    let _ = config.wait_for(|new| new.has_declarations()).await;
+                    continue;
                 }
+                INTERVAL
             }
             failed => {
                 if let Err(failure) = failed {

@@ -102,6 +102,10 @@ impl Operation for TokenStop {
 
         // This is a second write, so that the token stops even if its new name is taken.
         if token.name != self.name {
+            let all = storage.token_list(None, "", u32::MAX).await?;
+            if all.iter().any(|other| other.name == self.name) {
+                return Err(name_taken(&self.name));
+            }
             token.name = self.name;
             storage.token_rewrite(&token).await?;
         }
