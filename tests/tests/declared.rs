@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server, is_long, older_binary};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use serde_json::{Value, json};
@@ -164,7 +164,7 @@ async fn a_token_follows_its_entry_until_it_is_removed() -> Result<()> {
     let server = with_team().await?;
     let arguments = json!({ "name": "child", "scopes": ["all"] });
     let child = server.api(FIRST, "token-add", arguments).await?.json();
-    let child = child["token"].as_str().unwrap_or_default();
+    let child = child["result"]["token"].as_str().context("no token")?;
     let working = async || -> Result<[bool; 3]> {
         eider(&server, "reload").await?;
         let (first, second) = (works(&server, FIRST).await?, works(&server, SECOND).await?);
@@ -213,7 +213,13 @@ async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
     declare(&server, "declared-one", FIRST)?;
     let told = eider(&server, "reload").await?;
     assert!(told.contains("a user has registered this name") && told.contains("user's own room"));
-    log_in(&server, "bot", "squatters-own").await?;
+    Client::log_in(
+        Transport::Direct,
+        &server,
+        ("bot", "squatters-own"),
+        "phone",
+    )
+    .await?;
     assert!(
         !eider(&server, &format!("room show {ROOM}"))
             .await?
@@ -224,7 +230,9 @@ async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
     server.change_config(&TEAM.replace("complete = true\nsettings", "adopt = true\nsettings"))?;
     eider(
         &server,
-        &format!("room set {ROOM} persistentroom=1 --outcast anna@localhost"),
+        &format!(
+            "room set {ROOM} persistentroom=1 --owner eve@far.example --outcast anna@localhost"
+        ),
     )
     .await?;
     eider(&server, "user remove bot@localhost").await?;
@@ -241,7 +249,11 @@ async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
     assert!(log_in(&server, "bot", "declared-one").await.is_err());
     refused(&server, "room show ops@conference.localhost", "no room").await?;
     let found = findings(&server, "declared-conflict")?.join("\n");
-    for cure in ["eider user enable bot@localhost", "eider room create ops@"] {
+    for cure in [
+        "eider user enable bot@localhost",
+        "eider room create ops@",
+        "(banned): anna",
+    ] {
         assert!(found.contains(cure), "{found}");
     }
     Ok(())

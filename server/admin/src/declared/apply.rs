@@ -16,7 +16,7 @@ use super::{members, passwords};
 use crate::commands::Commands;
 use crate::operations::Caller;
 use crate::operations::declared::Conflict;
-use crate::protocol::{Failure, FailureKind};
+use crate::protocol::Failure;
 
 /// Held during a pass. It has the conflicts that were last written to the log.
 static PASS: tokio::sync::Mutex<Vec<Conflict>> = tokio::sync::Mutex::const_new(Vec::new());
@@ -96,10 +96,10 @@ impl Pass {
             if self.is_outdated(&step.entry).await? {
                 return Ok(false);
             }
-            match self.run(&step.entry, step.action).await {
-                Ok(()) => {}
-                Err(failure) if failure.kind == FailureKind::Database => return Err(failure),
-                Err(failure) => drop(self.failures.insert(step.entry, failure)),
+            if let Err(failure) = self.run(&step.entry, step.action).await {
+                // An outage ends the pass, but a write that the database refuses must not hold up the other entries.
+                self.commands.storage.ping().await?;
+                self.failures.insert(step.entry, failure);
             }
         }
         self.stored = Stored::read(&*self.commands.storage, &self.config).await?;
