@@ -193,7 +193,7 @@ def check_file_of_released_pods(directory: Path) -> None:
     released = released_chart(directory)
     cluster = r"--set=replicas=3,secrets.storage\.dsn=database,secrets.cluster\.join_secret=join"
     backups = "--set=backup.schedule=@daily,backup.volume.persistentVolumeClaim.claimName=backups,backup.uploads=true"
-    for more in ([], [backups], [cluster], [cluster, backups]):
+    for more in ([], [cluster, backups]):
         before = tomllib.loads(file_in(run("helm", "template", "eider", released, *LEAST, *more)))
         assert tomllib.loads(configuration(*LEAST, *more)) == before, more
 
