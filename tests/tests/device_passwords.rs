@@ -196,7 +196,9 @@ async fn revoking_a_device_password_logs_its_device_out() -> Result<()> {
 
 #[tokio::test]
 async fn an_expired_login_ends_the_notifications_of_a_browser_but_not_of_a_phone() -> Result<()> {
-    let (server, _) = with_anna().await?;
+    // Web Push needs no configuration on a server that federates. Nothing here causes a notification.
+    let server = Server::start(Kind::Eider, "[federation]")?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
     let database = || rusqlite::Connection::open(server.directory.join("data/eider.sqlite"));
     let registered = || -> Result<String> {
         let sql = "SELECT group_concat(request) FROM push_registration";
