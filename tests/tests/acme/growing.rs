@@ -7,8 +7,8 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{
-    Authority, ChallengePorts, Cluster, PROXY, ReverseProxy, Server, network, require_root,
-    trusting,
+    Authority, ChallengePorts, Cluster, PROXY, ReverseProxy, Server, is_long, network,
+    require_root, trusting,
 };
 use eider_tests::scripts::run::PASSWORD;
 use rustls::ClientConfig;
@@ -43,6 +43,16 @@ fn make_single(server: &Server) -> Result<String> {
     config.retain(|key, _| !["cluster", "storage", "uploads"].contains(&key));
     std::fs::write(server.config_file(), toml::to_string(&config)?)?;
     Ok(new.display().to_string())
+}
+
+async fn copy_the_data(first: &Server, new: &str) -> Result<()> {
+    first.terminate()?;
+    command(first, &format!("storage copy --to {new}")).await?;
+    let mut copy = Command::new("cp");
+    copy.args(["-a", "data/uploads", "uploads"]);
+    ensure!(copy.current_dir(&first.directory).status()?.success());
+    std::fs::rename(new, first.config_file())?;
+    Ok(())
 }
 
 fn count_in_logs(cluster: &Cluster, text: &str) -> usize {
@@ -83,12 +93,7 @@ async fn grow() -> Result<()> {
     probe.await_public(first, HOST).await?;
     let original = certificate(first, HOST, &public).await?;
 
-    first.terminate()?;
-    command(first, &format!("storage copy --to {new}")).await?;
-    let mut copy = Command::new("cp");
-    copy.args(["-a", "data/uploads", "uploads"]);
-    ensure!(copy.current_dir(&first.directory).status()?.success());
-    std::fs::rename(new, first.config_file())?;
+    copy_the_data(first, &new).await?;
 
     // A new machine is the first to start, as can happen if a tool starts them all.
     let early = &cluster.members[1];
@@ -169,4 +174,45 @@ async fn renew_before_the_proxy_runs(
         "{challenge} has failed"
     );
     Ok(())
+}
+
+/// Both waits run out: the CA reaches the server by a port mapping that does not work from inside, and the key is lost.
+#[test]
+fn no_wait_prevents_a_certificate_as_root() -> Result<()> {
+    if !is_long() {
+        return Ok(());
+    }
+    require_root("a network namespace")?;
+    network::enter()?;
+    tokio::runtime::Runtime::new()?.block_on(async {
+        let ports = ChallengePorts {
+            tls_port: 443,
+            http_port: 8080,
+        };
+        let authority = Authority::start(ports, json!({}))?;
+        let cluster = plan_cluster(&authority)?;
+        let first = &cluster.members[0];
+        first.change_config("listeners.plain.port = 8080")?;
+        let new = make_single(first)?;
+        first.run()?;
+        let probe = TrustingClient::new(first, &authority).await?;
+        probe.await_public(first, HOST).await?;
+        ensure!(
+            first
+                .log_of_run()
+                .contains("asking the CA to validate anyway")
+        );
+
+        copy_the_data(first, &new).await?;
+        std::fs::remove_file(first.directory.join("data/acme.key"))?;
+        first.run()?;
+        ensure!(
+            first
+                .log_of_run()
+                .contains("no member has the file acme.key")
+        );
+        probe.await_public(first, HOST).await?;
+        ensure!(authority.issued() == 2, "{}", authority.log());
+        Ok(())
+    })
 }
