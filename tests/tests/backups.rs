@@ -217,7 +217,8 @@ async fn a_directory_keeps_files_while_they_are_needed() -> Result<()> {
     server.change_config(&options)?;
     server.run()?;
     add(&server, &["anna", "bert"]).await?;
-    logged(&server, "cannot use backup.directory", 1).await?;
+    logged(&server, FAILED, 1).await?;
+    refused(&server, "backup", "cannot use backup.directory").await?;
     ensure!(!directory.exists() && findings(&server)? == "backup-missing");
     fs::create_dir(&directory)?;
     let browser = Browser::new(&server, None)?;
@@ -250,7 +251,8 @@ async fn a_directory_keeps_files_while_they_are_needed() -> Result<()> {
     // The file stays with the last good backup that has it, and then with the doubtful one.
     for expected in ["good doubtful good", "doubtful good good"] {
         back_up(&server).await?;
-        ensure!(kinds(&server)? == expected && has(&directory, "unmistakable")?);
+        assert_eq!(kinds(&server)?, expected);
+        ensure!(has(&directory, "unmistakable")?);
     }
     shell(&server, None, "rm destination/doubtful-*")?;
     back_up(&server).await?;
@@ -312,7 +314,7 @@ async fn sqlite_is_backed_up_by_default() -> Result<()> {
     let restored = Server::plan(Kind::Eider, "")?;
     run(&restored, &format!("restore {}", before.display()), "").await?;
 
-    // A week after the upgrade, its backup goes with the next good one.
+    // A week after the upgrade, its backup goes if there is a good one, and the clock is trusted.
     fs::rename(
         &before,
         data.join("backups/before-upgrade-1-2020-01-01T030000Z.backup"),
@@ -322,7 +324,12 @@ async fn sqlite_is_backed_up_by_default() -> Result<()> {
     }
     next_day(&server)?;
     until_idle(&server).await?;
-    ensure!(kinds(&server)? == "good good good", "{}", kinds(&server)?);
+    ensure!(server.log_of_run().contains(WRITTEN));
+    run(&server, "storage confirm-deletions", "").await?;
+    until("three are left", async || {
+        Ok(kinds(&server)? == "good good good")
+    })
+    .await?;
     ensure!(findings(&server)?.contains("backup-same-disk"));
 
     let job = server.directory.join("job");

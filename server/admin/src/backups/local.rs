@@ -3,8 +3,10 @@
 use std::fs::File;
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
-use eider_config::{Config, Engine};
+use eider_config::{Config, ConfigWatch, Engine};
+use eider_core::automatic::PaceWatch;
 use eider_storage::{Storage, Timestamp, disk, identity};
 
 use super::catalog::{self, BEFORE_UPGRADE, Kind};
@@ -15,6 +17,7 @@ use crate::protocol::Failure;
 
 /// How long such a backup stays. The manual promises that erased data is gone afterwards.
 const KEPT_SECONDS: u64 = 7 * 24 * 3_600;
+const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Backs up an SQLite database that opening it would migrate, and returns the file's name. The data directory must be locked.
 ///
@@ -63,31 +66,46 @@ fn write(database: &Path, directory: &Path) -> io::Result<Option<String>> {
     Ok(Some(target.display().to_string()))
 }
 
-/// Deletes the old backups from before a migration, and the default ones after a destination or a job has replaced them. Call
-/// this only while the database has a good, recent backup.
-pub(super) async fn expire(storage: &dyn Storage, config: &Config, now: Timestamp) {
-    let directory = Store::Directory(config.local_backups());
-    let expired = async {
-        let owners = identity::ids(storage).await?;
-        let before = catalog::time_text(now.minus_seconds(KEPT_SECONDS));
-        let is_rotated = is_rotated(storage, config).await?;
-        for old in catalog::list(&directory).await? {
-            let is_own = match old.kind {
-                Kind::Good => !is_rotated && old.belongs_to(&owners),
-                // A database from before version 0.6 may have no id.
-                Kind::BeforeUpgrade => old.owners.is_empty() || old.belongs_to(&owners),
-                Kind::Doubtful => false,
-            };
-            if is_own && old.time < before {
-                let removed = directory.remove(&old.name).await;
-                removed.map_err(cannot(format_args!("delete {} in {directory}", old.name)))?;
-            }
+/// Regularly deletes the old backups from before a migration, and the default ones after a destination or a job has replaced them.
+pub(super) async fn follow(storage: &dyn Storage, config: &ConfigWatch, mut pace: PaceWatch) {
+    loop {
+        let trusted = pace.wait_for(|pace| pace.now.is_some()).await;
+        let Some(now) = trusted.ok().and_then(|pace| pace.now) else {
+            return;
+        };
+        let current = config.borrow().clone();
+        if let Err(failure) = expire(storage, &current, now).await {
+            tracing::warn!("cannot delete old backups in the data directory: {failure}");
         }
-        Ok::<(), Failure>(())
-    };
-    if let Err(failure) = expired.await {
-        tracing::warn!("{failure}");
+        tokio::time::sleep(EXPIRY_INTERVAL).await;
     }
+}
+
+/// Deletes nothing unless the database has a good, recent backup.
+async fn expire(storage: &dyn Storage, config: &Config, now: Timestamp) -> Result<(), Failure> {
+    let directory = Store::Directory(config.local_backups());
+    let before = catalog::time_text(now.minus_seconds(KEPT_SECONDS));
+    let mut all = catalog::list(&directory).await?;
+    all.retain(|one| one.time < before);
+    if all.is_empty() || !backups::has_good_backup(storage, config).await? {
+        return Ok(());
+    }
+
+    let owners = identity::ids(storage).await?;
+    let is_rotated = is_rotated(storage, config).await?;
+    for old in all {
+        let is_own = match old.kind {
+            Kind::Good => !is_rotated && old.belongs_to(&owners),
+            // A database from before version 0.6 may have no id.
+            Kind::BeforeUpgrade => old.owners.is_empty() || old.belongs_to(&owners),
+            Kind::Doubtful => false,
+        };
+        if is_own {
+            let removed = directory.remove(&old.name).await;
+            removed.map_err(cannot(format!("delete {}", old.name)))?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether the server or a job keeps a number of backups in this very directory.

@@ -107,12 +107,13 @@ pub fn run(
         };
         tokio::join!(
             records::follow(&source, &config),
-            follow(&source, config.clone(), &pace)
+            follow(&source, config.clone()),
+            local::follow(source.storage, &config, pace)
         );
     })
 }
 
-async fn follow(at_start: &Source<'_>, mut watched: ConfigWatch, pace: &PaceWatch) {
+async fn follow(at_start: &Source<'_>, mut watched: ConfigWatch) {
     loop {
         let config = watched.borrow_and_update().clone();
         let source = Source {
@@ -121,8 +122,7 @@ async fn follow(at_start: &Source<'_>, mut watched: ConfigWatch, pace: &PaceWatc
         };
         let mut pause = POLL_INTERVAL;
         if config.backup.enabled && config.backup_place().is_some() {
-            let trusted_now = pace.borrow().now;
-            match step(&source, trusted_now).await {
+            match step(&source).await {
                 Ok(next) => pause = next,
                 // The health check reports a database that is away, and the backup becomes overdue.
                 Err(failure) => tracing::debug!(%failure, "cannot schedule the backup"),
@@ -136,7 +136,7 @@ async fn follow(at_start: &Source<'_>, mut watched: ConfigWatch, pace: &PaceWatc
 }
 
 /// Writes a backup if one is due. Returns the time until the next step.
-async fn step(source: &Source<'_>, trusted_now: Option<Timestamp>) -> Result<Duration, Failure> {
+async fn step(source: &Source<'_>) -> Result<Duration, Failure> {
     let (storage, config, now) = (source.storage, source.config, clock::timestamp());
     let has_accounts = write::has_accounts(storage).await?;
     let has_destination = config.backup.has_destination();
@@ -156,7 +156,7 @@ async fn step(source: &Source<'_>, trusted_now: Option<Timestamp>) -> Result<Dur
 
     if is_due {
         attempt.save(storage).await?;
-        attempt.is_unfinished = !back_up(source, has_accounts, trusted_now).await?;
+        attempt.is_unfinished = !back_up(source, has_accounts).await?;
         attempt.save(storage).await?;
     }
     Ok(match has_destination && !has_accounts {
@@ -166,30 +166,18 @@ async fn step(source: &Source<'_>, trusted_now: Option<Timestamp>) -> Result<Dur
 }
 
 /// Returns whether the day's work is done.
-async fn back_up(
-    source: &Source<'_>,
-    has_accounts: bool,
-    trusted_now: Option<Timestamp>,
-) -> Result<bool, Failure> {
+async fn back_up(source: &Source<'_>, has_accounts: bool) -> Result<bool, Failure> {
     let (storage, config) = (source.storage, source.config);
-    let is_protected =
-        if !config.backup.has_destination() && backups::has_job(storage, config).await? {
-            BackupState::forget(storage, Schedule::Own).await?;
-            backups::has_working_job(storage, config).await?
-        } else if !has_accounts && has_no_backups(source).await {
-            // This is a new installation, and not one that has lost its database.
-            false
-        } else {
-            match write::run(source, &|_, _| {}).await {
-                Ok(_) => true,
-                Err(failed) => return Ok(failed.is_written),
-            }
-        };
-
-    if is_protected && let Some(now) = trusted_now {
-        local::expire(storage, config, now).await;
+    if !config.backup.has_destination() && backups::has_job(storage, config).await? {
+        BackupState::forget(storage, Schedule::Own).await?;
+        return Ok(true);
     }
-    Ok(true)
+    // This is a new installation, and not one that has lost its database.
+    if !has_accounts && has_no_backups(source).await {
+        return Ok(true);
+    }
+    let written = write::run(source, &|_, _| {}).await;
+    Ok(written.map_or_else(|failed| failed.is_written, |_| true))
 }
 
 async fn has_no_backups(source: &Source<'_>) -> bool {

@@ -137,11 +137,24 @@ pub(crate) async fn has_job(storage: &dyn Storage, config: &Config) -> Result<bo
     })
 }
 
+async fn is_working(
+    storage: &dyn Storage,
+    schedule: Schedule,
+    config: &Config,
+) -> Result<bool, Error> {
+    let state = BackupState::read(storage, schedule).await?;
+    Ok(state.is_some_and(|state| !state.has_failed && is_recent(Timestamp(state.since), config)))
+}
+
 /// Whether a job has really run, and its last backup is good and recent.
 pub(crate) async fn has_working_job(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
-    let job = BackupState::read(storage, Schedule::Job).await?;
-    let is_good = job.is_some_and(|job| !job.has_failed && is_recent(Timestamp(job.since), config));
-    Ok(is_good && directory(storage).await?.is_some())
+    Ok(is_working(storage, Schedule::Job, config).await? && directory(storage).await?.is_some())
+}
+
+/// Whether the last backup of either schedule is good and recent.
+pub(crate) async fn has_good_backup(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
+    Ok(is_working(storage, Schedule::Own, config).await?
+        || has_working_job(storage, config).await?)
 }
 
 pub(crate) async fn last_written(storage: &dyn Storage) -> Result<Option<Timestamp>, Error> {
