@@ -56,6 +56,8 @@ const MEMBER_SUBJECTS: &str = "SELECT 'member ' || r.id || ' ' || r.created_at |
 /// Stands in for a table that 0.6.0 lacks.
 const NO_LOGOUTS: &str = "CREATE TEMP VIEW client_logout (id, account, keys_fingerprint, logged_out_at, refuses_password)
                           AS SELECT '', 0, 0, 0, 0";
+/// Stands in for the table that 0.6.0 lacks, in which a removed account's files are marked.
+const NO_REVOCATIONS: &str = "CREATE TEMP VIEW revocation (subject, at) AS SELECT '', 0";
 /// Stands in for a column that 0.6.0 lacks.
 const NO_GROUP_IDS: &str =
     "CREATE TEMP VIEW shared_group AS SELECT *, NULL AS permanent_id FROM main.shared_group";
@@ -126,6 +128,9 @@ impl File {
             for sql in [NO_LOGOUTS, NO_GROUP_IDS] {
                 connection.execute_batch(sql).map_err(error)?;
             }
+        }
+        if connection.prepare("SELECT 1 FROM revocation").is_err() {
+            connection.execute_batch(NO_REVOCATIONS).map_err(error)?;
         }
         Ok(File(Mutex::new(connection)))
     }
