@@ -23,7 +23,7 @@ const KEY: &str = "join_secret_rotation";
 /// The pause between two passes over the data, in which writes that began with the old secret arrive.
 const PASS_INTERVAL: Duration = Duration::from_secs(1);
 /// Counting tokens reads all clients, so the next count waits this many times as long as the last one took.
-const COUNT_PAUSE_FACTOR: u32 = 1_000;
+const COUNT_PAUSE_FACTOR: u32 = 100;
 const COUNT_PAUSE_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Debug, thiserror::Error)]
