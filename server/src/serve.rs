@@ -67,7 +67,12 @@ pub fn run(global: &Global) -> Result<(), Failure> {
         _ => FailureKind::Failed,
     };
     result.map_err(|e| {
-        Failure::new(kind(&e), e.to_string()).hint(format!(
+        let failure = Failure::new(kind(&e), e.to_string());
+        // This error names its cure, and `eider check` cannot see the cluster's CA while the member is stopped.
+        if matches!(e, server::Error::JoinSecret(_)) {
+            return failure;
+        }
+        failure.hint(format!(
             "to diagnose the problem, run: {} check",
             global.program()
         ))

@@ -69,11 +69,11 @@ async fn check_says_when_the_old_secret_can_go() -> Result<()> {
     second.list_join_secrets(&[NEW, OLD])?;
     cluster.run(&[1])?;
 
-    first.await_join_secret_finding("the tokens of up to 1 devices")?;
+    first.await_join_secret_finding("devices (at most 1)")?;
     ensure!(second.accepts_cookie(&cookie).await?);
     device.log_in(second).await?;
     device.log_in(first).await?;
-    first.await_join_secret_finding("the tokens of up to 0 devices")?;
+    first.await_join_secret_finding("devices (at most 0)")?;
     // The console's sessions last for hours, so their end is moved instead.
     let expire = "UPDATE meta SET value = convert_to(jsonb_set(convert_from(value, 'UTF8')::jsonb, '{sessions_end}', '0')::text, \
                   'UTF8') WHERE key = 'join_secret_rotation'";

@@ -28,8 +28,8 @@ const OLD_IN_USE: Kind = Kind {
     id: "join-secret-old-in-use",
     severity: Severity::Note,
     symptom: Symptom::Members,
-    what: "only logins still depend on the old join secret: the tokens of up to {devices} devices, and any web sessions from \
-           before the rotation; the last one expires by {until}",
+    what: "only logins still depend on the old join secret, until {until} at the latest: web sessions from before the \
+           rotation, and the login tokens of devices (at most {devices})",
     effect: "removing the old secret now would end these logins; until it is removed, anyone who has it can join",
     remedy: "wait until this finding has gone; after a leak, remove the second line of cluster.join_secret on every member now, \
              and run `eider reload`",

@@ -42,8 +42,8 @@ impl LastUse {
 pub(super) enum Refusal {
     #[error(
         "cannot open the cluster's CA. To change the secret, list the new one and then the old one on every member, each on its \
-         own line, until `eider check` says that the old one can go. If the old one is lost, stop all members and run `eider \
-         cluster recover` on one"
+         own line, until `eider check` says that the old one can go. If the old secret is lost, stop all members and run \
+         `eider cluster recover` on one"
     )]
     CannotOpen,
     #[error("lacks the secret that other members use. Copy the option from one of them")]
