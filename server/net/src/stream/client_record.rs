@@ -162,16 +162,8 @@ impl Negotiation<'_> {
         let previous = stored.as_ref().map(|client| client.keys_fingerprint);
         let still_valid = previous.filter(|own| is_same_password(login, *own));
         let fingerprint = verified.device_password.or(still_valid);
-        let (days, is_renewable) = self.token_terms(verified);
-        let event = LoginEvent {
-            now: eider_base::clock::timestamp(),
-            lifetime_micros: i64::from(days) * DAY_MICROS,
-            is_renewable,
-            keys_fingerprint: fingerprint.unwrap_or_else(|| password_fingerprint(login)),
-            used: used.as_ref().map(|used| (mechanism, used.expiry)),
-            has_old_key: used.as_ref().is_some_and(|used| used.has_old_key),
-            options,
-        };
+        let fingerprint = fingerprint.unwrap_or_else(|| password_fingerprint(login));
+        let event = self.login_event(verified, fingerprint, used.as_ref(), options);
         let mut client = stored.clone().unwrap_or_else(|| new_record(id, event.now));
         (client.software, client.device) = (agent.software.clone(), agent.device.clone());
         if used.is_none() {
@@ -210,18 +202,34 @@ impl Negotiation<'_> {
         Ok(token)
     }
 
-    /// The days for which a new token lasts, and whether it can be renewed. A source without lookups never reports that somebody
-    /// has left, so it has to accept her password again. A device password would be accepted anyway.
-    fn token_terms(&self, verified: &VerifiedLogin) -> (u32, bool) {
-        let (account, days) = (&verified.identity.account, self.config.login.client_days);
+    fn login_event(
+        &self,
+        verified: &VerifiedLogin,
+        keys_fingerprint: i64,
+        used: Option<&UsedToken>,
+        options: TokenOptions,
+    ) -> LoginEvent {
+        // A source without lookups never reports that somebody has left, so it has to accept her password again. A device
+        // password would be accepted anyway.
+        let account = &verified.identity.account;
         let is_unconfirmed = self.config.host(account.domain()).is_some_and(|host| {
             host.source.lacks_lookups()
                 && host.is_from_source(account.localpart().unwrap_or_default())
         });
-        if is_unconfirmed && verified.device_password.is_none() {
-            return (days.min(UNCONFIRMED_DAYS), false);
+        let is_renewable = !is_unconfirmed || verified.device_password.is_some();
+        let mut days = self.config.login.client_days;
+        if !is_renewable {
+            days = days.min(UNCONFIRMED_DAYS);
         }
-        (days, true)
+
+        LoginEvent {
+            now: eider_base::clock::timestamp(),
+            lifetime_micros: i64::from(days) * DAY_MICROS,
+            is_renewable,
+            keys_fingerprint,
+            used: used.map(|used| (verified.identity.mechanism, used.expiry)),
+            options,
+        }
     }
 
     /// Refuses the saved password of a client that was logged out, because a lost phone would otherwise return by itself.
