@@ -117,6 +117,13 @@ def auto_scaling() -> None:
         created.instance_maintenance_policy = request.get("InstanceMaintenancePolicy")
         return result
 
+    @around(AutoScalingResponse)
+    def update_auto_scaling_group(original, response):
+        result, request = original(response), response._get_params()
+        updated = response.autoscaling_backend.autoscaling_groups[request["AutoScalingGroupName"]]
+        updated.default_instance_warmup = request.get("DefaultInstanceWarmup", updated.default_instance_warmup)
+        return result
+
     @around(FakeScalingPolicy)
     def __init__(original, policy, *args, **kwargs):
         original(policy, *args, **kwargs)
