@@ -254,7 +254,10 @@ async fn a_directory_keeps_files_while_they_are_needed() -> Result<()> {
         assert_eq!(kinds(&server)?, expected);
         ensure!(has(&directory, "unmistakable")?);
     }
-    shell(&server, None, "rm destination/doubtful-*")?;
+    // For a day, a list without its backup may be that of one which another member is still writing.
+    let deleting = "cd destination; time=$(basename doubtful-* .backup); rm doubtful-*; cd */
+                    mv ${time#doubtful-}.files 2020-01-01T030000Z.files";
+    shell(&server, None, deleting)?;
     back_up(&server).await?;
     ensure!(!has(&directory, "unmistakable")?);
     Ok(())

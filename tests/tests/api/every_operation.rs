@@ -32,8 +32,8 @@ const CONFIG: &str = "
     extended_admin_commands = true";
 
 /// Operations that the API offers, but that have no command of their own.
-const WITHOUT_COMMAND: &str = "announce conversation-set database disabled-users mechanism-list motd-set notice-show online-users \
-    room-moderate upload-create user-count user-find user-presence welcome-set";
+const WITHOUT_COMMAND: &str = "announce backup-status conversation-set database disabled-users mechanism-list motd-set notice-show \
+    online-users room-moderate upload-create user-count user-find user-presence welcome-set";
 
 /// A server, and the calls to make.
 struct Bench {
