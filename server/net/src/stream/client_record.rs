@@ -228,6 +228,7 @@ impl Negotiation<'_> {
             is_renewable,
             keys_fingerprint,
             used: used.map(|used| (verified.identity.mechanism, used.expiry)),
+            has_old_key: used.is_some_and(|used| used.has_old_key),
             options,
         }
     }
