@@ -18,6 +18,8 @@ RIGHTS = {
     "CreateMultipartUpload": ["s3:PutObject"],
     "CopyObject": ["s3:GetObject", "s3:PutObject"],
     "DeleteObject": ["s3:DeleteObject"],
+    # Only `eider check` asks, and it accepts a refusal.
+    "GetBucketVersioning": [],
     "GetObject": ["s3:GetObject"],
     "HeadObject": ["s3:GetObject"],
     "ListObjectsV2": ["s3:ListBucket"],
