@@ -353,6 +353,8 @@ await step("a message for a closed page becomes a notification", async () => {
 
 await step("a logout ends the push subscription, also while the browser is offline", async () => {
   await carla.goto(APP);
+  // Otherwise the login subscribes again, and the reloaded page has lost the mock.
+  await carla.evaluate(() => localStorage.removeItem("pushUser"));
   await click(carla, "#login [value=carla]");
   await shows(carla, "#status", "Connected");
   await carla.evaluate(() => {
