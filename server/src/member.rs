@@ -130,14 +130,9 @@ pub(crate) async fn run(setup: Setup, instance: &Instance) -> Result<(), Error> 
         return Ok(());
     };
     let rotation = Rotation::start(&setup, &joined).await?;
-    let recovery =
-        auto_recovery::start_heartbeat(&config.cluster, &setup.secrets, members.clone(), &joined);
+    let recovery = auto_recovery::start_heartbeat(&setup, members.clone(), &joined);
     let (member, streams, bound) = build_member(setup, &joined, &members, rotation).await?;
-    member.serve_commands();
-    record::keep_updated(&member, &members, &streams);
-    join_secret::start_task(&member, &streams);
-    auto_recovery::watch_obstacles(&member, members.clone());
-    unsupported::start_fencing(&joined, members.clone(), streams.stop.clone());
+    start_watching(&member, &members, &joined, &streams);
     let (store, callbacks) = (joined.store.clone(), member.clone());
     let started = async move {
         let election = KeeperElection::start(store, members, joined.run, callbacks.clone());
@@ -202,6 +197,20 @@ pub(crate) async fn run(setup: Setup, instance: &Instance) -> Result<(), Error> 
     Ok(())
 }
 
+/// Starts answering commands, and the tasks that need no keeper.
+fn start_watching(
+    member: &Arc<Member>,
+    members: &Arc<Members>,
+    joined: &eider_cluster::Joined,
+    streams: &StreamParts,
+) {
+    member.serve_commands();
+    record::keep_updated(member, members, streams);
+    join_secret::start_task(member, streams);
+    auto_recovery::watch_obstacles(member, members.clone());
+    unsupported::start_fencing(joined, members.clone(), streams.stop.clone());
+}
+
 /// Builds the parts of a member, before it has any slots or knows the keeper.
 async fn build_member(
     setup: Setup,
@@ -217,15 +226,7 @@ async fn build_member(
     let (tls, policy) = server::follow(&setup.reloader)?;
     server::watch_certificates(&setup.reloader, &tls, &setup.lifecycle);
     let records = SharedRecords::open(joined.store.clone(), storage.clone(), members).await?;
-    certificates::share(
-        &records,
-        &setup.secrets,
-        &storage,
-        &setup.reloader,
-        &tls,
-        &setup.lifecycle,
-    )
-    .await;
+    certificates::share(&records, &storage, &setup, &tls).await;
     let (bound, mut listeners) = listeners::bind(&config)?;
     listeners.extend(listeners::start_relay(&setup, &storage, &tls).await?);
     listeners.extend(setup.probes.clone());

@@ -22,6 +22,7 @@ use tokio::time::sleep;
 
 use super::join_secret::digest;
 use super::{EXIT_FENCED, Member, replacement, saved_pins};
+use crate::server::Setup;
 
 /// A starting member writes the audit entry only of a recovery this recent. An older entry may have expired.
 const AUDIT_WITHIN_SECONDS: u64 = 3_600;
@@ -80,13 +81,12 @@ pub(super) fn describe(waiting: String, progress: &Progress) -> String {
 
 /// Starts renewing the heartbeat. This comes before the rest of the start, so that a slow start is not taken for a lost cluster.
 pub(super) fn start_heartbeat(
-    config: &Cluster,
-    secrets: &KeyRing,
+    setup: &Setup,
     members: Arc<Members>,
     joined: &Joined,
 ) -> KnownRecovery {
     let recovery = KnownRecovery::default();
-    if config.auto_recover {
+    if setup.reloader.current().cluster.auto_recover {
         let renewer = Renewer {
             database: members,
             cluster: ClusterId(joined.run.cluster),
@@ -94,7 +94,7 @@ pub(super) fn start_heartbeat(
         };
         joined.runtime.spawn(keep_renewing(
             renewer,
-            secrets.clone(),
+            setup.secrets.clone(),
             joined.store.clone(),
             recovery.clone(),
         ));

@@ -21,9 +21,9 @@ use eider_net::access::Policy;
 use eider_net::web::plain;
 use eider_storage::Storage;
 use eider_tls::acme::{Published, Vault};
-use eider_tls::{KeyRing, Seal, TlsContext, acme};
+use eider_tls::{Seal, TlsContext, acme};
 
-use super::Error;
+use super::{Error, Setup};
 use crate::member::certificate_store::SharedRecords;
 
 /// Starts serving the stored certificates to clients, and challenge responses to the CA.
@@ -50,16 +50,15 @@ pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<Tls
 }
 
 /// Serves and orders certificates on a member, using the cluster's shared records.
-pub async fn share(
+pub(crate) async fn share(
     records: &Arc<SharedRecords>,
-    secrets: &KeyRing,
     storage: &Arc<dyn Storage>,
-    reloader: &Arc<Reloader>,
+    setup: &Setup,
     tls: &Arc<TlsContext>,
-    lifecycle: &Lifecycle,
 ) {
+    let (reloader, lifecycle) = (&setup.reloader, &setup.lifecycle);
     // The encryption key is derived from the cluster's secret, so that every member can read the records.
-    let seal = Seal::of(secrets, acme::PURPOSE);
+    let seal = Seal::of(&setup.secrets, acme::PURPOSE);
     let vault = Vault::new(records.clone(), seal);
     take_over(&vault, storage, &reloader.current(), lifecycle).await;
     serve_stored(&vault, reloader, tls).await;

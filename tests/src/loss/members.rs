@@ -130,10 +130,8 @@ async fn inject(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verd
     let mut old_history = History::start(&cluster, options.archives).await?;
     let mut endpoints = endpoints(&cluster)?;
     if let Some(remote) = &mut remote {
-        let local_addresses = cluster
-            .members
-            .iter()
-            .filter_map(|member| member.server_address());
+        let members = cluster.members.iter();
+        let local_addresses = members.filter_map(|member| member.server_address());
         endpoints = remote.connect(local_addresses.collect(), endpoints).await?;
     }
     let phones = Phones::begin(options, &endpoints, component_ports(&cluster)).await?;
