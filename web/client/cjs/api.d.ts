@@ -658,11 +658,14 @@ export interface PubsubItem {
 
 /** `service` defaults to the host's pubsub service. */
 export interface Pubsub {
-    /** Returns the item's id. A missing node is created. */
+    /**
+     * Returns the item's id. A missing node is created, which only the user can read, or her contacts if `service` is her own
+     * address. With `public`, anybody on any server can. An existing node keeps its settings.
+     */
     publish(
         node: string,
         payload: XmlElement,
-        options?: { id?: string; service?: string },
+        options?: { id?: string; service?: string; public?: boolean },
     ): Promise<string>;
     /** The node's newest 100 items, the oldest first. They are read again after a reconnection. */
     open(

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_TLTYVUY7_exports = {};
-__export(chunk_TLTYVUY7_exports, {
+var chunk_R373Q45Z_exports = {};
+__export(chunk_R373Q45Z_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_TLTYVUY7_exports);
+module.exports = __toCommonJS(chunk_R373Q45Z_exports);
 var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
 var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
 var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
@@ -3334,16 +3334,15 @@ var Profiles = class {
    * @param {Profile} changes
    */
   async change(address, { name, picture }) {
-    const changed = name === void 0 ? [] : [(0, import_chunk_S323OLRF.export_xml)("FN", {}, name)];
+    const restricted = (xmlns) => address === this.#session.account ? [(0, import_chunk_S323OLRF.export_xml)("restricted", { xmlns })] : [];
+    const changed = name === void 0 ? [] : [(0, import_chunk_S323OLRF.export_xml)("FN", {}, name), ...restricted(import_chunk_2F3SHQQW.EIDER_NAMES)];
     if (picture) {
       if (!PICTURE_TYPE.test(picture.type))
         throw (0, import_chunk_2F3SHQQW.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
       const bytes = new Uint8Array(await picture.arrayBuffer());
       const data = btoa((0, import_chunk_S323OLRF.binary)(photoWithoutLocation(bytes) ?? bytes));
       const fields = [(0, import_chunk_S323OLRF.export_xml)("TYPE", {}, picture.type), (0, import_chunk_S323OLRF.export_xml)("BINVAL", {}, data)];
-      if (address === this.#session.account)
-        fields.push((0, import_chunk_S323OLRF.export_xml)("restricted", { xmlns: import_chunk_2F3SHQQW.EIDER_PHOTO }));
-      changed.push((0, import_chunk_S323OLRF.export_xml)("PHOTO", {}, ...fields));
+      changed.push((0, import_chunk_S323OLRF.export_xml)("PHOTO", {}, fields, restricted(import_chunk_2F3SHQQW.EIDER_PHOTO)));
     }
     const kept = (await this.#card(address))?.getChildElements().filter((old) => !changed.some((field) => old.is(field.name)));
     await this.#session.request(
@@ -5814,14 +5813,24 @@ var Pubsub = class {
   constructor(session) {
     this.#session = session;
   }
-  /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string}} options */
-  async publish(node, payload, { id = (0, import_chunk_S323OLRF.randomId)(), service } = {}) {
-    const request = (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("publish", { node }, (0, import_chunk_S323OLRF.export_xml)("item", { id }, (0, import_chunk_S323OLRF.fromPlain)(payload))));
+  /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string, public?: boolean}} options */
+  async publish(node, payload, { id = (0, import_chunk_S323OLRF.randomId)(), service, public: isPublic } = {}) {
+    const item = (0, import_chunk_S323OLRF.export_xml)("publish", { node }, (0, import_chunk_S323OLRF.export_xml)("item", { id }, (0, import_chunk_S323OLRF.fromPlain)(payload)));
     const to = await this.#service(service);
-    await this.#session.request("set", request, to).catch(async (error) => {
-      if (error.code !== "item-not-found") throw error;
-      await this.#session.request("set", (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("create", { node })), to);
-      await this.#session.request("set", request, to);
+    const send = (action, name, type = name) => {
+      const settings = (0, import_chunk_S323OLRF.form)({
+        FORM_TYPE: `${import_chunk_2F3SHQQW.PUBSUB}#${type}`,
+        "pubsub#access_model": isPublic ? "open" : "whitelist"
+      });
+      const hasSettings = name && (isPublic || to !== this.#session.account);
+      const request = (0, import_chunk_NZEJEYFX.pubsub)(action, hasSettings ? (0, import_chunk_S323OLRF.export_xml)(name, {}, settings) : []);
+      return this.#session.request("set", request, to);
+    };
+    await send(item, "publish-options").catch(async (error) => {
+      if (error.code === "item-not-found")
+        await send((0, import_chunk_S323OLRF.export_xml)("create", { node }), "configure", "node_config");
+      else if (error.code !== "conflict") throw error;
+      await send(item);
     });
     return id;
   }
