@@ -1,5 +1,6 @@
 //! Accounts, groups, rooms and tokens that the configuration declares. The planner's unit tests have the single rules.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -77,6 +78,28 @@ fn findings(server: &Server, id: &str) -> Result<Vec<String>> {
     let all = server.json_rows(&["check", "--no-dns"])?;
     let found = all.iter().filter(|one| one["id"] == id);
     Ok(found.map(Value::to_string).collect())
+}
+
+/// Registers an account, whose password is `squatters-own`, with or without an invitation.
+async fn register(server: &Server, name: &str, token: Option<&str>) -> Result<()> {
+    let mut client = Client::connect(server, name, true).await?;
+    client.open().await?;
+    if let Some(token) = token {
+        let preauth = format!("<preauth xmlns='urn:xmpp:pars:0' token='{token}'/>");
+        client.ask("set", "preauth", &preauth).await?;
+    }
+    let form = format!(
+        "<query xmlns='jabber:iq:register'><username>{name}</username><password>squatters-own</password></query>"
+    );
+    let answer = client.ask("set", "register", &form).await?.summary();
+    ensure!(answer == "iq result", "{answer}");
+    Ok(())
+}
+
+async fn restore(server: &Server, backup: &Path) -> Result<()> {
+    block_in_place(|| server.terminate())?;
+    eider(server, &format!("restore --replace {}", backup.display())).await?;
+    block_in_place(|| server.run())
 }
 
 async fn with_team() -> Result<Server> {
@@ -178,6 +201,16 @@ async fn a_token_follows_its_entry_until_it_is_removed() -> Result<()> {
     refused(&server, "reload", "cannot be read").await?;
     assert!(works(&server, FIRST).await?);
 
+    for narrower in [
+        "['all:read']",
+        "['all'], hosts = ['localhost']",
+        "['all'], expires = '2020-01-01T00:00:00Z'",
+    ] {
+        server.change_config(&TOKEN.replace("['all']", narrower))?;
+        eider(&server, "reload").await?;
+        assert!(!works(&server, child).await?, "{narrower}");
+    }
+
     declare(&server, "declared-one", SECOND)?;
     assert_eq!(working().await?, [false, false, true]);
     declare(&server, "declared-one", FIRST)?;
@@ -188,6 +221,9 @@ async fn a_token_follows_its_entry_until_it_is_removed() -> Result<()> {
     declare(&server, "declared-one", FIRST)?;
     assert_eq!(working().await?, [true, true, false]);
 
+    let error = eider(&server, &format!("token remove {FIRST}")).await.err();
+    assert!(error.is_some_and(|error| error.to_string().contains("no token with this name")));
+    assert!(!eider(&server, "audit --json").await?.contains(FIRST));
     eider(&server, "token remove ci").await?;
     assert_eq!(working().await?, [false, false, false]);
     assert!(findings(&server, "declared-conflict")?[0].contains("declare a new value"));
@@ -199,10 +235,8 @@ async fn a_token_follows_its_entry_until_it_is_removed() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
     let server = Server::start(Kind::Eider, SERVER)?;
-    let mut client = Client::connect(&server, "bot", true).await?;
-    client.open().await?;
-    let form = "<query xmlns='jabber:iq:register'><username>bot</username><password>squatters-own</password></query>";
-    client.ask("set", "register", form).await?;
+    register(&server, "bot", None).await?;
+    eider(&server, "user set bot@localhost --trust trusted").await?;
     let mut squatter = log_in(&server, "bot", "squatters-own").await?;
     let join =
         format!("<presence to='{ROOM}/me'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
@@ -230,11 +264,17 @@ async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
     server.change_config(&TEAM.replace("complete = true\nsettings", "adopt = true\nsettings"))?;
     eider(
         &server,
-        &format!(
-            "room set {ROOM} persistentroom=1 --owner eve@far.example --outcast anna@localhost"
-        ),
+        &format!("room set {ROOM} --owner eve@far.example --outcast anna@localhost"),
     )
     .await?;
+    eider(&server, "reload").await?;
+    let shown = eider(&server, &format!("room show {ROOM} --json")).await?;
+    assert!(
+        eider(&server, "audit --json")
+            .await?
+            .contains("persistentroom"),
+        "{shown}"
+    );
     eider(&server, "user remove bot@localhost").await?;
     assert!(eider(&server, "reload").await?.contains("it was removed"));
     eider(&server, "user release bot@localhost").await?;
@@ -260,16 +300,73 @@ async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn whoever_takes_a_listed_name_gets_nothing() -> Result<()> {
+    let server = Server::start(Kind::Eider, SERVER)?;
+    register(&server, "carl", None).await?;
+    server.change_config(&format!(
+        "accounts = [{{ name = 'bot@localhost', password = 'declared-one' }}, {{ name = 'carl@localhost', adopt = true }}]
+         rooms = [{{ name = '{ROOM}', owners = ['bot@localhost'], admins = ['boss@localhost', 'carl@localhost', 'dora@localhost'] }}]"
+    ))?;
+    let admins = async || -> Result<Value> {
+        eider(&server, "reload").await?;
+        Ok(server.json_rows(&["room", "show", ROOM])?[0]["admins"].clone())
+    };
+    assert_eq!(admins().await?, json!(["carl@localhost"]));
+
+    eider(&server, "user remove carl@localhost").await?;
+    eider(&server, "user release carl@localhost").await?;
+    register(&server, "carl", None).await?;
+    for (name, option) in [("boss", "--from=bot@localhost"), ("dora", "--name=dora")] {
+        let link = server.json_rows(&["invite", option])?;
+        let uri = link[0]["uri"].as_str().context("no URI")?;
+        let (_, token) = uri.split_once("preauth=").context("no token")?;
+        register(&server, name, token.split(';').next()).await?;
+    }
+    assert_eq!(admins().await?, json!(["dora@localhost"]));
+    let plan = eider(&server, "config plan").await?;
+    assert!(
+        plan.contains("(self-registered): boss@localhost, carl@localhost"),
+        "{plan}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_password_that_a_restore_has_voided_is_reported() -> Result<()> {
+    let server = with_team().await?;
+    let backup = server.directory.join("team.backup");
+    eider(&server, &format!("backup {}", backup.display())).await?;
+    declare(&server, "declared-two", FIRST)?;
+    eider(&server, "reload").await?;
+
+    declare(&server, "declared-one", FIRST)?;
+    restore(&server, &backup).await?;
+    let told = eider(&server, "reload").await?;
+    assert_eq!(told.matches("declare a new password").count(), 2, "{told}");
+    assert!(log_in(&server, "bot", "declared-one").await.is_err());
+
+    declare(&server, "declared-two", FIRST)?;
+    eider(&server, "reload").await?;
+    assert_eq!(eider(&server, "config plan").await?, IN_SYNC);
+    log_in(&server, "bot", "declared-two").await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backup_from_before_the_declarations_revives_nothing() -> Result<()> {
     let server = Server::start(Kind::Eider, SERVER)?;
     let backup = server.directory.join("early.backup");
     eider(&server, &format!("backup {}", backup.display())).await?;
-    let count = if is_long() { 500 } else { 3 };
+    let count = if is_long() { 500 } else { 4 };
     let account =
         |n| format!("[[accounts]]\nname = 'u{n}@two.example'\npassword = 'declared-{n}'\n");
     declare(&server, "declared-one", FIRST)?;
     let accounts = String::from_iter((0..count).map(account));
-    server.change_config(&format!("groups = []\nrooms = []\n{accounts}"))?;
+    let room =
+        |name| format!("{{ name = '{name}@conference.two.example', owners = ['u2@two.example'] }}");
+    let (ended, kept) = (room("ended"), room("kept"));
+    server.change_config(&format!(
+        "groups = []\nrooms = [{ended}, {kept}]\n{accounts}"
+    ))?;
     eider(&server, "reload").await?;
     until("the accounts", async || {
         Ok(eider(&server, "config plan").await? == IN_SYNC)
@@ -280,17 +377,23 @@ async fn a_backup_from_before_the_declarations_revives_nothing() -> Result<()> {
     eider(&server, "token remove ci").await?;
     eider(&server, "user remove u0@two.example").await?;
     eider(&server, "user erase u1@two.example").await?;
-    block_in_place(|| server.terminate())?;
-    eider(&server, &format!("restore --replace {}", backup.display())).await?;
-    block_in_place(|| server.run())?;
+    eider(&server, "user disable u2@two.example").await?;
+    eider(&server, "user enable u2@two.example").await?;
+    eider(&server, "user disable u3@two.example").await?;
+    eider(&server, "room destroy ended@conference.two.example").await?;
+    restore(&server, &backup).await?;
     eider(&server, "reload").await?;
 
     until("the others", async || {
-        Ok(eider(&server, "user show u2@two.example").await.is_ok())
+        Ok(eider(&server, "room show kept@conference.two.example")
+            .await
+            .is_ok())
     })
     .await?;
+    eider(&server, "user show u2@two.example").await?;
+    refused(&server, "room show ended@conference.two.example", "no room").await?;
     assert!(!works(&server, FIRST).await?);
-    for name in ["u0", "u1"] {
+    for name in ["u0", "u1", "u3"] {
         refused(
             &server,
             &format!("user show {name}@two.example"),
@@ -340,6 +443,7 @@ async fn members_that_differ_change_nothing() -> Result<()> {
         findings(&members[keeper], "declared-members-differ")?.len(),
         1
     );
+    assert_eq!(findings(&members[keeper], "member-configuration")?, [""; 0]);
     assert_eq!(applied(&members[0])?, before);
     assert!(works(&members[keeper], FIRST).await?);
 

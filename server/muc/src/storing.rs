@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use eider_base::errors::storage_error;
 use eider_base::fault::{self, Point};
+use eider_core::account::changes::keep_room_claim;
 use eider_core::account::succession;
 use eider_core::conversations;
 use eider_core::hooks::room_members;
@@ -183,6 +184,7 @@ impl Task {
                 self.shared.set_card(id, card.as_deref(), settings).await
             }
             Change::Destroy(gone) => {
+                keep_room_claim(storage, &config, self.jid.as_str()).await?;
                 let events = room_members::destroyed(storage, &config, &self.jid).await?;
                 storage
                     .room_destroy(id, gone.as_ref(), &events, Cause::Consequence)

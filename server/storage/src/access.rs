@@ -122,6 +122,25 @@ pub trait AdminAccess: Sql {
         rows.all(|row| row.get(0))
     }
 
+    /// The token that a declaration has created, if there is one among these [`AdminAccess::token_creators`].
+    async fn token_declared_among(&self, creators: &[String]) -> Result<Option<ApiToken>, Error> {
+        let sql =
+            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
+                   WHERE name = $1 AND created_by = $2";
+        for name in creators
+            .iter()
+            .filter_map(|name| name.strip_prefix(Creator::TOKEN_PREFIX))
+        {
+            let rows = self
+                .select(statement!(sql, name, Creator::CONFIGURATION))
+                .await?;
+            if !rows.is_empty() {
+                return rows.first(read_token);
+            }
+        }
+        Ok(None)
+    }
+
     /// Replaces the creator of the token with this id. Returns false if there is no such token.
     async fn token_adopt(&self, id: &str, created_by: &str) -> Result<bool, Error> {
         let sql = "UPDATE api_token SET created_by = $2, can_pause = 1 WHERE id = $1";

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{decode_strings, encode_strings};
-use crate::{Error, Timestamp};
+use crate::{AccountId, Error, Timestamp};
 
 /// Who checks an account's password. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -73,6 +73,22 @@ impl Trust {
     pub(crate) fn decode(since: Option<i64>) -> Trust {
         since.map_or(Trust::Trusted, |since| Trust::NewSince(Timestamp(since)))
     }
+}
+
+/// Who has chosen an account's name. [`Trust`] does not tell, because invitees inherit it and administrators change it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum NamedBy {
+    #[default]
+    Administrator,
+    /// Its user, in a registration or with an invitation for any name.
+    User,
+    /// The account is older than these records.
+    Unknown,
+}
+
+/// The key of `meta` which says that the user of this account has chosen its name.
+pub fn chosen_name_key(host: &str, id: AccountId) -> String {
+    format!("name/{host}/chosen/{}", id.0)
 }
 
 /// Whom an account may exchange stanzas with.

@@ -31,17 +31,24 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Replaces the keys with random ones, which no password matches. Nobody can tell them from those of an unknown password, and
+    /// Replaces the keys with random ones, which no password matches. No client can tell them from those of an unknown password, and
     /// they cost no hashing. The hashes stay, because a host withholds the mechanisms for which an account has no keys.
     #[must_use]
     pub fn unusable(mut self) -> Credentials {
         let all = [&mut self.sha1, &mut self.sha256, &mut self.sha512];
         for keys in all.into_iter().flatten() {
-            for key in [&mut keys.stored_key, &mut keys.server_key] {
-                aws_lc_rs::rand::fill(key).expect("the system has randomness");
-            }
+            aws_lc_rs::rand::fill(&mut keys.stored_key).expect("the system has randomness");
+            keys.server_key.clone_from(&keys.stored_key);
         }
         self
+    }
+
+    /// Whether these keys come from [`Credentials::unusable`]. The two keys of a password are never equal.
+    pub fn is_unusable(&self) -> bool {
+        let mut all = [&self.sha1, &self.sha256, &self.sha512]
+            .into_iter()
+            .flatten();
+        all.any(|keys| keys.stored_key == keys.server_key)
     }
 }
 

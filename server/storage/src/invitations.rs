@@ -12,13 +12,17 @@
 //! their column `room`. It also adds finished use rows, which have no account and count against nobody's limit. One keeps her from
 //! using the link at all, and the *closing row* has the room, so that the inviter can be told why the link has admitted nobody.
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 
 use crate::account_status::group_policy;
 use crate::groups::split_names;
 use crate::sql::{Dialect, Row, Sql, Statement, Transaction, statement};
 use crate::tables::{Cell, row_digest};
-use crate::{AccountId, Cause, Creator, Credentials, Error, HookEvent, Timestamp};
+use crate::{
+    AccountId, Cause, Creator, Credentials, Error, HookEvent, NamedBy, Timestamp, UNRECORDED,
+};
 
 /// What an invitation's token allows. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,6 +136,9 @@ macro_rules! add_use_row {
 
 /// Adds the use row of a registration.
 pub(crate) const ADD_REGISTRATION: &str = add_use_row!("1");
+
+/// Sets the [`crate::chosen_name_key`] `$2` to `$3`, if the invitation `$1` lets the invitee choose her name.
+pub(crate) const RECORD_CHOSEN_NAME: &str = "INSERT INTO meta (key, value) SELECT $2, $3 FROM invitation WHERE id = $1 AND localpart IS NULL ON CONFLICT DO NOTHING";
 
 /// The id of a use row. It has a digest in place of the invitee's address, because the row can outlast her account.
 pub(crate) fn use_row_id(link: &str, invitee: &str) -> String {
@@ -276,6 +283,29 @@ pub trait Invitations: Sql {
                    WHERE host = $1 AND localpart = $2 AND kind <> 2 AND state = 0 AND expires_at > $3 LIMIT 1";
         let rows = self.select(statement!(sql, host, localpart, now)).await?;
         Ok(!rows.is_empty())
+    }
+
+    /// Who has chosen the names of these accounts, by their [`crate::chosen_name_key`].
+    async fn account_named_by(
+        &self,
+        accounts: &[AccountId],
+    ) -> Result<BTreeMap<AccountId, NamedBy>, Error> {
+        let sql = format!(
+            "SELECT id, EXISTS (SELECT 1 FROM meta WHERE key = 'name/' || a.host || '/chosen/' || a.id),
+                 EXISTS (SELECT 1 FROM revocation WHERE subject = $2 AND at >= a.created_at)
+             FROM account a WHERE id {}",
+            self.dialect().is_among("$1")
+        );
+        let rows = self.select(statement!(sql, accounts, UNRECORDED)).await?;
+        let found: Vec<(AccountId, NamedBy)> = rows.all(|row| {
+            let named_by = match (row.get::<bool>(1)?, row.get::<bool>(2)?) {
+                (true, _) => NamedBy::User,
+                (false, true) => NamedBy::Unknown,
+                (false, false) => NamedBy::Administrator,
+            };
+            Ok((row.get(0)?, named_by))
+        })?;
+        Ok(BTreeMap::from_iter(found))
     }
 
     /// Deletes an unused invitation of this host, or of any. Returns false if there is none.

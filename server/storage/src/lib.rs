@@ -85,8 +85,8 @@ use futures_util::future::BoxFuture;
 
 pub use access::{AdminAccess, ApiToken, Creator};
 pub use account_status::{
-    AccountFilter, AccountOrigin, AccountSource, AccountStatus, ContactPolicy, DisabledBy,
-    OwnPassword, StatusUpdate, Trust,
+    AccountFilter, AccountOrigin, AccountSource, AccountStatus, ContactPolicy, DisabledBy, NamedBy,
+    OwnPassword, StatusUpdate, Trust, chosen_name_key,
 };
 pub use account_table::{AccountRow, AccountTable};
 pub use accounts::{
@@ -164,7 +164,8 @@ pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use revocations::{
     Access, AccountAccess, COMPONENTS_KEY, Clearing, DeletedPeers, Devices, HOOKS_KEY, Logout,
     LostDeletion, NAME_SALT_KEY, PubsubDeletion, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL,
-    Replaced, Revocation, RevocationKind, Revocations, Revoked, UNRECORDED, read_replaced,
+    Replaced, Revocation, RevocationKind, Revocations, Revoked, UNRECORDED, VOID_PASSWORD_PREFIX,
+    read_replaced,
 };
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,

@@ -7,7 +7,7 @@
 //! | Subject | Stands for |
 //! |---|---|
 //! | `account ACCOUNT`, `token ID` | An account's logins, and an API token |
-//! | `meta KEY` | The time up to which an account's JWTs are revoked, or the claim of a declared account |
+//! | `meta KEY` | The time up to which an account's JWTs are revoked, or a mark of a declared account or room |
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
 //! | `groups ACCOUNT` | An account's shared groups |
@@ -55,6 +55,7 @@ pub(crate) use self::messages::{record_chat, record_tombstones};
 use self::policies::Holder;
 pub use self::replaced::{Replaced, read_replaced};
 use self::rooms::Member;
+pub use self::rooms::VOID_PASSWORD_PREFIX;
 use self::viewers::Shown;
 pub(crate) use self::viewers::record_viewers;
 use crate::postgres::NOW_US;
@@ -218,7 +219,7 @@ impl Subject<'_> {
 
 #[async_trait]
 pub trait Revocations: Sql {
-    /// Records that this key of `meta` has been set to revoke an account's JWTs.
+    /// Records that this key of `meta` has a time that must outlast a restore, such as that which revokes an account's JWTs.
     async fn revocation_of_jwts(&self, key: &str) -> Result<(), Error> {
         let sql = record(self.dialect(), "SELECT CAST($1 AS text) AS subject");
         let subject = format!("meta {key}");

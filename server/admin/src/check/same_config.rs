@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::finding::{Finding, Kind, Severity, Symptom};
+use crate::declared::members;
 use crate::member_record::{Certificate, Clock, MemberDetails};
 use crate::protocol::{ClusterMember, ClusterStatus};
 
@@ -136,6 +137,8 @@ fn configurations(all: &[Member<'_>]) -> Vec<Finding> {
     let sections: BTreeSet<_> = all
         .iter()
         .flat_map(|one| one.about.configuration.keys())
+        // The declarations have a finding of their own.
+        .filter(|section| !members::SECTIONS.contains(&section.as_str()))
         .collect();
     let mut differ: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for section in sections {

@@ -40,9 +40,8 @@ pub(crate) fn pass(
     Box::pin(tasks::run_to_completion(async move {
         let mut logged = PASS.lock().await;
         let config = commands.config.get();
-        if !members::are_alike(&commands).await?
-            || !members::is_published(&commands, &config).await?
-        {
+        let digests = members::Digests::read(&commands).await?;
+        if !digests.are_alike() || !digests.is_published(&*commands.storage, &config).await? {
             return Ok(None);
         }
 

@@ -18,6 +18,8 @@ use crate::protocol::{ClusterMember, ClusterStatus, Failure};
 
 /// The digest's name among those of a member's configuration.
 pub const SECTION: &str = "declarations";
+/// That digest, and those of the sections that it covers.
+pub(crate) const SECTIONS: [&str; 5] = [SECTION, "accounts", "groups", "rooms", "tokens"];
 /// The key of `meta` with the digest's key. `eider cluster status` shows the digest, which must not help to guess a password.
 const KEY: &str = "declarations_key";
 /// A member's record also reports that its database is down, so it cannot wait long for that key.
@@ -87,25 +89,34 @@ pub(crate) fn differing(status: &ClusterStatus) -> Vec<&ClusterMember> {
         .collect()
 }
 
-async fn status(commands: &Commands) -> Result<Option<ClusterStatus>, Failure> {
-    let live = commands.live.as_ref();
-    match live.and_then(|live| live.cluster.as_ref()) {
-        Some(cluster) => cluster.status(StatusFrom::ThisMember).await.map(Some),
-        None => Ok(None),
+/// The digests that the members have published. A single server has no need for them.
+pub(crate) struct Digests(Option<ClusterStatus>);
+
+impl Digests {
+    pub async fn read(commands: &Commands) -> Result<Digests, Failure> {
+        let live = commands.live.as_ref();
+        Ok(Digests(match live.and_then(|live| live.cluster.as_ref()) {
+            Some(cluster) => Some(cluster.status(StatusFrom::ThisMember).await?),
+            None => None,
+        }))
     }
-}
 
-/// Whether this member has published the digest of `config`. A single server has no need to.
-pub(crate) async fn is_published(commands: &Commands, config: &Config) -> Result<bool, Failure> {
-    let Some(status) = status(commands).await? else {
-        return Ok(true);
-    };
-    let digest = digest(&*commands.storage, config).await?;
-    Ok(own(&status) == Some(digest.as_deref()))
-}
+    /// Whether this member's is that of `config`.
+    pub async fn is_published(
+        &self,
+        storage: &dyn Storage,
+        config: &Config,
+    ) -> Result<bool, Error> {
+        let Some(status) = &self.0 else {
+            return Ok(true);
+        };
+        Ok(own(status) == Some(digest(storage, config).await?.as_deref()))
+    }
 
-/// Whether all running members have published the same digest. This makes no query.
-pub(crate) async fn are_alike(commands: &Commands) -> Result<bool, Failure> {
-    let status = status(commands).await?;
-    Ok(status.is_none_or(|status| differing(&status).is_empty()))
+    /// Whether all running members have the same.
+    pub fn are_alike(&self) -> bool {
+        self.0
+            .as_ref()
+            .is_none_or(|status| differing(status).is_empty())
+    }
 }

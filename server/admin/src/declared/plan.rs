@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use eider_config::{Config, Secret};
-use eider_storage::{AccountSource, Trust};
+use eider_storage::{AccountSource, NamedBy};
 
-use super::stored::{Holder, Stored, StoredRoom, parts};
+use super::stored::{Holder, Person, Stored, StoredRoom, parts};
 use crate::operations::declared::{ConfigChanges, Conflict, PlannedChange};
 use crate::operations::{Operation, Request};
 use crate::protocol::Failure;
@@ -128,6 +128,8 @@ enum Refusal {
     /// Whoever registers the name later would inherit the membership.
     NoAccount,
     SelfRegistered,
+    /// It is older than the records of who has chosen a name, so it does not get a rank in a room.
+    UnknownOrigin,
     Disabled,
     Banned,
 }
@@ -170,33 +172,45 @@ impl Planner<'_> {
         });
     }
 
-    /// Why a member list cannot add this address, apart from bans.
-    fn refusal(&self, jid: &str) -> Option<Refusal> {
+    /// A restore has made the declared password unusable. It may have been replaced because it had leaked, so it is not set again.
+    fn report_void_password(&mut self, entry: &Entry) {
+        let what = "its password does not work, because it was replaced after the restored backup";
+        self.conflict(entry, what, "declare a new password");
+    }
+
+    /// Why a list cannot give this address an affiliation, apart from bans. A group's list gives `member`.
+    fn refusal(&self, jid: &str, affiliation: &str) -> Option<Refusal> {
         if let Some(refusal) = self.accounts.get(jid) {
             return *refusal;
         }
         // Nothing is known about the users of other servers.
         self.config.host(parts(jid).1)?;
-        let Some(status) = self.stored.people.get(jid) else {
+        let Some(Person { status, named_by }) = self.stored.people.get(jid) else {
             return Some(Refusal::NoAccount);
         };
         if status.disabled_by.is_some() {
             return Some(Refusal::Disabled);
         }
-        let is_local = status.source == AccountSource::Local;
-        (is_local && status.trust != Trust::Trusted).then_some(Refusal::SelfRegistered)
+        match named_by {
+            _ if status.source != AccountSource::Local => None,
+            NamedBy::User => Some(Refusal::SelfRegistered),
+            NamedBy::Unknown if affiliation != "member" => Some(Refusal::UnknownOrigin),
+            NamedBy::Unknown | NamedBy::Administrator => None,
+        }
     }
 
     fn report_refused(&mut self, entry: &Entry, refused: Refused) {
+        let adopt = "if it is the right person, declare the account with `adopt = true`";
         for (refusal, people) in refused {
             let (why, cure) = match refusal {
                 Refusal::NoAccount => (
                     "no such account",
                     "declare the account, or run `eider user add ADDRESS`".to_owned(),
                 ),
-                Refusal::SelfRegistered => (
-                    "self-registered",
-                    "if it is the right person, declare the account with `adopt = true`".to_owned(),
+                Refusal::SelfRegistered => ("self-registered", adopt.to_owned()),
+                Refusal::UnknownOrigin => (
+                    "older than version 0.7.0, and may be self-registered",
+                    adopt.to_owned(),
                 ),
                 Refusal::Disabled => ("disabled", "run `eider user enable ADDRESS`".to_owned()),
                 Refusal::Banned => (

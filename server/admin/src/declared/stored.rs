@@ -7,8 +7,8 @@ use eider_config::{Config, DeclaredAccount, Secret};
 use eider_core::account::changes::{Account, Mark, declared_password_key};
 use eider_muc::RoomConfig;
 use eider_storage::{
-    AccountId, AccountSource, AccountStatus, ApiToken, Profile, RoomAffiliation, RoomFound,
-    RoomSettings, SharedGroup, Storage, Timestamp, Trust,
+    AccountId, AccountSource, AccountStatus, ApiToken, NamedBy, Profile, RoomAffiliation,
+    RoomFound, RoomSettings, SharedGroup, Storage, Timestamp, Trust, VOID_PASSWORD_PREFIX,
 };
 
 use super::passwords;
@@ -24,7 +24,8 @@ const NAMES_PER_QUERY: usize = 500;
 #[derive(Debug, Clone)]
 pub(crate) enum Holder<T> {
     Nothing,
-    /// It was removed, erased or destroyed. Without a claim, the record of that may not last.
+    /// It was removed, erased or destroyed, or a restore has lost it while it was disabled. Without a claim, the record of that may
+    /// not last.
     Gone {
         is_claimed: bool,
     },
@@ -40,6 +41,49 @@ pub(crate) enum PasswordState {
     /// It is the current password, but has no fingerprint yet.
     Unrecorded,
     New,
+    /// It has not changed, but a restore has made it unusable, because it was replaced after the backup.
+    Void,
+}
+
+/// Whom the configuration has created or adopted under a name.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Claim {
+    #[default]
+    Nobody,
+    /// The account or room that has the name now.
+    Current,
+    /// An earlier one. `adopt = true` was meant for that, and not for whoever has taken the name since.
+    Earlier,
+}
+
+impl Claim {
+    fn of(mark: Option<Timestamp>, created_at: Timestamp) -> Claim {
+        match mark {
+            None => Claim::Nobody,
+            Some(at) if at == created_at => Claim::Current,
+            Some(_) => Claim::Earlier,
+        }
+    }
+
+    /// Whether it, or the entry's `adopt`, gives the configuration what a user may have created.
+    pub fn permits(self, adopt: bool) -> bool {
+        self == Claim::Current || (self == Claim::Nobody && adopt)
+    }
+}
+
+/// An existing account that a list names.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Person {
+    pub status: AccountStatus,
+    pub named_by: NamedBy,
+}
+
+/// Who has named a local account. Only trust tells that of one from version 0.6.0 or from an import.
+fn named_by(status: &AccountStatus, recorded: Option<&NamedBy>) -> NamedBy {
+    match (status.trust, recorded) {
+        (Trust::Trusted, Some(recorded)) => *recorded,
+        _ => NamedBy::User,
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -47,16 +91,17 @@ pub(crate) struct StoredAccount {
     pub status: AccountStatus,
     /// Empty unless a part of it is declared.
     pub profile: Profile,
-    pub is_claimed: bool,
+    pub named_by: NamedBy,
+    pub claim: Claim,
     pub password: PasswordState,
 }
 
 impl StoredAccount {
-    /// Whether it belongs to a user who has registered it or to an account source, and has not been adopted.
+    /// Whether it may belong to a user who has registered it or to an account source, and has not been adopted.
     pub fn is_foreign(&self, declared: &DeclaredAccount) -> bool {
         let is_local = self.status.source == AccountSource::Local;
-        let is_by_administrator = is_local && self.status.trust == Trust::Trusted;
-        !is_by_administrator && !self.is_claimed && !declared.adopt
+        let is_by_administrator = is_local && self.named_by == NamedBy::Administrator;
+        !is_by_administrator && !self.claim.permits(declared.adopt)
     }
 }
 
@@ -66,7 +111,7 @@ pub(crate) struct StoredRoom {
     pub id: Option<AccountId>,
     pub settings: RoomSettings,
     pub rows: Vec<RoomAffiliation>,
-    pub is_claimed: bool,
+    pub claim: Claim,
     pub password: PasswordState,
 }
 
@@ -88,7 +133,7 @@ pub(crate) struct Stored {
     /// The declared rooms, and those of declared groups.
     pub rooms: BTreeMap<String, Holder<StoredRoom>>,
     /// The existing accounts that a member list names, or that own one of these rooms.
-    pub people: BTreeMap<String, AccountStatus>,
+    pub people: BTreeMap<String, Person>,
 }
 
 /// The two parts of a validated address.
@@ -204,9 +249,15 @@ impl Stored {
         for (host, localparts) in by_host {
             for page in localparts.chunks(NAMES_PER_QUERY) {
                 let logins = storage.account_logins(host, page).await?;
+                let ids = Vec::from_iter(logins.iter().flatten().map(|login| login.id));
+                let recorded = storage.account_named_by(&ids).await?;
                 for (localpart, login) in page.iter().zip(logins) {
-                    let jid = format!("{localpart}@{host}");
-                    self.people.extend(login.map(|login| (jid, login.status)));
+                    let Some(login) = login else { continue };
+                    let person = Person {
+                        named_by: named_by(&login.status, recorded.get(&login.id)),
+                        status: login.status,
+                    };
+                    self.people.insert(format!("{localpart}@{host}"), person);
                 }
             }
         }
@@ -236,6 +287,8 @@ async fn read_account(
         let is_claimed = claim.is_some();
         let is_gone = is_claimed
             || Mark::Held(account).get(storage).await?.is_some()
+            || Mark::Disabled(account).get(storage).await?
+                > Mark::Enabled(account).get(storage).await?
             || ErasedAccounts::load(storage).await?.has(&declared.name);
         return Ok(if is_gone {
             Holder::Gone { is_claimed }
@@ -243,9 +296,11 @@ async fn read_account(
             Holder::Nothing
         });
     };
+    let recorded = storage.account_named_by(&[found.id]).await?;
     let mut stored = StoredAccount {
+        named_by: named_by(&found.status, recorded.get(&found.id)),
         status: found.status,
-        is_claimed: claim == Some(found.created_at),
+        claim: Claim::of(claim, found.created_at),
         ..StoredAccount::default()
     };
     if stored.is_foreign(declared) {
@@ -257,15 +312,19 @@ async fn read_account(
         stored.profile = storage.profile_get(found.id).await?;
         stored.profile.photo = None;
     }
-    if let Some(password) = &declared.password
-        && !is_unchanged(storage, (host, found.id), password).await?
-    {
+    if let Some(password) = &declared.password {
         let login = storage.account_by_id(found.id).await?;
-        stored.password = PasswordState::New;
-        if let Some(keys) = login.and_then(|login| login.credentials.sha256)
-            && passwords::opens(password, &keys).await
+        let credentials = login.map(|login| login.credentials).unwrap_or_default();
+        if is_unchanged(storage, (host, found.id), password).await? {
+            if credentials.is_unusable() {
+                stored.password = PasswordState::Void;
+            }
+        } else if let Some(keys) = &credentials.sha256
+            && passwords::opens(password, keys).await
         {
             stored.password = PasswordState::Unrecorded;
+        } else {
+            stored.password = PasswordState::New;
         }
     }
     Ok(Holder::Exists(stored))
@@ -291,16 +350,17 @@ pub(super) async fn read_room(
         id: Some(record.id),
         settings: record.settings,
         rows,
-        is_claimed: claim == Some(record.created_at),
+        claim: Claim::of(claim, record.created_at),
         password: PasswordState::Unchanged,
     };
-    if let Some(password) = password
-        && !is_unchanged(storage, (host, record.id), password).await?
-    {
-        stored.password = if stored.config().password.as_deref() == Some(password.reveal()) {
-            PasswordState::Unrecorded
-        } else {
-            PasswordState::New
+    if let Some(password) = password {
+        let current = stored.config().password.unwrap_or_default();
+        let is_unchanged = is_unchanged(storage, (host, record.id), password).await?;
+        stored.password = match (is_unchanged, current == password.reveal()) {
+            (true, false) if current.starts_with(VOID_PASSWORD_PREFIX) => PasswordState::Void,
+            (true, _) => PasswordState::Unchanged,
+            (false, true) => PasswordState::Unrecorded,
+            (false, false) => PasswordState::New,
         };
     }
     Ok(Holder::Exists(stored))

@@ -33,7 +33,8 @@ pub fn validate(config: Config) -> Result<Config, Error> {
     }
     for (at, group) in config.groups.iter().enumerate() {
         let outcome = if !is_name(group.parts().0) {
-            Err("a group's name has 1 to 200 bytes, and no @".to_owned())
+            let what = "a group's name has 1 to 200 bytes of printable characters other than @, and does not start or end with a space";
+            Err(what.to_owned())
         } else if group.members.as_ref().map_or(0, Vec::len) > MEMBERS_MAX {
             Err(format!("a group can have at most {MEMBERS_MAX} members"))
         } else {

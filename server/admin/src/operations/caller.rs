@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use eider_config::Config;
 use eider_core::sessions::SessionHandle;
+use eider_net::access::grants::includes_scope;
+pub use eider_net::access::grants::{ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE};
 use eider_net::access::{Policy, Subject};
 use eider_storage::Creator;
 use eider_xmpp::jid::Jid;
@@ -13,13 +15,6 @@ use serde_json::Value;
 use super::{Declaration, FrontEnd};
 use crate::audit::RequestId;
 use crate::protocol::{Failure, FailureKind};
-
-/// Grants every scope except [`ARCHIVE_SCOPE`].
-pub const ALL_SCOPES: &str = "all";
-/// Grants every `:read` scope except [`ARCHIVE_SCOPE`].
-pub const ALL_READ_SCOPES: &str = "all:read";
-/// Allows reading users' messages. A caller on the network has it only if it was granted by name.
-pub const ARCHIVE_SCOPE: &str = "archive:read";
 
 /// Who has been authenticated.
 #[derive(Clone)]
@@ -151,12 +146,10 @@ impl Caller {
 
     /// Whether it has a scope, such as `accounts:read`.
     pub fn has_scope(&self, scope: &str) -> bool {
-        if scope == ARCHIVE_SCOPE && self.front_end != FrontEnd::ControlSocket {
-            return self.scopes != Limit::All && self.scopes.allows(scope);
+        match &self.scopes {
+            Limit::All => scope != ARCHIVE_SCOPE || self.front_end == FrontEnd::ControlSocket,
+            Limit::Only(own) => includes_scope(own, scope),
         }
-        self.scopes.allows(scope)
-            || self.scopes.allows(ALL_SCOPES)
-            || (scope.ends_with(":read") && self.scopes.allows(ALL_READ_SCOPES))
     }
 }
 

@@ -156,11 +156,18 @@ pub(super) async fn after_reload(context: &Context, before: &Config) -> Vec<Stri
         return Vec::new();
     }
     let applying = async {
-        while !members::is_published(commands, &commands.config.get()).await? {
+        let are_alike = loop {
+            let digests = members::Digests::read(commands).await?;
+            if digests
+                .is_published(context.storage(), &commands.config.get())
+                .await?
+            {
+                break digests.are_alike();
+            }
             sleep(POLL_INTERVAL).await;
-        }
+        };
         let peers = &context.live()?.accounts.sessions.peers;
-        if !members::are_alike(commands).await? || !peers.all_support(FeatureLevel::V0_7) {
+        if !are_alike || !peers.all_support(FeatureLevel::V0_7) {
             return Err(members_differ());
         }
         commands.call(Caller::MEMBER, ConfigApply {}, drop).await

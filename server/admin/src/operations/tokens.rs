@@ -33,6 +33,8 @@ const TOKENS_MAX: usize = 1_000;
 const TOTAL_MAX: u32 = 100_000;
 const NAME_BYTES: usize = 64;
 const YEAR_SECONDS: u32 = 365 * 86_400;
+/// The length of the shortest value that a token can have.
+const SECRET_BYTES_MIN: usize = 32;
 /// Lets secret scanners recognise a token.
 const TOKEN_PREFIX: &str = "eider_";
 
@@ -250,14 +252,28 @@ async fn find(context: &Context, name: &str, host: Option<&str>) -> Result<ApiTo
 }
 
 fn missing(name: &str) -> Failure {
-    let what = format!("there is no token with the name {name}");
+    let what = match audited_name(name) {
+        Some(name) => format!("there is no token with the name {name}"),
+        None => "there is no token with this name; a token's value does not serve as its name"
+            .to_owned(),
+    };
     Failure::new(FailureKind::NotFound, what).hint("eider token list")
 }
 
-/// The name of a token, as the audit log may record it. Users may pass the secret instead by mistake. A secret has 49 characters,
-/// so a text under 40 is taken for a name even with the prefix.
-fn audited_name(name: &str) -> Option<&str> {
-    (!name.starts_with(TOKEN_PREFIX) || name.len() < 40).then_some(name)
+/// The name of a token, as messages and the audit log may have it. Users may pass the value instead by mistake, and a declared
+/// value can be any long text. So a long text is hidden, unless it is a short name with a host.
+fn audited_name(label: &str) -> Option<&str> {
+    let is_short = |text: &str| text.len() < SECRET_BYTES_MIN;
+    let is_host = |host: &str| {
+        host.contains('.')
+            && host
+                .chars()
+                .all(|c| c.is_alphanumeric() || ".-".contains(c))
+    };
+    let has_host = label
+        .split_once('@')
+        .is_some_and(|(name, host)| is_short(name) && is_host(host));
+    (is_short(label) || has_host).then_some(label)
 }
 
 /// Checks that the token `own` could have created `adopted`.
@@ -356,7 +372,9 @@ impl Operation for TokenList {
         let mut origins = HashMap::new();
         let mut infos = Vec::new();
         for (name, token) in page {
-            if !origins.contains_key(&token.created_by) {
+            // What comes from a declared token also depends on its own scopes, hosts and expiry.
+            let known: Option<&Origin> = origins.get(&token.created_by);
+            if known.is_none_or(|origin| origin.name == Creator::CONFIGURATION) {
                 let origin = Origin::of(context.storage(), &token).await?;
                 origins.insert(token.created_by.clone(), origin);
             }
@@ -429,6 +447,7 @@ impl Operation for TokenRemove {
             return Err(missing(&self.name));
         }
         context.accounts().sessions.hooks.recheck_tokens().await;
+        tracing::info!(name = token.name, "token revoked by command");
         Ok(Count { count: 1 })
     }
 }

@@ -21,7 +21,7 @@ use eider_config::Config;
 use eider_core::account::changes::{Account, Mark};
 use eider_core::account::sourced::admins;
 use eider_net::access::Subject;
-use eider_net::access::grants::token_problem;
+use eider_net::access::grants::{covers, token_problem};
 use eider_net::stream::{StreamParts, WebLogin, WebRefusal, is_same_password};
 use eider_storage::Timestamp;
 use eider_tls::{KeyRing, Seal};
@@ -295,7 +295,9 @@ async fn has_ended(parts: &StreamParts, ticket: &Ticket, peer: Peer) -> Option<b
             let Some(token) = parts.storage.token_get(id).await.ok()? else {
                 return Some(true);
             };
-            if token.expires_at <= clock::timestamp() {
+            if token.expires_at <= clock::timestamp()
+                || !covers(&token, &grant.scopes, &grant.hosts)
+            {
                 return Some(true);
             }
             let config = parts.config.borrow().clone();

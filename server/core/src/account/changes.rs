@@ -28,7 +28,7 @@ use tokio::sync::{Semaphore, watch};
 
 use self::create::create;
 pub use self::hashed_marks::HashedMark;
-pub use self::names::{Mark, declared_password_key};
+pub use self::names::{Mark, declared_password_key, keep_room_claim};
 pub use self::rooms::{ChangedRoom, exclude_from_links};
 use crate::account::cache::AccountCache;
 use crate::account::leftovers;
@@ -552,9 +552,11 @@ async fn change_stored(
             let name_hash = account.name_hash(storage).await?;
             let now = eider_base::clock::timestamp();
             storage.client_logouts_prepare(id, &name_hash, now).await?;
-            storage
+            let is_found = storage
                 .account_remove(id, events, Cause::Consequence)
-                .await?
+                .await?;
+            names::forget_chosen_name(storage, &account.host, id).await;
+            is_found
         }
         Change::Enable(on) => {
             let id = id(storage, account).await?;

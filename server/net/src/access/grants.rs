@@ -17,6 +17,29 @@ use super::{Policy, Rules};
 /// The most administrators that an account source can give a host.
 pub const SOURCE_ADMINS_MAX: u32 = 1_000;
 
+/// Grants every scope except [`ARCHIVE_SCOPE`].
+pub const ALL_SCOPES: &str = "all";
+/// Grants every `:read` scope except [`ARCHIVE_SCOPE`].
+pub const ALL_READ_SCOPES: &str = "all:read";
+/// Allows reading users' messages. A caller on the network has it only if it was granted by name.
+pub const ARCHIVE_SCOPE: &str = "archive:read";
+
+/// Whether the scopes `own` include a scope.
+pub fn includes_scope(own: &[String], scope: &str) -> bool {
+    let has = |name: &str| own.iter().any(|one| one == name);
+    let is_implied = has(ALL_SCOPES) || (scope.ends_with(":read") && has(ALL_READ_SCOPES));
+    has(scope) || (is_implied && scope != ARCHIVE_SCOPE)
+}
+
+/// Whether a token has all these scopes and hosts. A declared one may have lost some since it passed them on.
+pub fn covers(token: &ApiToken, scopes: &[String], hosts: &[String]) -> bool {
+    let has_each_host = !hosts.is_empty() && hosts.iter().all(|host| token.hosts.contains(host));
+    let has_scopes = scopes
+        .iter()
+        .all(|scope| includes_scope(&token.scopes, scope));
+    has_scopes && (token.hosts.is_empty() || has_each_host)
+}
+
 /// Why a token, a link, a hook or a component is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum GrantProblem {
@@ -38,6 +61,10 @@ pub enum GrantProblem {
     Withheld,
     #[error("it is, or comes from, a token that was taken out of the configuration")]
     TakenOut,
+    #[error(
+        "it is, or comes from, a token with more scopes, hosts or time than its declared creator has now"
+    )]
+    Narrowed,
 }
 
 /// What the database says about a creator now.
@@ -74,9 +101,11 @@ impl Origin {
     /// # Errors
     /// If the database fails.
     pub async fn of(storage: &dyn Storage, token: &ApiToken) -> Result<Origin, Error> {
-        let mut creators = storage.token_creators(token).await?.into_iter();
-        let name = creators.find(|name| !name.starts_with(Creator::TOKEN_PREFIX));
-        let name = name.unwrap_or_default();
+        let creators = storage.token_creators(token).await?;
+        let name = creators
+            .iter()
+            .find(|name| !name.starts_with(Creator::TOKEN_PREFIX));
+        let name = name.cloned().unwrap_or_default();
 
         let rights = match name.split_once('@') {
             Some((localpart, host)) => {
@@ -88,6 +117,21 @@ impl Origin {
             // An earlier value counts as expired, and no token outlasts its creator.
             None if name == Creator::REPLACED && token.created_by != name => {
                 Rights::Lost(GrantProblem::Expired)
+            }
+            None if name == Creator::CONFIGURATION && token.created_by != name => {
+                let is_within = |root: ApiToken| {
+                    covers(&root, &token.scopes, &token.hosts)
+                        && token.expires_at <= root.expires_at
+                };
+                if storage
+                    .token_declared_among(&creators)
+                    .await?
+                    .is_some_and(is_within)
+                {
+                    Rights::Unlimited
+                } else {
+                    Rights::Lost(GrantProblem::Narrowed)
+                }
             }
             None => Rights::Unlimited,
         };

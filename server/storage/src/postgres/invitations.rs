@@ -17,8 +17,8 @@ use super::pool::PooledConnection;
 use super::{Postgres, get, hooks};
 use crate::groups::MARK_ACCOUNT;
 use crate::invitations::{
-    ADD_GROUP, ADD_REGISTRATION, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, places_taken,
-    usable, use_row_id,
+    ADD_GROUP, ADD_REGISTRATION, INHERIT_POLICY, JOIN_GROUPS, RECORD_CHOSEN_NAME, inherited_trust,
+    places_taken, usable, use_row_id,
 };
 use crate::{
     AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationLimit, InvitationRecord,
@@ -112,6 +112,10 @@ async fn register(
     };
     let statement = create(host, localpart, credentials, &origin, now);
     let account = create_within(pooled, statement, host, accounts_max).await?;
+    let chosen = sqlx::query(RECORD_CHOSEN_NAME)
+        .bind(id)
+        .bind(crate::chosen_name_key(host, account));
+    pooled.execute(chosen.bind(vec![1_u8])).await?;
     let invitee = format!("{localpart}@{host}");
     let use_row = sqlx::query(ADD_REGISTRATION)
         .bind(id)

@@ -12,6 +12,8 @@ use crate::invitations::exclusion;
 use crate::sql::{Sql, statement};
 use crate::{Error, UNTIL_NEXT_MESSAGE};
 
+/// Starts the random password that a restore gives a room.
+pub const VOID_PASSWORD_PREFIX: &str = "restored-";
 /// The affiliations, from the lowest to the highest.
 const RANKS: [&str; 5] = ["outcast", NONE, "member", "admin", "owner"];
 const NONE: &str = "none";
@@ -215,7 +217,7 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
     }
     let config = &mut found.config;
     if needs_password {
-        config["password"] = random_hex().into();
+        config["password"] = format!("{VOID_PASSWORD_PREFIX}{}", random_hex()).into();
     }
     let is_listed = i16::from(config["public"] != false);
     let text = "UPDATE room SET config = $2, public = public * $3 WHERE id = $1";

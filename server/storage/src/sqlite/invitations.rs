@@ -13,8 +13,8 @@ use super::{Sqlite, execute, hooks, optional};
 use crate::codec::encode_credentials;
 use crate::groups::MARK_ACCOUNT;
 use crate::invitations::{
-    ADD_GROUP, ADD_REGISTRATION, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, places_taken,
-    usable, use_row_id,
+    ADD_GROUP, ADD_REGISTRATION, INHERIT_POLICY, JOIN_GROUPS, RECORD_CHOSEN_NAME, inherited_trust,
+    places_taken, usable, use_row_id,
 };
 use crate::{
     AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationLimit, InvitationRecord,
@@ -110,6 +110,12 @@ impl Invitations for Sqlite {
                 &origin,
                 now,
                 accounts_max,
+            )?;
+            let chosen = crate::chosen_name_key(&host, account);
+            execute(
+                connection,
+                &numbered(RECORD_CHOSEN_NAME),
+                params![id, chosen, vec![1_u8]],
             )?;
             let invitee = format!("{localpart}@{host}");
             let use_row = use_row_id(&id, &invitee);

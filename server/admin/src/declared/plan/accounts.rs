@@ -2,11 +2,11 @@
 
 use eider_config::{DeclaredAccount, Secret};
 use eider_core::account::profile::cleaned;
-use eider_storage::{ContactPolicy, Profile};
+use eider_storage::{ContactPolicy, NamedBy, Profile};
 
 use super::{Action, Entry, Kind, Planner, Refusal};
 use crate::account_status::parse_policy;
-use crate::declared::stored::{Holder, PasswordState, StoredAccount};
+use crate::declared::stored::{Claim, Holder, PasswordState, StoredAccount};
 use crate::operations::profiles::ProfileSet;
 use crate::operations::users::{UserAdd, UserPasswd, UserSet};
 use crate::protocol::Password;
@@ -61,16 +61,31 @@ impl Planner<'_> {
     ) -> Option<Refusal> {
         let name = &declared.name;
         if found.is_foreign(declared) {
-            let what = "a user has registered this name, or has it from an account source";
-            let cure = "choose another name, or set `adopt = true` to take that account over";
-            self.conflict(entry, what, cure);
+            let what = match found.named_by {
+                NamedBy::Unknown => {
+                    "it is older than version 0.7.0, and a user may have registered it"
+                }
+                _ => "a user has registered this name, or has it from an account source",
+            };
+            if found.claim == Claim::Earlier {
+                let what = format!("{what}; the declared account was an earlier one");
+                let cure = format!(
+                    "choose another name, or remove that account and run `eider user add {name}`"
+                );
+                self.conflict(entry, what, cure);
+            } else {
+                let cure = "choose another name, or set `adopt = true` to take that account over";
+                self.conflict(entry, what, cure);
+            }
             return Some(Refusal::SelfRegistered);
         }
-        if !found.is_claimed {
+        if found.claim != Claim::Current {
             self.step(entry, Action::Claim(entry.clone()));
         }
 
-        if let Some(secret) = &declared.password
+        if found.password == PasswordState::Void {
+            self.report_void_password(entry);
+        } else if let Some(secret) = &declared.password
             && found.password != PasswordState::Unchanged
         {
             if found.password == PasswordState::New {

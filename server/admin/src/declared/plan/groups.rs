@@ -6,7 +6,7 @@ use eider_config::DeclaredGroup;
 use eider_storage::{RoomAffiliation, SharedGroup};
 
 use super::{Action, Entry, Kind, Planner, Refused};
-use crate::declared::stored::{Holder, PasswordState, StoredRoom};
+use crate::declared::stored::{Claim, Holder, PasswordState, StoredRoom};
 use crate::operations::groups::{GroupAdd, GroupSet};
 
 impl<'a> Planner<'a> {
@@ -85,7 +85,7 @@ impl<'a> Planner<'a> {
 
         let (mut add, mut refused) = (Vec::new(), Refused::new());
         for jid in listed.difference(&current).cloned() {
-            match self.refusal(&jid) {
+            match self.refusal(&jid, "member") {
                 Some(refusal) => refused.entry(refusal).or_default().push(jid),
                 None => add.push(jid),
             }
@@ -135,7 +135,7 @@ impl<'a> Planner<'a> {
             id: None,
             settings: eider_muc::settings_of_group(&host, name),
             rows: vec![owner],
-            is_claimed: true,
+            claim: Claim::Current,
             password: PasswordState::New,
         }
     }

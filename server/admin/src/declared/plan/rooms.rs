@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use eider_config::{DeclaredRoom, Host};
 use eider_core::added_by::AddedBy;
 use eider_core::presence::RoomChange;
-use eider_storage::{RoomAffiliation, SharedGroup, Trust};
+use eider_storage::{NamedBy, RoomAffiliation, SharedGroup};
 
 use super::{Action, Entry, Kind, Planner, Refusal, Refused};
-use crate::declared::stored::{Holder, PasswordState, StoredRoom, parts};
+use crate::declared::stored::{Claim, Holder, PasswordState, StoredRoom, parts};
 use crate::operations::rooms::{RoomCreate, RoomSet};
+
+const PERSISTENT: &str = "persistentroom";
 
 /// Pairs of a field's name and a value, or of an address and an affiliation.
 type Pairs = Vec<(String, String)>;
@@ -75,7 +77,17 @@ impl Planner<'_> {
         let is_claimed = match &holder {
             Holder::Nothing => return Some(holder),
             Holder::Gone { is_claimed } => *is_claimed,
-            Holder::Exists(room) if self.may_adopt(address, room) => room.is_claimed,
+            Holder::Exists(room) if self.may_adopt(address, room) => room.claim == Claim::Current,
+            Holder::Exists(room) if room.claim == Claim::Earlier => {
+                let what = format!(
+                    "{address} may be a user's own room; the declared room was an earlier one"
+                );
+                let cure = format!(
+                    "choose another name, or destroy that room and run `eider room create {address} --owner ADDRESS`"
+                );
+                self.conflict(entry, what, cure);
+                return None;
+            }
             Holder::Exists(_) => {
                 let what = format!("{address} may be a user's own room");
                 let cure =
@@ -108,11 +120,12 @@ impl Planner<'_> {
     }
 
     /// Whether a room is known to be an administrator's. Its creator is not stored, but who has added each owner is. A user can
-    /// name anybody as an owner, and an invitation link counts as the operator, so the owners must also be trusted.
+    /// name anybody as an owner, and an invitation link counts as the operator, so the owners must also be listed, or be
+    /// accounts that an administrator has named.
     fn may_adopt(&self, address: &str, room: &StoredRoom) -> bool {
         let declared = self.config.rooms.iter().find(|one| one.name == address);
-        let is_given = declared.is_some_and(|one| one.adopt) || !self.groups_in(room).is_empty();
-        if room.is_claimed || is_given {
+        let adopt = declared.is_some_and(|one| one.adopt);
+        if room.claim.permits(adopt) || !self.groups_in(room).is_empty() {
             return true;
         }
         // A group's operation was interrupted after it had created the room.
@@ -122,8 +135,8 @@ impl Planner<'_> {
 
         let listed = declared.and_then(|one| one.owners.as_deref());
         let is_by_administrator = |row: &&RoomAffiliation| {
-            let status = self.stored.people.get(&row.jid);
-            let is_trusted = status.is_some_and(|status| status.trust == Trust::Trusted);
+            let person = self.stored.people.get(&row.jid);
+            let is_trusted = person.is_some_and(|one| one.named_by == NamedBy::Administrator);
             let is_listed = row.jid == address || listed.unwrap_or_default().contains(&row.jid);
             AddedBy::of(row) == Some(AddedBy::Operator) && (is_trusted || is_listed)
         };
@@ -136,7 +149,7 @@ impl Planner<'_> {
             id: None,
             settings: eider_muc::settings_of_command(host),
             rows: Vec::new(),
-            is_claimed: false,
+            claim: Claim::Nobody,
             password: PasswordState::New,
         };
         let affiliations = self.affiliations(entry, declared, &empty, host);
@@ -182,6 +195,16 @@ impl Planner<'_> {
         if !details.is_empty() {
             fields = declared.fields();
         }
+        // A temporary room would vanish with its last occupant, and then count as destroyed.
+        let is_persistence = |name: &String| name.ends_with(PERSISTENT);
+        if !room.settings.persistent && !details.iter().any(is_persistence) {
+            fields.retain(|(name, _)| !is_persistence(name));
+            fields.push((PERSISTENT.to_owned(), "1".to_owned()));
+            details.push(PERSISTENT.to_owned());
+        }
+        if room.password == PasswordState::Void {
+            self.report_void_password(entry);
+        }
         if let Some(field) = password_field(declared)
             && room.password == PasswordState::New
         {
@@ -213,7 +236,10 @@ impl Planner<'_> {
         room: &StoredRoom,
     ) {
         if let Some(password) = &declared.password
-            && room.password != PasswordState::Unchanged
+            && matches!(
+                room.password,
+                PasswordState::New | PasswordState::Unrecorded
+            )
         {
             self.step(entry, Action::RememberPassword(password.clone()));
         }
@@ -239,7 +265,7 @@ impl Planner<'_> {
                 let refusal = if is_banned {
                     Some(Refusal::Banned)
                 } else {
-                    self.refusal(jid)
+                    self.refusal(jid, wanted)
                 };
                 let is_demotion = rank(old) > rank(wanted);
                 match refusal {

@@ -1,12 +1,10 @@
 //! Tests of the planner, each with a configuration, a stored state, and the lines that `eider config plan` would print.
 
 use eider_core::presence::RoomChange;
-use eider_storage::{
-    AccountId, AccountStatus, ApiToken, Creator, DisabledBy, RoomAffiliation, SharedGroup,
-};
+use eider_storage::{AccountId, ApiToken, Creator, DisabledBy, RoomAffiliation, SharedGroup};
 
 use super::*;
-use crate::declared::stored::{PasswordState, StoredAccount};
+use crate::declared::stored::{Claim, PasswordState, StoredAccount};
 use crate::declared::validate;
 use crate::grant::hash;
 use crate::operations::tokens::declared::NEVER;
@@ -45,7 +43,7 @@ fn with_room(rows: &str) -> Stored {
     for name in ["anna", "bert", "carl"] {
         stored
             .people
-            .insert(format!("{name}@localhost"), AccountStatus::default());
+            .insert(format!("{name}@localhost"), Person::default());
     }
     let row = |text: &str| {
         let (name, affiliation) = text.split_once('=').unwrap();
@@ -60,7 +58,7 @@ fn with_room(rows: &str) -> Stored {
         id: Some(AccountId(7)),
         settings: eider_muc::settings_of_command(&Config::default().hosts[0]),
         rows: rows.split(' ').map(row).collect(),
-        is_claimed: true,
+        claim: Claim::Current,
         password: PasswordState::Unchanged,
     };
     stored.rooms.insert(ROOM.to_owned(), Holder::Exists(room));
@@ -113,17 +111,18 @@ fn an_empty_database_gets_everything_in_the_order_of_dependence() {
 
 #[test]
 fn a_password_is_set_only_if_it_is_new() {
-    for (password, operations, steps) in [
+    for (password, printed, steps) in [
         (PasswordState::Unchanged, 0, 0),
         (PasswordState::Unrecorded, 0, 1),
         (PasswordState::New, 1, 2),
+        (PasswordState::Void, 1, 0),
     ] {
         let stored = with_bot(Holder::Exists(StoredAccount {
-            is_claimed: true,
+            claim: Claim::Current,
             password,
             ..StoredAccount::default()
         }));
-        assert_eq!(lines(BOT, &stored).len(), operations);
+        assert_eq!(lines(BOT, &stored).len(), printed);
         let plan = plan(&load(BOT).unwrap(), &stored, &Failures::new());
         assert_eq!(plan.steps.len(), steps);
         assert!(!format!("{plan:?}").contains("hunter2"));
@@ -137,12 +136,27 @@ fn an_account_that_is_not_the_declared_one_gets_nothing() {
         password: PasswordState::New,
         ..StoredAccount::default()
     };
-    registered.status.trust = Trust::ORDINARY;
+    registered.named_by = NamedBy::User;
+    let old = StoredAccount {
+        named_by: NamedBy::Unknown,
+        ..registered.clone()
+    };
+    let later = StoredAccount {
+        claim: Claim::Earlier,
+        ..registered.clone()
+    };
+    let found = lines(
+        &format!("{text}adopt = true"),
+        &with_bot(Holder::Exists(later)),
+    );
+    assert!(found[0].ends_with("an earlier one"), "{found:?}");
+    assert_eq!(found[1..], ["! not added (self-registered): bot"]);
     let mut disabled = StoredAccount::default();
     disabled.status.disabled_by = Some(DisabledBy::Administrator);
 
     for (bot, why) in [
         (Holder::Exists(registered.clone()), "self-registered"),
+        (Holder::Exists(old), "self-registered"),
         (Holder::Exists(disabled), "disabled"),
         (Holder::Gone { is_claimed: true }, "no such account"),
     ] {
@@ -158,6 +172,20 @@ fn an_account_that_is_not_the_declared_one_gets_nothing() {
         adopted,
         ["change account bot: password", "change room R: admin bot"]
     );
+}
+
+#[test]
+fn an_account_of_unknown_origin_gets_no_rank() {
+    let mut stored = with_room("anna=owner");
+    for person in stored.people.values_mut() {
+        person.named_by = NamedBy::Unknown;
+    }
+    let expected = [
+        "change room R: member carl",
+        "! not added (older than version 0.7.0, and may be self-registered): bert",
+    ];
+    let text = room("owners = ['anna@']\nadmins = ['bert@']\nmembers = ['carl@']");
+    assert_eq!(lines(&text, &stored), expected);
 }
 
 #[test]
@@ -258,13 +286,20 @@ fn only_an_administrators_room_is_adopted() {
     ] {
         let mut stored = with_room(&format!("{owner}=owner"));
         let found = room_in(&mut stored);
-        (found.is_claimed, found.rows[0].hats) = (false, hats.to_owned());
+        (found.claim, found.rows[0].hats) = (Claim::Nobody, hats.to_owned());
         assert_eq!(lines(&text, &stored), [expected], "{owner} {hats}");
         assert_eq!(
             lines(&format!("{text}adopt = true"), &stored),
             ["change room R: member bert"]
         );
         assert!(lines(&group, &stored)[1].starts_with('!'));
+
+        room_in(&mut stored).claim = Claim::Earlier;
+        let later = lines(&format!("{text}adopt = true"), &stored);
+        assert!(
+            later.len() == 1 && later[0].starts_with(expected),
+            "{later:?}"
+        );
     }
 
     let mut stored = Stored::default();

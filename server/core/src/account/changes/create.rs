@@ -3,7 +3,8 @@
 use eider_base::random;
 use eider_config::Config;
 use eider_storage::{
-    AccountOrigin, AccountSource, Credentials, HOST_ACCOUNTS, HookEvent, ScramKeys, Storage,
+    AccountOrigin, AccountSource, Credentials, HOST_ACCOUNTS, HookEvent, ScramKeys, Storage, Trust,
+    chosen_name_key,
 };
 use eider_xmpp::sasl::scram::SALT_BYTES;
 
@@ -85,6 +86,14 @@ pub(super) async fn create(
         eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,
         other => other.into(),
     })?;
+    // Only a registration creates an account without trust. The record stays when an administrator grants that.
+    if origin.trust != Trust::Trusted
+        && let Err(error) = storage
+            .meta_set(&chosen_name_key(&account.host, id), &[1])
+            .await
+    {
+        tracing::warn!(account = account.jid(), %error, "cannot record that a new account is self-registered");
+    }
     if let Some(key) = lost_key {
         storage.account_set_disabled(id, true, &[]).await?;
         storage.meta_remove(&key).await?;

@@ -23,6 +23,8 @@ pub enum Mark<'a> {
     Held(&'a Account),
     /// The account was last disabled, which ends its console sessions and begins a suspension.
     Disabled(&'a Account),
+    /// The declared account was last enabled. It cancels an earlier `Disabled` that a restore has kept without the account.
+    Enabled(&'a Account),
     /// The account's JWTs were last revoked, or the account was removed. Tokens that were issued until then are refused.
     TokensRevoked(&'a Account),
     /// The account was removed while the room of a shared group had banned it. The ban itself is deleted with the account.
@@ -93,6 +95,7 @@ impl<'a> Mark<'a> {
         match self {
             Mark::Held(account)
             | Mark::Disabled(account)
+            | Mark::Enabled(account)
             | Mark::TokensRevoked(account)
             | Mark::Banned(account)
             | Mark::FirstLink(account)
@@ -113,6 +116,7 @@ impl<'a> Mark<'a> {
         let (kind, account) = match self {
             Mark::Held(account) => ("held", account),
             Mark::Disabled(account) => ("disabled", account),
+            Mark::Enabled(account) => ("enabled", account),
             Mark::TokensRevoked(account) => ("tokens", account),
             Mark::Banned(account) => ("banned", account),
             Mark::FirstLink(account) => ("first", account),
@@ -155,6 +159,13 @@ impl<'a> Mark<'a> {
             storage.revocation_of_jwts(&key).await?;
         }
         Ok(())
+    }
+
+    /// Has a restore of an older backup set the mark again.
+    async fn keep_through_restores(self, storage: &dyn Storage) -> Result<(), Error> {
+        storage
+            .revocation_of_jwts(&self.key(&own_salt(storage).await?))
+            .await
     }
 
     /// When the event happened, if it did.
@@ -260,18 +271,44 @@ impl Account {
     }
 }
 
-/// Keeps a declaration from creating a disabled or removed account again, if a backup from before its creation is restored.
-async fn keep_claim_through_restores(
+fn is_declared(config: &Config, account: &Account) -> bool {
+    let jid = account.jid();
+    config.accounts.iter().any(|declared| declared.name == jid)
+}
+
+/// Keeps a declaration from creating a room again that is about to be destroyed, if a backup from before its creation is restored.
+///
+/// # Errors
+/// If the database fails.
+pub async fn keep_room_claim(
     storage: &dyn Storage,
     config: &Config,
-    account: &Account,
+    room: &str,
 ) -> Result<(), Error> {
-    let jid = account.jid();
-    if config.accounts.iter().any(|declared| declared.name == jid) {
-        let key = Mark::Declared(account).key(&own_salt(storage).await?);
-        storage.revocation_of_jwts(&key).await?;
+    let of_groups = config.groups.iter().filter_map(|group| group.room.as_ref());
+    let mut declared = config.rooms.iter().map(|one| &one.name).chain(of_groups);
+    if declared.any(|name| name == room)
+        && let Some(host) = config.host_of_room(room)
+    {
+        let claim = Mark::DeclaredRoom {
+            host: &host.name,
+            room,
+        };
+        if claim.get(storage).await?.is_some() {
+            claim.keep_through_restores(storage).await?;
+        }
     }
     Ok(())
+}
+
+/// Deletes a record of a removed account. It must not go earlier, and does no harm if it stays.
+pub(super) async fn forget_chosen_name(storage: &dyn Storage, host: &str, id: AccountId) {
+    if let Err(error) = storage
+        .meta_remove(&eider_storage::chosen_name_key(host, id))
+        .await
+    {
+        tracing::debug!(%error, "cannot delete the record of who has named a removed account");
+    }
 }
 
 impl AccountChanges {
@@ -294,7 +331,9 @@ impl AccountChanges {
         {
             return self.storage.invitation_revoke_created_resets(id).await;
         }
-        if change.kick_reason() != Some(Kick::AccountGone) {
+        let is_declared = is_declared(config, account);
+        let is_enabling = is_declared && matches!(change, Change::Enable(true));
+        if change.kick_reason() != Some(Kick::AccountGone) && !is_enabling {
             return Ok(());
         }
         let (storage, host, name) = (&*self.storage, &account.host, &account.localpart);
@@ -306,19 +345,42 @@ impl AccountChanges {
         {
             return Ok(());
         }
-        keep_claim_through_restores(storage, config, account).await?;
+        let mark = match change {
+            Change::Remove => Mark::Declared(account),
+            Change::Enable(true) => Mark::Enabled(account),
+            _ => Mark::Disabled(account),
+        };
         if !matches!(change, Change::Remove) {
-            return Mark::Disabled(account).set(storage).await;
+            mark.set(storage).await?;
         }
+        // A declaration must know of this change even if a backup from before the account's creation is restored.
+        if is_declared {
+            mark.keep_through_restores(storage).await?;
+        }
+        if matches!(change, Change::Remove) {
+            self.end_grants_of_removed(config, account, found.id, found.status.disabled_by)
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn end_grants_of_removed(
+        &self,
+        config: &Config,
+        account: &Account,
+        id: AccountId,
+        disabled_by: Option<DisabledBy>,
+    ) -> Result<(), Error> {
+        let (storage, host, name) = (&*self.storage, &account.host, &account.localpart);
         storage
-            .meta_remove(&declared_password_key(host, found.id))
+            .meta_remove(&declared_password_key(host, id))
             .await?;
         // An app logs in again as soon as its session is closed, and a valid JWT would create the account again.
         if config.host(host).is_some_and(|host| host.needs_jwt(name)) {
             Mark::TokensRevoked(account).set(storage).await?;
         }
         // An account that was never approved has had no contact with anybody.
-        if found.status.disabled_by != Some(DisabledBy::Approval) {
+        if disabled_by != Some(DisabledBy::Approval) {
             Mark::Held(account).set(storage).await?;
         }
         let jid = account.jid();
@@ -342,6 +404,9 @@ impl AccountChanges {
         // Remove the added hooks that send their events to this address.
         self.sessions.hooks.remove_target(storage, &jid).await?;
         Mark::FirstLink(account).clear(storage).await?;
+        if is_declared(config, account) {
+            Mark::Enabled(account).clear(storage).await?;
+        }
         Mark::Disabled(account).clear(storage).await.map(drop)
     }
 

@@ -82,6 +82,7 @@ impl AccountChanges {
         let name = room.localpart().unwrap_or_default();
         match self.storage.room_record(room.domain(), name).await? {
             Some(found) => {
+                super::keep_room_claim(&*self.storage, config, room.as_str()).await?;
                 let events = room_members::destroyed(&*self.storage, config, room).await?;
                 let destroyed =
                     self.storage

@@ -135,6 +135,10 @@ pub async fn an_invitee_inherits_trust(bench: &mut Bench) {
         assert!(registered.await.unwrap());
         let shown = s.account_show(HOST, name).await.unwrap().unwrap();
         assert_eq!(shown.status.trust, trust);
+
+        let named_by = s.account_named_by(&[alice, shown.id]).await.unwrap();
+        assert_eq!(named_by[&alice], eider_storage::NamedBy::Administrator);
+        assert_eq!(named_by[&shown.id], eider_storage::NamedBy::User);
     }
 }
 
