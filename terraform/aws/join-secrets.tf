@@ -26,8 +26,10 @@ resource "aws_secretsmanager_secret" "join_pair" {
 }
 
 resource "aws_secretsmanager_secret_version" "join_pair" {
-  for_each                 = local.join_pairs
-  secret_id                = aws_secretsmanager_secret.join_pair[each.key].id
-  secret_string_wo         = join("\n", [for key in each.value : ephemeral.aws_secretsmanager_secret_version.join[key].secret_string])
+  for_each  = local.join_pairs
+  secret_id = aws_secretsmanager_secret.join_pair[each.key].id
+  secret_string_wo = join("\n", [
+    for key in each.value : ephemeral.aws_secretsmanager_secret_version.join[key].secret_string
+  ])
   secret_string_wo_version = local.secret_version
 }

@@ -160,7 +160,7 @@ def perform(play: Play, is_short: bool) -> None:
     assert play.group.answered_late == ({LAUNCHING} if is_short else {LAUNCHING, TERMINATING}), play.group.answered_late
     play.check_names()
     if is_short:
-        print("left out: more and fewer machines, upgrades, a new join secret, none at all, the story; `tests/run appliance` has them")
+        print("left out: more and fewer machines, upgrades, rotation, none at all, the story; `tests/run appliance` has them")
 
 
 def lose_the_leader(play: Play) -> None:
