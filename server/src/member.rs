@@ -129,7 +129,7 @@ pub(crate) async fn run(setup: Setup, instance: &Instance) -> Result<(), Error> 
     let Some((members, joined)) = join(&setup).await? else {
         return Ok(());
     };
-    let rotation = Rotation::start(&setup, &joined).await?;
+    let rotation = Rotation::start(&setup, &members, &joined).await?;
     let recovery = auto_recovery::start_heartbeat(&setup, members.clone(), &joined);
     let (member, streams, bound) = build_member(setup, &joined, &members, rotation).await?;
     start_watching(&member, &members, &joined, &streams);

@@ -576,7 +576,7 @@ pub(crate) async fn drain(grace: Duration, setup: &Setup, core: Core, storage: &
     core.stop().await;
     let config = setup.reloader.current();
     revocations::copy_before_closing(storage, &config.data_directory).await;
-    backups::records::send_before_closing(storage, &config).await;
+    backups::records::send_before_closing(storage, &config, setup.reloader.sources()).await;
     storage.close().await;
     tracing::info!("stopped");
 }

@@ -29,7 +29,7 @@ pub enum Error {
 }
 
 /// At least 128 random bits, written as hexadecimal digits.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct JoinSecret(Vec<u8>);
 
 /// The sender of a proof.

@@ -243,7 +243,7 @@ impl TcpTransport {
     }
 
     /// The position in `secrets` of the one that decrypts this member's copy of the CA. Until a founder has stored its CA, that
-    /// is the first.
+    /// is the one that comes first in the port's own list.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -251,7 +251,8 @@ impl TcpTransport {
         let registry = self.shared.registry.get();
         let registry = registry.ok_or_else(|| io::Error::other("the store is not open"))?;
         let Some((sealed, _)) = registry.authority()? else {
-            return Ok(Some(0));
+            let own = self.shared.secrets();
+            return Ok(secrets.iter().position(|one| Some(one) == own.first()));
         };
         let opens = |secret| authority::open(&sealed, std::slice::from_ref(secret)).is_ok();
         Ok(secrets.iter().position(opens))

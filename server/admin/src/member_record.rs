@@ -55,6 +55,9 @@ pub struct JoinSecrets {
     pub in_use: String,
     /// The one that opens the cluster's CA, if any does.
     pub authority: Option<String>,
+    /// Whether it has just created the cluster, and delays the switch to the new secret so that others can join with the old one.
+    #[serde(default)]
+    pub awaits_members: bool,
     /// Set once only logins can depend on the second secret.
     pub old_logins: Option<OldLogins>,
 }

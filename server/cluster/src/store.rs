@@ -22,7 +22,7 @@ use raft_store::ids::{ClusterId, Incarnation, MemberId};
 use raft_store::random::SystemRandom;
 use raft_store::spawner::Threads;
 use raft_store::tasks::Tasks;
-use raft_store::transport::{BoxFuture, TcpParts, TcpSettings, TcpTransport};
+use raft_store::transport::{BoxFuture, JoinSecret, TcpParts, TcpSettings, TcpTransport};
 use raft_store::{FatalWatch, Parts, Settings, Store};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
@@ -203,11 +203,15 @@ impl LocalStateProbe {
     }
 }
 
-/// Opens the store, which then starts to search for its cluster.
+/// Opens the store, which then starts to search for its cluster. If it creates one, the first of `secrets` encrypts the CA.
 ///
 /// # Errors
 /// If the store cannot be opened, for example because of an invalid option or a port that is in use.
-pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Error> {
+pub async fn open(
+    config: &Config,
+    secrets: Vec<JoinSecret>,
+    members: Arc<Members>,
+) -> Result<Opened, Error> {
     // One thread is enough. A second one would wake for every frame between members and find nothing to do.
     let runtime = Builder::new_multi_thread()
         .worker_threads(1)
@@ -215,7 +219,7 @@ pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Erro
         .enable_all()
         .build()?;
     let runtime = BackgroundRuntime(Some(runtime));
-    let opening = open_store(config.clone(), members.clone());
+    let opening = open_store(config.clone(), secrets, members.clone());
     let opened = runtime.spawn(opening).await;
     let opened = opened.map_err(|e| std::io::Error::other(e.to_string()))?;
     if let Some(why) = opened.as_ref().err().and_then(Error::damage) {
@@ -381,6 +385,7 @@ pub fn address(config: &Config) -> Result<SocketAddr, Error> {
 /// Opens the cluster port and the store. The returned string is the address at which other members reach this one.
 async fn open_store(
     config: Config,
+    secrets: Vec<JoinSecret>,
     members: Arc<Members>,
 ) -> Result<(LocalStateProbe, FatalWatch, String), Error> {
     let cluster = &config.cluster;
@@ -388,9 +393,6 @@ async fn open_store(
     let disk = Arc::new(FileDisk::open(&directory(&config.data_directory))?);
     let dir = PathBuf::from(MEMBER);
     let listen = cluster.bind_ip(Some(address));
-    let key = "join_secret";
-    let secrets = cluster.parsed_secrets();
-    let secrets = secrets.map_err(|what| Error::Setting { key, what })?;
     let tcp = TcpSettings {
         listen: SocketAddr::new(listen.unwrap_or(Ipv6Addr::UNSPECIFIED.into()), cluster.port),
         dir: dir.clone(),

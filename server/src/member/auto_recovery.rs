@@ -90,7 +90,6 @@ pub(super) fn start_heartbeat(
         let renewer = Renewer {
             database: members,
             cluster: ClusterId(joined.run.cluster),
-            secret_digest: Vec::new(),
         };
         joined.runtime.spawn(keep_renewing(
             renewer,
@@ -102,18 +101,13 @@ pub(super) fn start_heartbeat(
     recovery
 }
 
-async fn keep_renewing(
-    mut renewer: Renewer,
-    secrets: KeyRing,
-    store: Store,
-    recovery: KnownRecovery,
-) {
+async fn keep_renewing(renewer: Renewer, secrets: KeyRing, store: Store, recovery: KnownRecovery) {
     let lease = LeaseCheck::new(store.lease());
     let mut logged = None;
     loop {
-        renewer.secret_digest = digest(&secrets.secrets()[0]);
+        let secret = digest(&secrets.writing());
         let renewal = match lease.is_held() {
-            Some(true) => renewer.renew(clock::timestamp()).await,
+            Some(true) => renewer.renew(secret, clock::timestamp()).await,
             _ => Ok(Renewal::Skipped),
         };
         match renewal {

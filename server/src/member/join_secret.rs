@@ -7,22 +7,23 @@
 //! 3. Once all do, one member encrypts the stored data again, and the cluster's CA last (`reseal`).
 //!
 //! A member refuses secrets that cannot open the CA. Because the CA comes last, that also keeps the old secret listed for as long
-//! as stored data needs it.
+//! as stored data needs it. `founding` keeps that order in a cluster that is created during a rotation.
 
 mod choice;
+mod founding;
 mod reseal;
 
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::hmac;
 use eider_admin::member_record::JoinSecrets;
-use eider_base::tasks;
+use eider_base::{clock, tasks};
 use eider_cluster::Joined;
-use eider_config::{Cluster, Config, ConfigWatch, Problem};
+use eider_config::{Cluster, Config, Problem};
 use eider_net::stream::StreamParts;
+use eider_storage::Members;
 use eider_tls::KeyRing;
 use parking_lot::Mutex;
 use raft_store::transport::TcpTransport;
@@ -30,6 +31,7 @@ use raft_store::{Role, Store};
 use tokio::time::{Instant, sleep};
 
 use self::choice::{LastUse, choose};
+pub(super) use self::founding::FoundingSecret;
 use super::record_cache::RecordCache;
 use super::{Member, record};
 use crate::server::{Error, Setup};
@@ -68,18 +70,6 @@ pub(super) fn note_if_new(config: &Config) -> Result<(), Error> {
     Ok(())
 }
 
-/// Lets a reload correct the secret of a member that is waiting to join.
-pub(super) async fn offer_reloaded(mut config: ConfigWatch, port: &TcpTransport) -> Infallible {
-    loop {
-        if let Ok(secrets) = config.borrow_and_update().cluster.parsed_secrets() {
-            port.accept_secrets(secrets);
-        }
-        if config.changed().await.is_err() {
-            return std::future::pending().await;
-        }
-    }
-}
-
 /// A member's join secrets, and the choice of the one that writes.
 pub(super) struct Rotation {
     store: Store,
@@ -100,10 +90,18 @@ struct State {
 
 impl Rotation {
     /// Puts the member's secrets into effect, now and after each reload.
-    pub async fn start(setup: &Setup, joined: &Joined) -> Result<Arc<Rotation>, Error> {
+    pub async fn start(
+        setup: &Setup,
+        members: &Members,
+        joined: &Joined,
+    ) -> Result<Arc<Rotation>, Error> {
         let reloader = &setup.reloader;
         let file = reloader.current().data_directory.join(FILE);
-        let last_use = LastUse::read(&file);
+        let mut last_use = LastUse::read(&file);
+        if joined.is_new || last_use == Some(LastUse::NEW_MEMBER) {
+            let switch_at = founding::switch_at(members, joined).await?;
+            last_use.get_or_insert(LastUse::NEW_MEMBER).switch_at = switch_at;
+        }
         let rotation = Arc::new(Rotation {
             store: joined.store.clone(),
             port: joined.port.clone(),
@@ -200,11 +198,15 @@ impl Rotation {
         let listed: Vec<_> = cluster.secrets().map(name).collect();
         let authority = self.authority(cluster)?.map(|at| listed[at].clone());
         let others = self.others().map_err(unverifiable)?;
+        let switch_at = state.last_use.as_ref().and_then(|last| last.switch_at);
+        let awaits_members = authority.as_ref() != listed.first()
+            && switch_at.is_some_and(|at| clock::timestamp().0 < at);
         let in_use = choose(
             &listed,
             authority.as_ref(),
             state.last_use.as_ref(),
             &others,
+            awaits_members,
         );
         let in_use = in_use.map_err(|refusal| refusal.to_string())?;
         let is_same = listed == state.report.listed;
@@ -217,6 +219,7 @@ impl Rotation {
             listed,
             in_use,
             authority,
+            awaits_members,
             old_logins,
         })
     }
@@ -224,7 +227,8 @@ impl Rotation {
     fn apply(&self, state: &mut State, cluster: &Cluster) -> Result<(), String> {
         let report = self.assess(state, cluster)?;
         if report.listed != state.report.listed {
-            self.port.accept_secrets(cluster.parsed_secrets()?);
+            let secrets = founding::with_first(cluster, report.authority.as_deref());
+            self.port.accept_secrets(secrets?);
             state.cluster.clone_from(cluster);
         }
         let (writing, reading): (Vec<_>, Vec<_>) = cluster
@@ -238,7 +242,7 @@ impl Rotation {
             tracing::info!("this member now uses the new join secret");
         }
 
-        let last_use = LastUse::of(&report);
+        let last_use = LastUse::of(&report, state.last_use.as_ref());
         if state.last_use.as_ref() != Some(&last_use)
             && let Err(error) = last_use.write(&self.file)
         {

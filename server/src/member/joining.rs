@@ -42,7 +42,11 @@ pub(super) async fn join(setup: &Setup) -> Result<Option<(Arc<Members>, Joined)>
 async fn open_and_join(setup: &Setup, members: &Arc<Members>) -> Result<Joined, Error> {
     let config = setup.reloader.current();
     join_secret::note_if_new(&config)?;
-    let opened = eider_cluster::open(&config, members.clone()).await?;
+    let founding = join_secret::FoundingSecret::read(members).await?;
+    let secrets = founding
+        .first_of(&config.cluster)
+        .map_err(Error::JoinSecret)?;
+    let opened = eider_cluster::open(&config, secrets, members.clone()).await?;
     let lost = LostCluster::new(members.clone(), &opened, &setup.program);
     setup.commands.send_replace(Answers::Recovery(lost.clone()));
     let (store, local) = (opened.store.clone(), opened.local.clone());
@@ -62,7 +66,7 @@ async fn open_and_join(setup: &Setup, members: &Arc<Members>) -> Result<Joined, 
             _ => return Ok(joined?),
         },
         () = auto_recovery::watch(&config.cluster, members.clone(), &local, &progress) => {}
-        never = join_secret::offer_reloaded(setup.reloader.watch(), &local.port) => match never {},
+        never = founding.offer_reloaded(setup.reloader.watch(), &local.port) => match never {},
         never = lost.follow(needs_operator) => match never {},
         never = autoscaling::extend_launch_hook(&config.cluster, is_waiting) => match never {},
     }

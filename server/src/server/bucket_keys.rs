@@ -8,14 +8,8 @@ use eider_uploads::store::Keys;
 /// The configured keys, if there are any. They are read again after a refusal, and after a reload so that no more URLs are signed
 /// with a key that is about to be revoked.
 pub(super) fn follow(reloader: &Arc<Reloader>) -> Option<Keys> {
-    let sources = reloader.sources().clone();
-    let reread = move || {
-        let config = sources.load();
-        let config =
-            config.inspect_err(|error| tracing::warn!("cannot reload the bucket's keys: {error}"));
-        Some(config.ok()?.uploads.bucket)
-    };
-    let keys = Keys::rereading(&reloader.current().uploads.bucket, reread)?;
+    let (config, sources) = (reloader.current(), reloader.sources());
+    let keys = Keys::rereading(&config, sources, |new| &new.uploads.bucket)?;
     let reloaded = keys.clone();
     reloader.before_publish(move |_| {
         reloaded.expire();

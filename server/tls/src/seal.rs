@@ -22,7 +22,12 @@ impl KeyRing {
         *self.0.write() = all.map(<[u8]>::to_vec).collect();
     }
 
-    /// The current secrets. There is at least one.
+    /// The secret for new data and tokens.
+    pub fn writing(&self) -> Vec<u8> {
+        self.0.read()[0].clone()
+    }
+
+    /// All current secrets, beginning with [`KeyRing::writing`].
     pub fn secrets(&self) -> Arc<[Vec<u8>]> {
         self.0.read().clone()
     }
@@ -60,7 +65,7 @@ impl Seal {
     pub fn seal(&self, text: &str) -> Vec<u8> {
         let mut bytes = text.as_bytes().to_vec();
         let nonce = self
-            .key(&self.ring.secrets()[0])
+            .key(&self.ring.writing())
             .seal_in_place_append_tag(Aad::empty(), &mut bytes)
             .expect("the system has randomness");
         [&nonce.as_ref()[..], &bytes].concat()

@@ -133,10 +133,9 @@ impl Files {
     pub fn with_keys(config: &Config, keys: Option<Keys>) -> Option<Files> {
         let store: Box<dyn BlobStore> = match config.upload_place()? {
             UploadPlace::Folder(path) => Box::new(Folder::new(path)),
-            UploadPlace::Bucket(name, settings) => Box::new(match keys {
-                Some(keys) => Bucket::with_keys(name, settings, keys),
-                None => Bucket::new(name, settings),
-            }),
+            UploadPlace::Bucket(name, settings) => {
+                Box::new(Bucket::with_keys(name, settings, keys))
+            }
         };
         let problem = StoreProblem {
             why: "the upload store has not been checked yet".to_owned(),

@@ -137,6 +137,74 @@ async fn a_secret_that_was_replaced_before_the_upgrade_is_repaired() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stolen_token_ends_with_a_leaked_secret() -> Result<()> {
+    let cluster = two_members_and_a_spare()?;
+    let members = [0, 1].map(|at| &*cluster.members[at]);
+    SavedLogin::add_account(members[0]).await?;
+    let mut thief = SavedLogin::new(members[0], 1).await?;
+    for member in members {
+        member.change_config("login.tokens = false")?;
+        member.reload_join_secrets(&[NEW, OLD]).await?;
+    }
+    for member in members {
+        member.await_join_secret_finding("join-secret-old-in-use")?;
+        // This login would exchange the token for one of the new secret.
+        ensure!(thief.clone().log_in(member).await.is_err());
+    }
+    for member in members {
+        member.change_config("login.tokens = true")?;
+        member.reload_join_secrets(&[NEW]).await?;
+    }
+    assert_refused(thief.log_in(members[0]).await, "credentials-expired");
+    let mut owner = SavedLogin::new(members[0], 2).await?;
+    owner.log_in(members[1]).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_during_a_rotation_locks_nobody_out() -> Result<()> {
+    let cluster = two_members_and_a_spare()?;
+    let [first, second] = [0, 1].map(|at| &*cluster.members[at]);
+    SavedLogin::add_account(first).await?;
+    let mut device = SavedLogin::new(first, 1).await?;
+    first.reload_join_secrets(&[NEW, OLD]).await?;
+    [first, second].iter().for_each(|member| member.kill());
+
+    let recover = ["cluster", "recover"].map(str::to_owned);
+    first.command(&recover, "").await?;
+    cluster.run(&[0])?;
+    restart(&cluster, 0)?;
+    first.await_join_secret_finding("members can join with the old secret")?;
+    assert_refused(first.reload_join_secrets(&[NEW]).await, REFUSAL);
+    first.list_join_secrets(&[NEW, OLD])?;
+    let data = second.directory.join("data");
+    std::fs::rename(data.join("cluster"), data.join("cluster-before"))?;
+    cluster.run(&[1])?;
+    device.log_in(second).await?;
+
+    // The founder waits for minutes, so the end of its wait is moved instead.
+    second.reload_join_secrets(&[NEW, OLD]).await?;
+    first.terminate()?;
+    let file = first.directory.join("data/join-secret-in-use");
+    let mut last_use: serde_json::Value = serde_json::from_slice(&std::fs::read(&file)?)?;
+    last_use["switch_at"] = 0.into();
+    std::fs::write(file, last_use.to_string())?;
+    cluster.run(&[0])?;
+    for member in [first, second] {
+        member.await_join_secret_finding("join-secret-old-in-use")?;
+    }
+
+    // In the last stage, a member may have only the new secret.
+    second.reload_join_secrets(&[NEW]).await?;
+    [first, second].iter().for_each(|member| member.kill());
+    first.command(&recover, "").await?;
+    cluster.run(&[0])?;
+    std::fs::remove_dir_all(data.join("cluster"))?;
+    cluster.run(&[1])?;
+    device.log_in(first).await?;
+    device.log_in(second).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recovery_with_a_new_secret_creates_a_new_ca() -> Result<()> {
     let cluster = two_members_and_a_spare()?;
     let [first, second, stranger] = [0, 1, 2].map(|at| &*cluster.members[at]);

@@ -201,6 +201,11 @@ async fn new_keys_need_no_restart() -> Result<()> {
     // The first download makes the server ask the bucket, which refuses the old key.
     until_taken(&mut anna, true).await?;
     ensure!(browser.get(&before.get, "").await?.body == b"abc");
+    let export = bench.server.directory.join("export");
+    let arguments = ["export".to_owned(), export.display().to_string()];
+    bench.server.command(&arguments, "").await?;
+    let mut copies = std::fs::read_dir(export.join("uploads"))?;
+    ensure!(std::fs::read(copies.next().context("no file")??.path())? == b"abc");
 
     // After a reload, even the first URL is signed with the new key.
     bucket.replace_key("the third key")?;

@@ -8,9 +8,9 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use eider_config::{Config, ConfigWatch};
+use eider_config::{Config, ConfigWatch, Sources};
 use eider_storage::{Storage, identity};
-use eider_uploads::store::Files;
+use eider_uploads::store::{Files, Keys};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
@@ -194,24 +194,31 @@ async fn follow_one(record: Record, at_start: &Source<'_>, mut watched: ConfigWa
 }
 
 /// Sends what has changed, for a process that does not [`follow`] the records any more, or never has.
-async fn send_last(storage: &dyn Storage, config: &Config) -> Result<(), Failure> {
+async fn send_last(
+    storage: &dyn Storage,
+    config: &Config,
+    sources: Option<&Sources>,
+) -> Result<(), Failure> {
     if !config.backup.has_destination() {
         return Ok(());
     }
-    let files = Files::of(config);
+    let keys =
+        sources.and_then(|sources| Keys::rereading(config, sources, |new| &new.uploads.bucket));
+    let files = Files::with_keys(config, keys);
     let source = Source {
         storage,
         config,
         files: files.as_ref(),
-        sources: None,
+        sources,
     };
     Box::pin(send_changed(&source)).await
 }
 
 /// Sends the latest changes before a single server closes the database. In a cluster, the next keeper sends them.
-pub async fn send_before_closing(storage: &dyn Storage, config: &Config) {
+pub async fn send_before_closing(storage: &dyn Storage, config: &Config, sources: &Sources) {
     if !config.cluster.is_on()
-        && let Ok(Err(failure)) = timeout(LAST_TIMEOUT, send_last(storage, config)).await
+        && let Ok(Err(failure)) =
+            timeout(LAST_TIMEOUT, send_last(storage, config, Some(sources))).await
     {
         tracing::warn!("{failure}");
     }
@@ -254,6 +261,6 @@ impl BeforeCommand {
         if self.0 == BeforeCommand::read(config).0 {
             return Ok(());
         }
-        send_last(storage, config).await
+        send_last(storage, config, None).await
     }
 }

@@ -57,13 +57,10 @@ impl Store {
             BackupPlace::Directory(path) => return Some(Store::Directory(path.to_owned())),
             BackupPlace::Bucket(name, settings) => (name, settings),
         };
-        let keys = sources.cloned().and_then(|sources| {
-            Keys::rereading(settings, move || Some(sources.load().ok()?.backup.bucket))
-        });
-        Some(Store::Bucket(Arc::new(match keys {
-            Some(keys) => Bucket::with_keys(name, settings, keys),
-            None => Bucket::new(name, settings),
-        })))
+        let keys =
+            sources.and_then(|sources| Keys::rereading(config, sources, |new| &new.backup.bucket));
+        let bucket = Bucket::with_keys(name, settings, keys);
+        Some(Store::Bucket(Arc::new(bucket)))
     }
 
     /// The upload store of a stopped server.

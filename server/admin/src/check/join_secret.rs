@@ -11,7 +11,7 @@ const MISMATCH: Kind = Kind {
     what: "the join secret of {members} cannot open the cluster's CA",
     effect: "if no member can open it, no new member can join, and the links between members fail when their certificates expire",
     remedy: "on every member, add the secret with which the cluster was created as the second line of cluster.join_secret, and \
-             run `eider reload`; if it is lost, stop all members and run `eider cluster recover` on one, which creates a new CA",
+             run `eider reload`; if that secret is lost or has leaked, create a new CA instead (docs/operate/secrets.md)",
 };
 
 const ROTATING: Kind = Kind {
@@ -32,7 +32,7 @@ const OLD_IN_USE: Kind = Kind {
            rotation, and the login tokens of devices (at most {devices})",
     effect: "removing the old secret now would end these logins; until it is removed, anyone who has it can join",
     remedy: "wait until this finding has gone; after a leak, remove the second line of cluster.join_secret on every member now, \
-             and run `eider reload`",
+             and run `eider reload`, but see docs/operate/secrets.md for login tokens that were renewed meanwhile",
 };
 
 const OLD_UNUSED: Kind = Kind {
@@ -89,6 +89,10 @@ fn rotation(status: &ClusterStatus) -> Option<Finding> {
         let reason = format!(
             "for members that are down or do not list the same new secret first: {members}"
         );
+        return Some(ROTATING.finding(&[("reason", &reason)]));
+    }
+    if with_two().any(|own| own.awaits_members) {
+        let reason = "for up to 10 minutes after the cluster was created, so that members can join with the old secret";
         return Some(ROTATING.finding(&[("reason", &reason)]));
     }
     let Some(logins) = logins else {

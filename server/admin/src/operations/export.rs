@@ -64,7 +64,7 @@ impl Operation for ExportWrite {
         let (storage, config) = (context.commands.storage.clone(), context.config.clone());
         let export = Export::new(storage, config, reader, progress).await;
         let export = export.map_err(|error| failure(directory, error))?;
-        let written = Box::pin(export.write(directory, selection)).await;
+        let written = Box::pin(export.write(directory, selection, context.files())).await;
         written.map_err(|error| failure(directory, error))
     }
 }

@@ -174,8 +174,6 @@ pub(super) async fn unconfirmed_hosts(
 pub struct Renewer {
     pub database: Arc<dyn Ownership>,
     pub cluster: ClusterId,
-    /// A digest of the join secret that the cluster uses.
-    pub secret_digest: Vec<u8>,
 }
 
 /// The result of [`Renewer::renew`].
@@ -188,11 +186,11 @@ pub enum Renewal {
 }
 
 impl Renewer {
-    /// Renews the heartbeat once. The caller must hold its lease.
+    /// Renews the heartbeat once, with a digest of the join secret that is in use. The caller must hold its lease.
     ///
     /// # Errors
     /// If the database fails.
-    pub async fn renew(&self, now: Timestamp) -> Result<Renewal, Error> {
+    pub async fn renew(&self, secret_digest: Vec<u8>, now: Timestamp) -> Result<Renewal, Error> {
         let database = self.database.identity().await?;
         let Some(owner) = self.database.owner().await? else {
             return Ok(Renewal::Skipped);
@@ -208,7 +206,7 @@ impl Renewer {
             renewals: before.renewals.wrapping_add(1),
             is_supported: true,
             database,
-            secret_digest: self.secret_digest.clone(),
+            secret_digest,
             origin: match before.origin {
                 _ if !is_own => Origin::Ordinary,
                 Origin::Recovering { lost, .. } => Origin::Recovered(Recovered { lost, at: now }),

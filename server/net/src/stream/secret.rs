@@ -38,7 +38,7 @@ impl LoginKeys {
 
     /// The key for new tokens.
     pub(super) fn token_key(&self) -> TokenKey {
-        TokenKey::new(&self.secrets.secrets()[0])
+        TokenKey::new(&self.secrets.writing())
     }
 
     /// That key, and after it the other one that is valid during a rotation.

@@ -11,16 +11,24 @@ pub(super) struct LastUse {
     in_use: Option<String>,
     /// Whether the member has run with secrets that cannot open the CA.
     was_mismatched: bool,
+    /// Until when a founder waits for the other members, in Unix microseconds.
+    pub switch_at: Option<i64>,
 }
 
 impl LastUse {
     pub const NEW_MEMBER: LastUse = LastUse {
         in_use: None,
         was_mismatched: false,
+        switch_at: None,
     };
 
-    pub fn of(report: &JoinSecrets) -> LastUse {
+    pub fn of(report: &JoinSecrets, before: Option<&LastUse>) -> LastUse {
+        let switch_at = match before {
+            Some(before) if report.awaits_members => before.switch_at,
+            _ => None,
+        };
         LastUse {
+            switch_at,
             in_use: Some(report.in_use.clone()),
             was_mismatched: report.authority.is_none(),
         }
@@ -32,7 +40,7 @@ impl LastUse {
     }
 
     pub fn write(&self, file: &Path) -> Result<(), eider_tls::Error> {
-        let json = serde_json::to_vec(self).expect("a text and a flag");
+        let json = serde_json::to_vec(self).expect("plain values");
         eider_tls::local::write(file, json, 0o600)
     }
 }
@@ -56,6 +64,7 @@ pub(super) fn choose(
     authority: Option<&String>,
     last_use: Option<&LastUse>,
     others: &[Option<JoinSecrets>],
+    awaits_members: bool,
 ) -> Result<String, Refusal> {
     let kept = match last_use {
         Some(last) => last.in_use.as_ref().filter(|last| listed.contains(last)),
@@ -76,9 +85,9 @@ pub(super) fn choose(
     let agrees = |other: &Option<JoinSecrets>| {
         other
             .as_ref()
-            .is_some_and(|other| other.listed.first() == listed.first())
+            .is_some_and(|other| other.listed.first() == listed.first() && !other.awaits_members)
     };
-    let chosen = if others.iter().all(agrees) {
+    let chosen = if !awaits_members && others.iter().all(agrees) {
         &listed[0]
     } else {
         usable
@@ -109,13 +118,14 @@ mod tests {
         };
         let others: Vec<_> = others.iter().map(report).collect();
         let authority = listed.iter().find(|secret| *secret == "old");
-        choose(&listed, authority, last_use.as_ref(), &others)
+        choose(&listed, authority, last_use.as_ref(), &others, false)
     }
 
     fn used(secret: &str, was_mismatched: bool) -> Option<LastUse> {
         Some(LastUse {
             in_use: Some(secret.to_owned()),
             was_mismatched,
+            switch_at: None,
         })
     }
 
@@ -134,6 +144,22 @@ mod tests {
         }
         // A member that has switched does not go back when another restarts.
         assert_eq!(chosen("new old", used("new", false), &[""]).unwrap(), "new");
+    }
+
+    #[test]
+    fn nobody_switches_while_a_founder_awaits_members() {
+        let (listed, new_member) = (list("new old"), Some(&LastUse::NEW_MEMBER));
+        let founder = JoinSecrets {
+            listed: listed.clone(),
+            in_use: "old".to_owned(),
+            awaits_members: true,
+            ..JoinSecrets::default()
+        };
+        let choice = |others, awaits| choose(&listed, listed.last(), new_member, others, awaits);
+        let others = [Some(founder)];
+        assert_eq!(choice(&[], true).unwrap(), "old");
+        assert_eq!(choice(&others, false).unwrap(), "old");
+        assert_eq!(choice(&[], false).unwrap(), "new");
     }
 
     #[test]

@@ -11,7 +11,7 @@ use eider_admin::member_record::{JoinSecrets, OldLogins};
 use eider_base::clock;
 use eider_net::stream::StreamParts;
 use eider_sources::oidc::Grants;
-use eider_storage::Timestamp;
+use eider_storage::{Members, Timestamp};
 use eider_tls::{Seal, acme};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -43,6 +43,20 @@ struct Finished {
     sessions_end: i64,
     /// No login token of an older secret expires later.
     tokens_end: i64,
+}
+
+impl Finished {
+    fn decode(json: Vec<u8>) -> Option<Finished> {
+        serde_json::from_slice(&json).ok()
+    }
+}
+
+/// The name of the secret to which the database's last rotation has led.
+pub(super) async fn last_finished(
+    members: &Members,
+) -> Result<Option<String>, eider_storage::Error> {
+    let finished = members.meta_get(KEY).await?.and_then(Finished::decode);
+    Ok(finished.map(|finished| finished.secret))
 }
 
 pub(super) struct Resealer {
@@ -160,7 +174,7 @@ impl Resealer {
 
     async fn finished(&self, secret: &str) -> Result<Option<Finished>, Error> {
         let stored = self.member.storage.meta_get(KEY).await?;
-        let finished = stored.and_then(|json| serde_json::from_slice::<Finished>(&json).ok());
+        let finished = stored.and_then(Finished::decode);
         Ok(finished.filter(|finished| finished.secret == secret))
     }
 

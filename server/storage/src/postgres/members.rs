@@ -163,6 +163,16 @@ impl Members {
         rows.first().map(founding).transpose()
     }
 
+    /// An entry of the table `meta`, for a member that has not joined yet.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn meta_get(&self, key: &str) -> Result<Option<Vec<u8>>, Error> {
+        let select = || sqlx::query("SELECT value FROM meta WHERE key = $1").bind(key);
+        let rows = self.rows(Repeat::Always, select).await?;
+        rows.first().map(|row| get(row, 0)).transpose()
+    }
+
     /// Creates the founding record if there is none. Only one of several concurrent callers creates it.
     ///
     /// # Errors

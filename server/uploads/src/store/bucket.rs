@@ -122,8 +122,11 @@ impl Bucket {
         }
     }
 
-    /// Like [`Bucket::new`], with keys that can be rotated while the client is in use.
-    pub fn with_keys(name: &str, settings: &eider_config::Bucket, keys: Keys) -> Bucket {
+    /// Like [`Bucket::new`], but `keys`, if there are any, can be rotated while the client is in use.
+    pub fn with_keys(name: &str, settings: &eider_config::Bucket, keys: Option<Keys>) -> Bucket {
+        let Some(keys) = keys else {
+            return Bucket::new(name, settings);
+        };
         let mut bucket = Bucket::with_credentials(name, settings, keys.clone());
         let config = bucket.client.config().to_builder();
         let config = config.identity_cache(IdentityCache::no_cache());

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 use eider_base::clock;
 use eider_config::Host;
@@ -40,9 +41,13 @@ impl Export {
     ///
     /// # Errors
     /// If a query fails, or a file cannot be written.
-    pub async fn write(mut self, root: &Path, selection: Selection<'_>) -> Result<Exported, Error> {
+    pub async fn write(
+        mut self,
+        root: &Path,
+        selection: Selection<'_>,
+        files: Option<Arc<Files>>,
+    ) -> Result<Exported, Error> {
         let marker = create(&root.join(INCOMPLETE)).await?.into_std().await;
-        let files = Files::of(&self.config);
         // The upload store counts as unusable until it has been checked.
         if let Some(files) = &files {
             files.check(&*self.storage).await;

@@ -1,6 +1,7 @@
 //! Uploaded files (XEP-0363), which XEP-0227 leaves to extensions.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use eider_base::clock;
 use eider_storage::{AccountSummary, Upload, UploadPurpose};
@@ -21,7 +22,7 @@ const DIRECTORY: &str = "uploads";
 /// Copies uploaded files into an export.
 pub struct Copier {
     /// `None` if the server has no place for uploads.
-    pub files: Option<Files>,
+    pub files: Option<Arc<Files>>,
     /// The export's directory.
     pub root: PathBuf,
 }
@@ -43,7 +44,7 @@ impl Copier {
     async fn copy(&self, upload: &Upload) -> Result<Option<String>, Error> {
         let content = match self
             .files
-            .as_ref()
+            .as_deref()
             .and_then(Files::store)
             .map(|store| store.backend())
         {

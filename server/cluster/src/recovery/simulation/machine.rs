@@ -279,12 +279,11 @@ impl Process {
         let renewer = Renewer {
             database: self.database.clone(),
             cluster: ClusterId(run.cluster),
-            secret_digest: Vec::new(),
         };
         loop {
             // The timestamp is only recorded as the time of a recovery, so a dummy value is enough.
             if matches!(store.lease().state(), Lease::Held { .. })
-                && let Ok(Renewal::Replaced(_)) = renewer.renew(Timestamp(0)).await
+                && let Ok(Renewal::Replaced(_)) = renewer.renew(Vec::new(), Timestamp(0)).await
             {
                 return;
             }

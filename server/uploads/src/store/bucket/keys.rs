@@ -10,7 +10,7 @@ use aws_credential_types::provider::{ProvideCredentials, future};
 use eider_aws::s3::config::Credentials;
 use eider_aws::s3::config::interceptors::InterceptorContext;
 use eider_aws::s3::config::retry::{ClassifyRetry, RetryAction};
-use eider_config::{Bucket as Settings, Secret};
+use eider_config::{Bucket as Settings, Config, Secret, Sources};
 use parking_lot::Mutex;
 
 /// Refusals cause at most one read in this time. A key may also just lack a permission, and a secret store charges for reads.
@@ -18,8 +18,8 @@ const REREAD_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a request waits for the source before it uses the keys that it has.
 const REREAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Reads a bucket's settings from their sources. It may block.
-type Reread = Box<dyn Fn() -> Option<Settings> + Send + Sync>;
+/// Finds a bucket's settings in the configuration.
+type Section = fn(&Config) -> &Settings;
 
 /// A bucket's access keys. Clones share them.
 #[derive(Clone)]
@@ -28,7 +28,8 @@ pub struct Keys(Arc<Shared>);
 struct Shared {
     /// The settings at the start, which say whose keys these are.
     settings: Settings,
-    reread: Reread,
+    sources: Sources,
+    section: Section,
     /// Locked during a read, so that other requests wait for its result.
     current: tokio::sync::Mutex<Credentials>,
     is_stale: AtomicBool,
@@ -50,15 +51,14 @@ fn is_recent(time: Option<Instant>) -> bool {
 }
 
 impl Keys {
-    /// `None` if `settings` has no keys, so that the machine's credentials are used.
-    pub fn rereading(
-        settings: &Settings,
-        reread: impl Fn() -> Option<Settings> + Send + Sync + 'static,
-    ) -> Option<Keys> {
+    /// `None` if the section has no keys, so that the machine's credentials are used.
+    pub fn rereading(config: &Config, sources: &Sources, section: Section) -> Option<Keys> {
+        let settings = section(config);
         Some(Keys(Arc::new(Shared {
             current: configured(settings)?.into(),
             settings: settings.clone(),
-            reread: Box::new(reread),
+            sources: sources.clone(),
+            section,
             is_stale: AtomicBool::new(false),
             refused_at: Mutex::default(),
             changed_at: Mutex::default(),
@@ -85,7 +85,13 @@ impl Keys {
 
     async fn read(&self) -> Option<Credentials> {
         let shared = self.0.clone();
-        let reading = tokio::task::spawn_blocking(move || (shared.reread)());
+        let reading = tokio::task::spawn_blocking(move || match shared.sources.load() {
+            Ok(config) => Some((shared.section)(&config).clone()),
+            Err(error) => {
+                tracing::warn!("cannot reload the bucket's keys: {error}");
+                None
+            }
+        });
         let read = tokio::time::timeout(REREAD_TIMEOUT, reading).await;
         let new = read.ok()?.ok()??;
         // The keys of another bucket must wait for the restart that moves to it.
