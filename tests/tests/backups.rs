@@ -218,6 +218,7 @@ async fn a_directory_keeps_files_while_they_are_needed() -> Result<()> {
     server.run()?;
     add(&server, &["anna", "bert"]).await?;
     logged(&server, FAILED, 1).await?;
+    refused(&server, "restore --list", "cannot use backup.directory").await?;
     refused(&server, "backup", "cannot use backup.directory").await?;
     ensure!(!directory.exists() && findings(&server)? == "backup-missing");
     fs::create_dir(&directory)?;
@@ -258,9 +259,143 @@ async fn a_directory_keeps_files_while_they_are_needed() -> Result<()> {
     let deleting = "cd destination; time=$(basename doubtful-* .backup); rm doubtful-*; cd */
                     mv ${time#doubtful-}.files 2020-01-01T030000Z.files";
     shell(&server, None, deleting)?;
-    back_up(&server).await?;
-    ensure!(!has(&directory, "unmistakable")?);
+    // A backup that fails has made room before. This one fails because the upload store has lost its marker.
+    share(&browser, &mut log_in(&server, "bert").await?, b"other").await?;
+    let leftover = "destination/eider-backup.tmp-killed";
+    shell(
+        &server,
+        None,
+        &format!("touch -t 202001010000 {leftover}; mv data/uploads away"),
+    )?;
+    refused(&server, "backup", "cannot copy the uploads").await?;
+    ensure!(!has(&directory, "unmistakable")? && !server.directory.join(leftover).exists());
     Ok(())
+}
+
+/// A server with accounts and one backup in a directory, which is returned with its options.
+async fn with_backup() -> Result<(Server, PathBuf, String)> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let (directory, options) = destination(&server);
+    fs::create_dir(&directory)?;
+    server.change_config(&options)?;
+    server.run()?;
+    ensure!(!findings(&server)?.contains("backup-"), "none is due yet");
+    add(&server, &["anna", "bert", "carl"]).await?;
+    logged(&server, WRITTEN, 1).await?;
+    Ok((server, directory, options))
+}
+
+async fn names(server: &Server) -> Result<String> {
+    let lines = run(server, "user list --names", "").await?;
+    Ok(lines.replace("@localhost\n", " "))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn snapshots_and_replaced_originals_delete_nothing() -> Result<()> {
+    let (server, directory, options) = with_backup().await?;
+    // A hard link has the same inode, as the file in a snapshot of the disk has.
+    let snapshot = || {
+        let clone = Server::plan(Kind::Eider, &options)?;
+        let to = clone.directory.display();
+        shell(
+            &server,
+            None,
+            &format!("cp -a data {to}; ln -f data/location {to}/data"),
+        )?;
+        anyhow::Ok(clone)
+    };
+    server.terminate()?;
+    let old = snapshot()?;
+    back_up(&server).await?;
+    let recent = snapshot()?;
+
+    // The recent clone cannot be told from its original, which was running and so ignores its erasure.
+    server.run()?;
+    run(&recent, "user erase bert@localhost", "").await?;
+    server.terminate()?;
+    server.run()?;
+    assert_eq!(names(&server).await?, "anna bert carl ");
+    server.terminate()?;
+
+    // The old one sends no erasure, and only a few backups.
+    run(&old, "user erase carl@localhost", "").await?;
+    let erased = shell(&server, None, "cat destination/*/erased-accounts")?;
+    assert_eq!(erased.lines().count(), 1);
+    for _ in 0..3 {
+        refused(&old, "backup", "old snapshot").await?;
+    }
+    refused(&old, "backup", "no backup is written").await?;
+    assert_eq!(kinds(&server)?, "good good doubtful doubtful doubtful");
+    shell(&server, None, "rm destination/doubtful-*")?;
+    run(&old, "storage adopt", "").await?;
+    refused(&server, "backup", "has replaced it").await?;
+    back_up(&old).await?;
+
+    // A restore replaces that one at once. A job's backups in the same directory raise no doubt.
+    let successor = Server::plan(Kind::Eider, &options)?;
+    run(&successor, "restore --adopt --latest", "").await?;
+    refused(&old, "backup", "has replaced it").await?;
+    run(
+        &successor,
+        &format!("backup --keep 2 {}", directory.display()),
+        "",
+    )
+    .await?;
+    back_up(&successor).await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_list_is_survived_and_a_missing_disk_is_noticed() -> Result<()> {
+    let (server, directory, options) = with_backup().await?;
+    let file = server.directory.join("by-hand.backup");
+    run(&server, &format!("backup {}", file.display()), "").await?;
+    server.terminate()?;
+    run(&server, "user erase bert@localhost", "").await?;
+    shell(
+        &server,
+        None,
+        "echo garbled >> $(echo destination/*/erased-accounts)",
+    )?;
+
+    // A restore from a file gets the destination's records too.
+    let restored = Server::plan(Kind::Eider, &options)?;
+    let restoring = format!(
+        "sudo -u eider eider --config /etc/eider/eider.toml restore - < {} 2>&1",
+        file.display()
+    );
+    let said = shell(&restored, None, &restoring)?;
+    ensure!(
+        said.contains("erasures since this backup: 1") && said.contains("damaged lines: 1"),
+        "{said}"
+    );
+    back_up(&server).await?;
+    ensure!(!has(&directory, "garbled")?);
+
+    shell(&server, None, "mv destination unmounted; mkdir destination")?;
+    run(&server, "user erase carl@localhost", "").await?;
+    refused(&server, "backup", "may not be mounted").await?;
+    ensure!(fs::read_dir(&directory)?.next().is_none());
+    run(&server, "storage adopt", "").await?;
+    back_up(&server).await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn local_backups_expire_on_postgresql_with_a_provider() -> Result<()> {
+    let cluster = Cluster::start(1, "backup.by_provider = true")?;
+    let member = &cluster.members[0];
+    add(member, &["anna"]).await?;
+    fs::create_dir_all(member.directory.join("data/backups"))?;
+    let old = member
+        .directory
+        .join("data/backups/2020-01-01T030000Z.backup");
+    run(member, &format!("backup {}", old.display()), "").await?;
+    member.terminate()?;
+    member.run()?;
+    cluster.await_keeper()?;
+    run(member, "storage confirm-deletions", "").await?;
+    until("the backup is gone", async || Ok(!old.exists())).await
 }
 
 /// Restarts a server as if its last daily backup were long ago.

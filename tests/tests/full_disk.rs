@@ -11,7 +11,7 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{Kind, Server, external};
+use eider_tests::harness::{Kind, Server, external, repository};
 use eider_tests::scripts::client::TIMEOUT;
 use futures_util::future::try_join_all;
 
@@ -135,6 +135,21 @@ async fn histories_and_accounts_can_be_deleted() -> Result<()> {
     server.terminate()?;
     disk.fill().await?;
     eider(&server, "user remove bert@localhost").await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_migration_goes_on_without_room_for_its_backup() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let disk = Disk::mount(&server)?;
+    let old = fs::read(repository().join("tests/released/29d7d762/eider.sqlite"))?;
+    fs::write(disk.data.join("eider.sqlite"), old)?;
+    let mut filler = io::repeat(0).take(disk.free_bytes()? - KEPT_BYTES);
+    io::copy(&mut filler, &mut File::create(disk.data.join("filler"))?)?;
+
+    server.run()?;
+    ensure!(server.log_of_run().contains("migrating without a backup"));
+    ensure!(fs::read_dir(disk.data.join("backups"))?.next().is_none());
     Ok(())
 }
 

@@ -8,13 +8,16 @@
 //! | `ID/TIME.files` | The ids of the uploads that this backup needs |
 //! | `ID/uploads/` | Those uploads, laid out like an upload store |
 //! | `ID/erased-accounts`, `ID/revocations` | The *records* of what must not come back |
+//! | `ID/holder` | When the [`holder`] last began a backup, or adopted the destination |
 //!
 //! So an empty or different database writes to none of another one's files. And because no user knows the id, nobody can name a
 //! backup to a bucket that would copy it for the holder of an upload link.
 
 pub mod archive;
 pub mod catalog;
+mod downtime;
 mod files;
+pub mod holder;
 pub mod local;
 pub mod records;
 pub mod restore;
@@ -63,7 +66,7 @@ pub fn hash_of(from: &mut dyn Read) -> io::Result<Vec<u8>> {
     }
 }
 
-async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?

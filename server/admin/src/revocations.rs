@@ -270,6 +270,20 @@ pub fn adopt(other: &Path, directory: &Path) -> io::Result<()> {
     append(&directory.join(FILE), entries.all.into_values())
 }
 
+/// Like [`adopt`], for the entries of certain times. Returns the number of damaged lines in `other`.
+pub(crate) fn adopt_some(
+    other: &Path,
+    directory: &Path,
+    is_wanted: impl Fn(Timestamp) -> bool,
+) -> io::Result<usize> {
+    let mut entries = Entries::read(other)?;
+    entries
+        .all
+        .retain(|_, entry| is_wanted(entry.revocation.at));
+    append(&directory.join(FILE), entries.all.into_values())?;
+    Ok(entries.damaged_lines)
+}
+
 /// Adds the revocations of the SQLite database that `backup` is about to replace. Returns whether it knew all since the backup.
 ///
 /// # Errors

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use aws_lc_rs::digest;
 use clap::{ArgGroup, Args};
 use eider_admin::backups::restore::{Chosen, remove_replaced_marker};
+use eider_admin::backups::write::Source;
 use eider_admin::backups::{self, archive};
 use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::backups::BackupState;
@@ -111,6 +112,11 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     summary.print(global, "restored and verified against the backup");
 
     let storage = eider_storage::open(&database).await?;
+    if restore.file.is_some() {
+        let fetched = backups::records::fetch_after_restore(&*storage, &config).await;
+        fetched.warnings.iter().for_each(output::warn);
+        has_revocations |= fetched.has_revocations;
+    }
     // This comes first, because `finish` gives a new id to a database that has none, and the revocations name the old one.
     let undo_since = restore
         .undo_since
@@ -211,7 +217,16 @@ async fn finish(
     BackupState::restart(storage).await?;
     backups::schedule::postpone(storage, config).await?;
     if adopt {
-        backups::write::adopt(storage).await?;
+        let source = Source {
+            storage,
+            config,
+            files: None,
+            sources: None,
+        };
+        backups::holder::adopt(&source)
+            .await?
+            .into_iter()
+            .for_each(output::warn);
     }
     ownership::forget(config)?;
     ownership::record(storage, config).await?;

@@ -234,7 +234,7 @@ async fn hand_over(source: &Config, target: &Config) -> Result<(), Failure> {
     let location = Location::of(&source.storage_config()).await?;
     let storage = eider_storage::open(&target.storage_config()).await?;
     let recorded = holder::succeed(&*storage, &location).await;
-    let recorded = recorded.and(eider_admin::backups::write::adopt(&*storage).await);
+    let recorded = recorded.and(eider_admin::backups::holder::forget_location(&*storage).await);
     storage.close().await;
     Ok(recorded?)
 }

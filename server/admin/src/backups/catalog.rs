@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use eider_storage::{Timestamp, identity};
 use eider_uploads::store::is_id;
@@ -115,10 +115,8 @@ async fn list_unsorted(destination: &Store) -> io::Result<Vec<Entry>> {
     let mut found = Vec::new();
     for top in destination.list("").await? {
         match (destination, top.bytes) {
-            (Store::Directory(root), Some(bytes)) if parse(&top.name).is_some() => {
-                let path = root.join(&top.name);
-                let owners = blocking(move || owners_of(&path)).await;
-                found.extend(Entry::new(&top.name, bytes, owners.unwrap_or_default()));
+            (Store::Directory(root), Some(bytes)) => {
+                found.extend(of_file(root.join(&top.name), bytes).await);
             }
             (Store::Bucket(_), None) if is_id(&top.name) => {
                 for file in destination.list(&format!("{}/", top.name)).await? {
@@ -130,6 +128,14 @@ async fn list_unsorted(destination: &Store) -> io::Result<Vec<Entry>> {
         }
     }
     Ok(found)
+}
+
+/// The backup in a local file, if Eider has named it.
+pub(super) async fn of_file(path: PathBuf, bytes: u64) -> Option<Entry> {
+    let name = path.file_name()?.to_str()?.to_owned();
+    parse(&name)?;
+    let owners = blocking(move || owners_of(&path)).await;
+    Entry::new(&name, bytes, owners.unwrap_or_default())
 }
 
 /// The owner ids that a backup records.

@@ -5,12 +5,13 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use eider_config::{Config, ConfigWatch, Engine};
+use eider_config::{BackupPlace, Config, ConfigWatch, Engine};
 use eider_core::automatic::PaceWatch;
 use eider_storage::{Storage, Timestamp, disk, identity};
 
 use super::catalog::{self, BEFORE_UPGRADE, Kind};
 use super::store::Store;
+use super::write::has_accounts;
 use super::{blocking, cannot};
 use crate::monitoring::backups;
 use crate::protocol::Failure;
@@ -87,7 +88,7 @@ async fn expire(storage: &dyn Storage, config: &Config, now: Timestamp) -> Resul
     let before = catalog::time_text(now.minus_seconds(KEPT_SECONDS));
     let mut all = catalog::list(&directory).await?;
     all.retain(|one| one.time < before);
-    if all.is_empty() || !backups::has_good_backup(storage, config).await? {
+    if all.is_empty() || !is_protected(storage, config).await? {
         return Ok(());
     }
 
@@ -108,12 +109,20 @@ async fn expire(storage: &dyn Storage, config: &Config, now: Timestamp) -> Resul
     Ok(())
 }
 
+async fn is_protected(storage: &dyn Storage, config: &Config) -> Result<bool, Failure> {
+    // After a move to PostgreSQL, the server may never write another backup.
+    let is_provided = config.backup.by_provider && config.storage.engine != Engine::Sqlite;
+    Ok((is_provided && has_accounts(storage).await?)
+        || backups::has_good_backup(storage, config).await?)
+}
+
 /// Whether the server or a job keeps a number of backups in this very directory.
 async fn is_rotated(storage: &dyn Storage, config: &Config) -> Result<bool, Failure> {
     let local = config.local_backups().canonicalize().ok();
     let is_local = |path: &Path| path.canonicalize().ok() == local;
     let of_job = backups::directory(storage).await?;
-    let is_default = !config.backup.has_destination() && !backups::has_job(storage, config).await?;
+    let is_default = matches!(config.backup_place(), Some(BackupPlace::DataDirectory))
+        && !backups::has_job(storage, config).await?;
     Ok(is_default
         || config.backup.directory.as_deref().is_some_and(is_local)
         || of_job.is_some_and(|path| is_local(Path::new(&path))))

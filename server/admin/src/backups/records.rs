@@ -14,10 +14,11 @@ use eider_uploads::store::{Files, Keys};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
+use super::downtime::{self, Downtime};
 use super::schedule::destination_name;
 use super::store::{Scratch, Store};
 use super::write::{self, Source};
-use super::{TEMPORARY_PREFIX, blocking, cannot};
+use super::{TEMPORARY_PREFIX, blocking, cannot, holder};
 use crate::protocol::Failure;
 use crate::{erasure, revocations};
 
@@ -29,6 +30,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// How long a stopping server waits for the destination.
 const LAST_TIMEOUT: Duration = Duration::from_secs(2);
 const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often a single server records that it is running.
+const RUNNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The version of each record that this process has last sent, and where to. It is locked while one is sent.
 static SENT: Mutex<BTreeMap<Record, (String, Version)>> = Mutex::const_new(BTreeMap::new());
@@ -57,23 +60,32 @@ impl Record {
         Some((file.len(), file.modified().ok()?))
     }
 
-    /// Adds the entries of `other` to the copy in `directory`.
-    async fn adopt(self, other: &Path, directory: &Path) -> io::Result<()> {
-        let (other, directory) = (other.to_owned(), directory.to_owned());
-        blocking(move || match self {
-            Record::ErasedAccounts => erasure::list::adopt(&other, &directory),
-            Record::Revocations => revocations::adopt(&other, &directory),
+    /// Adds the entries of `other` from these times to the copy in `directory`. Returns the number of damaged lines.
+    async fn adopt(self, other: &Path, directory: &Path, times: &Downtime) -> io::Result<usize> {
+        let (other, directory, times) = (other.to_owned(), directory.to_owned(), times.clone());
+        blocking(move || {
+            let is_wanted = |at| times.contains(at);
+            match self {
+                Record::ErasedAccounts => erasure::list::adopt_some(&other, &directory, is_wanted),
+                Record::Revocations => revocations::adopt_some(&other, &directory, is_wanted),
+            }
         })
         .await
     }
 
-    /// Adds the entries of the destination's copy, if there is one, to the copy in `directory`.
-    async fn fetch(self, destination: &Store, database: &str, directory: &Path) -> io::Result<()> {
+    /// Does [`Record::adopt`] with the destination's copy, if there is one.
+    async fn fetch(
+        self,
+        destination: &Store,
+        database: &str,
+        directory: &Path,
+        times: &Downtime,
+    ) -> io::Result<Option<usize>> {
         let scratch = Scratch::new(directory.join(format!("{TEMPORARY_PREFIX}record")));
         let key = format!("{database}/{}", self.name());
         match destination.fetch(&key, &scratch.0).await? {
-            Some(file) => self.adopt(&file, directory).await,
-            None => Ok(()),
+            Some(file) => self.adopt(&file, directory, times).await.map(Some),
+            None => Ok(None),
         }
     }
 
@@ -82,8 +94,16 @@ impl Record {
         let _ = tokio::fs::remove_dir_all(&directory).await;
         tokio::fs::create_dir(&directory).await?;
         let sent = async {
-            self.fetch(destination, database, &directory).await?;
-            self.adopt(&data.join(self.name()), &directory).await?;
+            let always = Downtime::default();
+            if let Some(lines @ 1..) = self
+                .fetch(destination, database, &directory, &always)
+                .await?
+            {
+                let file = self.name();
+                tracing::warn!(file, lines, "replacing damaged lines beside the backups");
+            }
+            self.adopt(&data.join(self.name()), &directory, &always)
+                .await?;
             if self == Record::Revocations {
                 let directory = directory.clone();
                 blocking(move || revocations::compact(&directory)).await?;
@@ -109,13 +129,17 @@ impl Record {
         }
 
         // What is erased or revoked in a test must not be repeated when the original is restored.
-        if let Some(doubt) = write::copy_doubt(source).await? {
+        let destination = write::destination(source).await?;
+        let doubt = match holder::copy_doubt(source).await? {
+            None => holder::destination_doubt(source, &destination).await?,
+            doubt => doubt,
+        };
+        if let Some(doubt) = doubt {
             let error = io::Error::other(doubt);
             return Err(cannot(format_args!("send {} to the backups", self.name()))(
                 error,
             ));
         }
-        let destination = write::destination(source).await?;
         let database = identity::id(source.storage).await?;
         let outcome = self.send(&destination, &database, &config.data_directory);
         let outcome = outcome.await;
@@ -141,29 +165,82 @@ async fn send_changed(source: &Source<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Adds the destination's records of `database` to those in the data directory.
+/// What was found in the destination.
+#[derive(Default)]
+pub struct Fetched {
+    pub has_revocations: bool,
+    pub warnings: Vec<String>,
+}
+
+/// Adds the destination's records of `database` from these times to those in the data directory.
 pub(super) async fn fetch_all(
     destination: &Store,
     database: &str,
     config: &Config,
-) -> Result<(), Failure> {
+    times: &Downtime,
+) -> Result<Fetched, Failure> {
+    let mut fetched = Fetched::default();
     for record in RECORDS {
-        let fetched = record.fetch(destination, database, &config.data_directory);
-        let fetched = fetched.await;
-        fetched.map_err(cannot(format_args!(
-            "read {database}/{} in {destination}",
-            record.name()
-        )))?;
+        let file = format!("{database}/{} in {destination}", record.name());
+        let damaged = record
+            .fetch(destination, database, &config.data_directory, times)
+            .await;
+        let damaged = damaged.map_err(cannot(format_args!("read {file}")))?;
+        fetched.has_revocations |= record == Record::Revocations && damaged.is_some();
+        if let Some(lines @ 1..) = damaged {
+            fetched.warnings.push(format!(
+                "{file} has damaged lines: {lines}; check that what was erased or revoked since the backup is still gone"
+            ));
+        }
     }
-    Ok(())
+    Ok(fetched)
+}
+
+/// Adds the configured destination's records to those of a database that was restored from a file. That must work without the
+/// destination, so a failure is only a warning.
+pub async fn fetch_after_restore(storage: &dyn Storage, config: &Config) -> Fetched {
+    let fetching = async {
+        let ids = identity::ids(storage).await?;
+        let (true, Some(database)) = (config.backup.has_destination(), ids.first()) else {
+            return Ok(Fetched::default());
+        };
+        let destination = write::existing_destination(config, None).await?;
+        fetch_all(&destination, database, config, &Downtime::default()).await
+    };
+    Box::pin(fetching)
+        .await
+        .unwrap_or_else(|failure: Failure| Fetched {
+            has_revocations: false,
+            warnings: vec![format!(
+                "the erasures and revocations beside the backups are not repeated: {}",
+                failure.what
+            )],
+        })
 }
 
 /// Keeps the destination's records up to date, until this future is dropped.
 pub(super) async fn follow(source: &Source<'_>, config: &ConfigWatch) {
     tokio::join!(
         follow_one(Record::ErasedAccounts, source, config.clone()),
-        follow_one(Record::Revocations, source, config.clone())
+        follow_one(Record::Revocations, source, config.clone()),
+        async {
+            loop {
+                let current = config.borrow().clone();
+                note_running(source.storage, &current).await;
+                sleep(RUNNING_INTERVAL).await;
+            }
+        }
     );
+}
+
+async fn note_running(storage: &dyn Storage, config: &Config) {
+    if !config.cluster.is_on()
+        && config.backup.has_destination()
+        && let Err(error) = downtime::note_running(storage).await
+    {
+        // The health check reports a database that is away.
+        tracing::debug!(%error, "cannot record that the server is running");
+    }
 }
 
 async fn follow_one(record: Record, at_start: &Source<'_>, mut watched: ConfigWatch) {
@@ -216,6 +293,7 @@ async fn send_last(
 
 /// Sends the latest changes before a single server closes the database. In a cluster, the next keeper sends them.
 pub async fn send_before_closing(storage: &dyn Storage, config: &Config, sources: &Sources) {
+    let _ = timeout(LAST_TIMEOUT, note_running(storage, config)).await;
     if !config.cluster.is_on()
         && let Ok(Err(failure)) =
             timeout(LAST_TIMEOUT, send_last(storage, config, Some(sources))).await
@@ -224,15 +302,31 @@ pub async fn send_before_closing(storage: &dyn Storage, config: &Config, sources
     }
 }
 
-/// Adds the destination's records to those of a single server that is starting, whose disk may be an old snapshot. A destination
-/// that fails must not stop the start.
+/// Adds the destination's records from its [`downtime`] to those of a single server that is starting, whose disk may be an old
+/// snapshot. A destination that fails must not stop the start.
 pub async fn fetch_at_start(storage: &dyn Storage, config: &Config) {
+    downtime::started();
     if config.cluster.is_on() || !config.backup.has_destination() {
         return;
     }
     let fetching = async {
-        let destination = Store::of_backups(config, None).ok_or_else(write::no_destination)?;
-        fetch_all(&destination, &identity::id(storage).await?, config).await
+        let destination = write::existing_destination(config, None).await?;
+        let source = Source {
+            storage,
+            config,
+            files: None,
+            sources: None,
+        };
+        // This fails for a disk that is not mounted, which would seem to have no records.
+        holder::destination_doubt(&source, &destination).await?;
+        let (database, times) = (identity::id(storage).await?, Downtime::read(storage).await?);
+        for warning in fetch_all(&destination, &database, config, &times)
+            .await?
+            .warnings
+        {
+            tracing::warn!("{warning}");
+        }
+        Ok::<_, Failure>(downtime::caught_up(storage).await?)
     };
     let problem = match timeout(START_TIMEOUT, Box::pin(fetching)).await {
         Ok(Ok(())) => return,

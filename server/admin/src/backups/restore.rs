@@ -9,6 +9,7 @@ use eider_storage::identity::{MARKER, MARKER_KEY};
 use eider_uploads::store::owner::id_of_marker;
 
 use super::catalog::{self, Entry, Kind};
+use super::downtime::Downtime;
 use super::files::{self, Uploads};
 use super::store::{Scratch, Store};
 use super::{TEMPORARY_PREFIX, blocking, cannot, records, write};
@@ -21,7 +22,7 @@ const LIST_HINT: &str = "choose one from `eider restore --list`, and pass it wit
 /// # Errors
 /// If there is no destination, or it cannot be listed.
 pub async fn list(config: &Config) -> Result<(Store, Vec<Entry>), Failure> {
-    let destination = Store::of_backups(config, None).ok_or_else(write::no_destination)?;
+    let destination = write::existing_destination(config, None).await?;
     let found = catalog::list(&destination).await?;
     Ok((destination, found))
 }
@@ -81,11 +82,9 @@ impl Chosen {
     /// A backup that is named by its path, if its directory is a destination with more of that database.
     pub async fn of_file(path: &Path) -> Option<Chosen> {
         let path = std::path::absolute(path).ok()?;
-        let (directory, name) = (path.parent()?, path.file_name()?.to_str()?);
-        catalog::parse(name)?;
+        let directory = path.parent()?;
         let destination = Store::Directory(directory.to_owned());
-        let all = catalog::list(&destination).await.ok()?;
-        let entry = all.into_iter().find(|one| one.name == name)?;
+        let entry = catalog::of_file(path.clone(), path.metadata().ok()?.len()).await?;
         let has_more = !entry.id().is_empty() && directory.join(entry.id()).is_dir();
         has_more.then_some(Chosen {
             destination,
@@ -103,7 +102,7 @@ impl Chosen {
     ///
     /// # Errors
     /// If the destination cannot be read, or there is no room.
-    pub async fn fetch(&self, config: &Config, temporary: &Path) -> Result<PathBuf, Failure> {
+    pub async fn fetch(&mut self, config: &Config, temporary: &Path) -> Result<PathBuf, Failure> {
         let (destination, entry) = (&self.destination, &self.entry);
         let key = catalog::key(destination, entry.id(), &entry.name);
         let fetched = async {
@@ -116,7 +115,9 @@ impl Chosen {
         let fetched = fetched.await;
         let file = fetched.map_err(cannot(format_args!("read {}", self.describe())))?;
         if !entry.id().is_empty() {
-            records::fetch_all(destination, entry.id(), config).await?;
+            let fetched =
+                records::fetch_all(destination, entry.id(), config, &Downtime::default()).await?;
+            self.warnings.extend(fetched.warnings);
         }
         Ok(file)
     }

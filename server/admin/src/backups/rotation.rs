@@ -6,6 +6,11 @@ use super::{TEMPORARY_PREFIX, cannot, files, remove_leftovers};
 use crate::operations::integrity::BackupConditions;
 use crate::protocol::{Failure, FailureKind, Tables};
 
+pub(super) const DAMAGED: &str = "the database is damaged";
+pub(super) const NO_ACCOUNTS: &str = "the database has no accounts";
+/// This many doubtful backups are written even if fewer good ones are kept.
+const DOUBTFUL_MIN: usize = 3;
+
 /// The destination of a scheduled backup.
 pub struct Rotation {
     destination: Store,
@@ -17,6 +22,8 @@ pub struct Rotation {
     left_alone: Vec<Entry>,
     /// Why the new backup may be worse than the earlier ones.
     doubt: Option<String>,
+    /// The number of this database's doubtful backups.
+    doubtful: usize,
 }
 
 impl Rotation {
@@ -29,6 +36,8 @@ impl Rotation {
         conditions: Option<&BackupConditions>,
     ) -> Rotation {
         let owners = conditions.map_or(&[][..], |known| known.owners.as_slice());
+        let is_own_doubtful = |one: &&Entry| one.kind == Kind::Doubtful && one.belongs_to(owners);
+        let doubtful = found.iter().filter(is_own_doubtful).count();
         let good = Vec::from_iter(found.into_iter().filter(|one| one.kind == Kind::Good));
         let has_own = good.iter().any(|one| one.belongs_to(owners));
         let has_only_foreign = !has_own && good.iter().any(|one| !one.owners.is_empty());
@@ -47,6 +56,7 @@ impl Rotation {
             own,
             left_alone,
             doubt,
+            doubtful,
         }
     }
 
@@ -61,13 +71,32 @@ impl Rotation {
         ))
     }
 
+    pub(super) fn is_doubtful(&self) -> bool {
+        self.doubt.is_some()
+    }
+
+    /// Fails if the new backup would be one doubtful backup too many. None is deleted instead, because any may be the best.
+    pub(super) fn limit_doubtful(&self, keep: usize) -> Result<(), Failure> {
+        let (count, destination) = (self.doubtful, &self.destination);
+        match &self.doubt {
+            Some(doubt) if count >= keep.max(DOUBTFUL_MIN) => {
+                let what = format!(
+                    "no backup is written: {destination} has {count} doubtful ones, and this would be another, because {doubt}"
+                );
+                let hint = "correct that, or delete doubtful backups that you do not need";
+                Err(Failure::new(FailureKind::Failed, what).hint(hint))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The size of this database's earlier backups.
     pub(super) fn own_bytes(&self) -> u64 {
         self.own.iter().map(|one| one.bytes).sum()
     }
 
-    /// Unless the database is doubtful, deletes all but the newest `keep` of its earlier backups. Before the new one is written,
-    /// that makes room after `keep` was lowered.
+    /// Unless the database is doubtful, deletes all but the newest `keep` of its earlier backups, and what killed
+    /// processes have left. Before the new one is written, that makes room on a full disk.
     ///
     /// # Errors
     /// If a file cannot be deleted.
@@ -76,6 +105,11 @@ impl Rotation {
             return Ok(());
         }
         let destination = &self.destination;
+        if let Store::Directory(directory) = destination.clone() {
+            let remove = move || remove_leftovers(&directory, is_partial);
+            let _ = tokio::task::spawn_blocking(remove).await;
+        }
+
         let failed = || cannot(format!("delete old backups in {destination}"));
         let excess = self.own.len().saturating_sub(keep);
         for old in Vec::from_iter(self.own.drain(..excess)) {
@@ -109,12 +143,7 @@ impl Rotation {
             return Err(Failure::new(FailureKind::Failed, what).hint("run `eider check`"));
         }
 
-        self.prune(keep - 1).await?;
-        if let Store::Directory(directory) = self.destination {
-            let remove = move || remove_leftovers(&directory, is_partial);
-            let _ = tokio::task::spawn_blocking(remove).await;
-        }
-        Ok(())
+        self.prune(keep - 1).await
     }
 }
 
@@ -128,10 +157,10 @@ fn is_partial(name: &str) -> bool {
 fn doubt(tables: &Tables) -> Option<&'static str> {
     let mut all = tables.tables.iter();
     if tables.damage.is_some() {
-        Some("the database is damaged")
+        Some(DAMAGED)
     } else if !all.any(|one| one.table == "account" && one.rows > 0) {
         // A server whose volume is lost or not mounted starts with a new database.
-        Some("the database has no accounts")
+        Some(NO_ACCOUNTS)
     } else {
         None
     }

@@ -4,30 +4,27 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use eider_config::{BackupPlace, Config, Engine, Sources};
+use eider_config::{BackupPlace, Config, Sources};
 use eider_storage::disk::{self, Disk, LOW_PERCENT};
-use eider_storage::{AccountId, Location, Progress, Storage, identity};
-use eider_uploads::store::{self, Files, Refusal, new_id};
+use eider_storage::{AccountId, Progress, Storage, identity};
+use eider_uploads::store::{Files, new_id};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
 use super::files::{self, Ids, Uploads};
-use super::rotation::Rotation;
+use super::rotation::{DAMAGED, NO_ACCOUNTS, Rotation};
 use super::store::{Scratch, Store};
-use super::{TEMPORARY_PREFIX, blocking, cannot, catalog, hash_of, records};
+use super::{TEMPORARY_PREFIX, blocking, cannot, catalog, hash_of, holder, records};
 use crate::backup_space;
 use crate::monitoring::backups::{BackupState, Schedule, record_written};
 use crate::operations::integrity::BackupConditions;
 use crate::protocol::{Failure, FailureKind, Tables};
 
-/// The database entry with the location of the SQLite database that may delete in the destination. A copy has its original's.
-const HOLDER_KEY: &str = "backup_holder";
-
 /// Held while this process writes a backup.
 static WRITING: Mutex<()> = Mutex::const_new(());
 
 /// What is backed up.
-pub(crate) struct Source<'a> {
+pub struct Source<'a> {
     pub storage: &'a dyn Storage,
     pub config: &'a Config,
     pub files: Option<&'a Files>,
@@ -50,38 +47,7 @@ pub struct BackupWritten {
     pub warnings: Vec<String>,
 }
 
-/// Lets this database take the place of its original in the destination.
-///
-/// # Errors
-/// If the database cannot be written.
-pub async fn adopt(storage: &dyn Storage) -> Result<(), eider_storage::Error> {
-    // The next backup records the location.
-    storage.meta_remove(HOLDER_KEY).await.map(drop)
-}
-
-/// A test copy has the same id as its original, whose backups it must not replace.
-pub(super) async fn copy_doubt(source: &Source<'_>) -> Result<Option<&'static str>, Failure> {
-    let (storage, config) = (source.storage, source.config);
-    if let Some(files) = source.files
-        && let Err(store::Error::NotHolder(Refusal::Elsewhere(_))) = files.permit(storage).await
-    {
-        let doubt = "the database may be a copy, which has not adopted its upload store";
-        return Ok(Some(doubt));
-    }
-
-    // With SQLite, the uploads are usually copied along with the database, and then tell nothing.
-    if config.storage.engine != Engine::Sqlite || !config.backup.has_destination() {
-        return Ok(None);
-    }
-    let here = storage.location().await?;
-    let holder = storage.meta_init(HOLDER_KEY, here.0.as_bytes()).await?;
-    let holder = Location(String::from_utf8_lossy(&holder).into_owned());
-    let doubt =
-        "the database may be a copy; if it replaces the original, run `eider storage adopt`";
-    Ok((!here.matches(&holder)).then_some(doubt))
-}
-
-pub(super) async fn has_accounts(storage: &dyn Storage) -> Result<bool, Failure> {
+pub(crate) async fn has_accounts(storage: &dyn Storage) -> Result<bool, Failure> {
     Ok(!storage.account_ids(AccountId(0), 1).await?.is_empty())
 }
 
@@ -90,13 +56,20 @@ pub(crate) async fn conditions(source: &Source<'_>) -> Result<BackupConditions, 
     let storage = source.storage;
     // The backup must have an id, even if no server of this version has run on the database.
     identity::id(storage).await?;
-    let doubt = if storage.damage().await?.is_some() {
-        Some("the database is damaged")
+    let mut doubt = if storage.damage().await?.is_some() {
+        Some(DAMAGED)
     } else if has_accounts(storage).await? {
-        copy_doubt(source).await?
+        holder::copy_doubt(source).await?
     } else {
-        Some("the database has no accounts")
+        Some(NO_ACCOUNTS)
     };
+    // A job may share the directory, but must not depend on it.
+    if doubt.is_none()
+        && let Some(path) = &source.config.backup.directory
+    {
+        let found = holder::destination_doubt(source, &Store::Directory(path.clone())).await;
+        doubt = found.ok().flatten();
+    }
     Ok(BackupConditions {
         owners: identity::ids(storage).await?,
         doubt: doubt.map(str::to_owned),
@@ -107,21 +80,26 @@ pub(crate) async fn conditions(source: &Source<'_>) -> Result<BackupConditions, 
 /// The configured destination. Only the default directory is created.
 pub(super) async fn destination(source: &Source<'_>) -> Result<Store, Failure> {
     let config = source.config;
-    match config.backup_place() {
-        Some(BackupPlace::DataDirectory) => {
-            let path = config.local_backups();
-            let created = tokio::fs::create_dir_all(&path).await;
-            created.map_err(cannot(format_args!("create {}", path.display())))?;
-        }
-        Some(BackupPlace::Directory(path)) => {
-            let opened = tokio::fs::read_dir(path).await.map(drop);
-            let work = format!("use backup.directory, {}", path.display());
-            let hint = "create it for the server's user, or mount it";
-            opened.map_err(|error| cannot(work)(error).hint(hint))?;
-        }
-        _ => {}
+    if let Some(BackupPlace::DataDirectory) = config.backup_place() {
+        let path = config.local_backups();
+        let created = tokio::fs::create_dir_all(&path).await;
+        created.map_err(cannot(format_args!("create {}", path.display())))?;
     }
-    Store::of_backups(config, source.sources).ok_or_else(no_destination)
+    existing_destination(config, source.sources).await
+}
+
+/// Fails if the configured directory is missing, which would otherwise look empty.
+pub(super) async fn existing_destination(
+    config: &Config,
+    sources: Option<&Sources>,
+) -> Result<Store, Failure> {
+    if let Some(BackupPlace::Directory(path)) = config.backup_place() {
+        let opened = tokio::fs::read_dir(path).await.map(drop);
+        let work = format!("use backup.directory, {}", path.display());
+        let hint = "create it for the server's user, or mount it";
+        opened.map_err(|error| cannot(work)(error).hint(hint))?;
+    }
+    Store::of_backups(config, sources).ok_or_else(no_destination)
 }
 
 pub(crate) fn no_destination() -> Failure {
@@ -206,7 +184,10 @@ impl From<Failure> for Failed {
 async fn write(source: &Source<'_>, progress: Progress<'_>) -> Result<BackupWritten, Failed> {
     let config = source.config;
     let destination = destination(source).await?;
-    let conditions = conditions(source).await?;
+    let mut conditions = conditions(source).await?;
+    let behind = holder::destination_doubt(source, &destination).await?;
+    conditions.doubt = conditions.doubt.or(behind.map(str::to_owned));
+    let database = conditions.owners.first().map_or("", String::as_str);
     let found = catalog::list(&destination).await?;
     let mut name = catalog::new_name();
     if found.iter().any(|one| one.name.ends_with(&name)) {
@@ -219,12 +200,18 @@ async fn write(source: &Source<'_>, progress: Progress<'_>) -> Result<BackupWrit
     if keep < config.backup.kept() as usize {
         warnings.push(format!("the disk has room for only {keep} of the backups"));
     }
-    rotation.prune(keep).await?;
+    rotation.limit_doubtful(keep)?;
+    if !rotation.is_doubtful() {
+        // A full destination needs the room first. The sweep after the backup reports any failure.
+        rotation.prune(keep).await?;
+        let _ = sweep(source, &destination, database).await;
+        holder::renew(source, &destination).await?;
+    }
 
     let (file, tables) = write_temporary(source, &destination, progress).await?;
     let draft = Draft {
         destination: &destination,
-        database: conditions.owners.first().map_or("", String::as_str),
+        database,
         name: rotation.name_for(&tables),
         file,
     };
@@ -389,13 +376,16 @@ impl Draft<'_> {
         rotation: Rotation,
         keep: usize,
     ) -> Result<(), Failure> {
-        let (destination, temporary) = (self.destination, &source.config.data_directory);
         rotation.finish(keep).await?;
-        let left = catalog::list(destination).await?;
-        let swept = files::sweep(destination, self.database, &left, temporary).await;
-        swept.map_err(cannot(format_args!("delete old uploads in {destination}")))?;
+        sweep(source, self.destination, self.database).await?;
         records::send_all(source).await
     }
+}
+
+async fn sweep(source: &Source<'_>, destination: &Store, database: &str) -> Result<(), Failure> {
+    let left = catalog::list(destination).await?;
+    let swept = files::sweep(destination, database, &left, &source.config.data_directory).await;
+    swept.map_err(cannot(format_args!("delete old uploads in {destination}")))
 }
 
 async fn listed_uploads(backup: PathBuf) -> io::Result<Ids> {

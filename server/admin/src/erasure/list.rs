@@ -15,6 +15,7 @@ use eider_xmpp::payload::vcard::hex;
 use tokio::sync::Mutex;
 
 use super::RoomScope;
+use crate::backups::blocking;
 use crate::protocol::{Failure, FailureKind};
 
 /// The copy in the data directory, with one entry per line.
@@ -169,10 +170,22 @@ pub fn adopt(other: &Path, directory: &Path) -> io::Result<()> {
     write_file(&path, &all)
 }
 
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await?
+/// Like [`adopt`], for the entries of certain times. Damaged lines of `other` are skipped, and their number is returned.
+pub(crate) fn adopt_some(
+    other: &Path,
+    directory: &Path,
+    is_wanted: impl Fn(Timestamp) -> bool,
+) -> io::Result<usize> {
+    let path = directory.join(FILE);
+    let mut all = read_file(&path)?;
+    let mut damaged = 0;
+    for line in String::from_utf8_lossy(&std::fs::read(other)?).lines() {
+        match Entry::parse(line) {
+            Some(entry) => all.extend(is_wanted(entry.at).then(|| line.to_owned())),
+            None => damaged += 1,
+        }
+    }
+    write_file(&path, &all).map(|()| damaged)
 }
 
 fn read_file(path: &Path) -> io::Result<BTreeSet<String>> {

@@ -27,7 +27,7 @@ inputs! {
 pub enum Protection {
     /// It has none.
     Missing,
-    /// The first one in the data directory is not due yet.
+    /// The first one is not due yet.
     Expected,
     /// It has one in the data directory.
     SameDisk,
@@ -92,10 +92,13 @@ impl Operation for BackupStatus {
             && !has_job
             && config.storage.engine == Engine::Sqlite;
         let own = BackupState::read(storage, Schedule::Own).await?;
+        // The first backup to a destination waits for an account.
+        let is_waiting =
+            backup.enabled && backup.has_destination() && !write::has_accounts(storage).await?;
 
         let protection = if backup.by_provider {
             Protection::Provider
-        } else if is_default && own.is_none() {
+        } else if (is_default || is_waiting) && own.is_none() {
             Protection::Expected
         } else if is_default && is_recent {
             Protection::SameDisk

@@ -115,7 +115,10 @@ impl Operation for StorageAdopt {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         // A problem with one must not keep the other from being adopted.
         let storage = context.storage();
-        crate::backups::write::adopt(storage).await?;
+        let source = super::backups::source(context, None);
+        if let Some(warning) = crate::backups::holder::adopt(&source).await? {
+            tracing::warn!("{warning}");
+        }
         let uploads = match context.files() {
             Some(files) => Some(files.adopt(storage, self.new).await),
             None => None,
