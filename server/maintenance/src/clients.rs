@@ -20,11 +20,11 @@ pub(crate) async fn forget(
     changes: &AccountChanges,
     pace: &Pace,
 ) -> Result<u64, Error> {
-    let Some(before) = pace.cutoff(CLIENT_DAYS) else {
+    let Some((before, now)) = pace.cutoff(CLIENT_DAYS).zip(pace.now) else {
         return Ok(0);
     };
     // This comes first, because only its record shows that a browser's login has expired.
-    let browsers = end_notifications(storage, changes, before).await?;
+    let browsers = end_notifications(storage, changes, before, now).await?;
     let cause = Cause::Rule(CLIENT_DAYS);
     let devices = until_done(|| storage.clients_forget(before, ROWS_PER_STEP, cause)).await?;
 
@@ -41,11 +41,12 @@ async fn end_notifications(
     storage: &dyn Storage,
     changes: &AccountChanges,
     before: Timestamp,
+    now: Timestamp,
 ) -> Result<u64, Error> {
     let (mut after, mut removed) = (AccountId(0), 0);
     loop {
         let accounts = storage
-            .clients_expired_with_push(before, after, ROWS_PER_STEP)
+            .clients_expired_with_push(before, now, after, ROWS_PER_STEP)
             .await?;
         if accounts.is_empty() {
             return Ok(removed);
@@ -58,7 +59,7 @@ async fn end_notifications(
             };
             let (clients, push) = (storage.client_list(id).await?, changes.push().clone());
             let removal = async move {
-                let is_match = |resource: &str| has_expired(&clients, resource, before);
+                let is_match = |resource: &str| has_expired(&clients, resource, before, now);
                 push.remove_browsers(&account, is_match).await
             };
             removed += run_to_completion(removal).await? as u64;
@@ -66,11 +67,17 @@ async fn end_notifications(
     }
 }
 
-/// Whether the client with this resource had a token, and has not logged in since `before`.
-fn has_expired(clients: &[ClientRecord], resource: &str, before: Timestamp) -> bool {
+/// Whether the client with this resource had a token, and has not logged in since `before`, or since that token expired.
+fn has_expired(
+    clients: &[ClientRecord],
+    resource: &str,
+    before: Timestamp,
+    now: Timestamp,
+) -> bool {
     let own = clients
         .iter()
         .filter(|client| is_same_client(&client.resource, resource));
     own.max_by_key(|client| client.last_seen)
-        .is_some_and(|client| client.token_expiry.is_some() && client.last_seen < before)
+        .and_then(|client| Some((client.last_seen, client.token_expiry?)))
+        .is_some_and(|(seen, expiry)| seen < before || (seen..now).contains(&expiry))
 }

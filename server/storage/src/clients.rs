@@ -260,17 +260,18 @@ pub trait Clients: Sql {
     }
 
     /// At most `limit` accounts after `after`, with their bare JIDs, that have a push registration, and a client with a login
-    /// token that was last seen before this time.
+    /// token that was last seen before `before`, or whose token has expired at `now`.
     async fn clients_expired_with_push(
         &self,
         before: Timestamp,
+        now: Timestamp,
         after: AccountId,
         limit: u32,
     ) -> Result<Vec<(AccountId, String)>, Error> {
         let sql = "SELECT a.id, a.localpart || '@' || a.host FROM account a WHERE a.id > $2
-                   AND a.id IN (SELECT account FROM client WHERE last_seen < $1 AND token_expiry IS NOT NULL)
+                   AND a.id IN (SELECT account FROM client WHERE (last_seen < $1 AND token_expiry IS NOT NULL) OR token_expiry < $4)
                    AND EXISTS (SELECT 1 FROM push_registration p WHERE p.account = a.id) ORDER BY a.id LIMIT $3";
-        let query = statement!(sql, before, after, limit);
+        let query = statement!(sql, before, after, limit, now);
         let rows = self.select_as(Workload::Slow, query).await?;
         rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
     }
