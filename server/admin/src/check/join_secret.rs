@@ -11,7 +11,8 @@ const MISMATCH: Kind = Kind {
     what: "the join secret of {members} cannot open the cluster's CA",
     effect: "if no member can open it, no new member can join, and the links between members fail when their certificates expire",
     remedy: "on every member, add the secret with which the cluster was created as the second line of cluster.join_secret, and \
-             run `eider reload`; if that secret is lost or has leaked, create a new CA instead (docs/operate/secrets.md)",
+             run `eider reload`; if that secret is lost or has leaked, create a new CA instead: stop all members, and run \
+             `eider cluster recover` on one",
 };
 
 const ROTATING: Kind = Kind {
@@ -32,7 +33,7 @@ const OLD_IN_USE: Kind = Kind {
            rotation, and the login tokens of devices (at most {devices})",
     effect: "removing the old secret now would end these logins; until it is removed, anyone who has it can join",
     remedy: "wait until this finding has gone; after a leak, remove the second line of cluster.join_secret on every member now, \
-             and run `eider reload`, but see docs/operate/secrets.md for login tokens that were renewed meanwhile",
+             and run `eider reload`; a stolen token that was used meanwhile ends only in a rotation with login.tokens = false",
 };
 
 const OLD_UNUSED: Kind = Kind {
