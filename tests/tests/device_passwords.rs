@@ -196,6 +196,13 @@ async fn revoking_a_device_password_logs_its_device_out() -> Result<()> {
 
 #[tokio::test]
 async fn an_expired_login_ends_the_notifications_of_a_browser_but_not_of_a_phone() -> Result<()> {
+    expire_login("last_seen = last_seen - 31 * 86400000000", false).await?;
+    // The token of a source without lookups ends long before its client is forgotten.
+    let aged = "last_seen = last_seen - 8 * 86400000000, token_expiry = last_seen - 86400000000";
+    expire_login(aged, true).await
+}
+
+async fn expire_login(change: &str, is_client_kept: bool) -> Result<()> {
     // Web Push needs no configuration on a server that federates. Nothing here causes a notification.
     let server = Server::start(Kind::Eider, "[federation]")?;
     server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
@@ -226,20 +233,17 @@ async fn an_expired_login_ends_the_notifications_of_a_browser_but_not_of_a_phone
     ensure!(registered()?.contains("browser"));
 
     server.terminate()?;
-    let sql = "UPDATE client SET last_seen = last_seen - 31 * 86400000000";
-    assert_eq!(database()?.execute(sql, [])?, 1);
+    let sql = format!("UPDATE client SET {change}");
+    assert_eq!(database()?.execute(&sql, [])?, 1);
     server.run()?;
     // Otherwise the clock is trusted only after an hour.
     run(&server, "storage confirm-deletions", "").await?;
-    until("the login is forgotten", async || {
-        Ok(!database()?.prepare("SELECT 1 FROM client")?.exists([])?)
+    until("the login has ended", async || {
+        let has_client = database()?.prepare("SELECT 1 FROM client")?.exists([])?;
+        Ok(has_client == is_client_kept && !registered()?.contains("browser"))
     })
     .await?;
-    let left = registered()?;
-    ensure!(
-        left.contains("phone") && !left.contains("browser"),
-        "{left}"
-    );
+    ensure!(registered()?.contains("phone"));
     Ok(())
 }
 
