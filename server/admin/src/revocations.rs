@@ -166,8 +166,11 @@ pub async fn apply(
 
     let is_undone = |one: &mut Revocation| undo_since.is_some_and(|since| one.at >= since);
     let undone = Vec::from_iter(lost.extract_if(.., is_undone));
-    storage.revocations_settle(&undone).await?;
     applied.undone = undone.len();
+    // Another copy of the file may have the revocation of a destroyed room's archive.
+    let mut given_up = Vec::from_iter(undone.iter().filter_map(Revocation::destroyed_history));
+    given_up.extend(undone);
+    storage.revocations_settle(&given_up).await?;
 
     // The archive of a destroyed room gets a revocation of its own, so that a later start can repeat a deletion that fails.
     let histories = Vec::from_iter(lost.iter().filter_map(Revocation::destroyed_history));

@@ -1,8 +1,9 @@
 //! The steps of `removals.rs` for cleared archives, the archive of a destroyed room, and the removed fields of a vCard.
 
 use anyhow::{Result, ensure};
-use eider_tests::harness::Server;
+use eider_tests::harness::{Kind, Server};
 
+use super::PASSWORD;
 use super::removals::{history, log_in, run_all};
 
 const CLEARED: &str = "cleared@conference.localhost";
@@ -76,5 +77,32 @@ pub(super) async fn check(server: &Server, said: &str) -> Result<()> {
     let card = dora.ask("get", "v", "<vCard xmlns='vcard-temp'/>").await?;
     let card = card.to_string();
     ensure!(card.contains("Gardener") && !card.contains("555"), "{card}");
+    Ok(())
+}
+
+/// The database lacks the revocation, as after a rollback to a backup of 0.6.0.
+#[tokio::test]
+async fn a_start_keeps_a_field_that_was_entered_again() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    server.add_accounts(&["dora".to_owned()], PASSWORD).await?;
+    let phone = "<TEL><NUMBER>555 0100</NUMBER></TEL>";
+    for fields in [phone, KEPT_FIELD, phone] {
+        set_vcard(&server, fields).await?;
+    }
+    let mut dora = log_in(&server, "dora").await?;
+    dora.send(b"<presence/><presence type='unavailable'/>")
+        .await?;
+    dora.barrier().await?;
+    drop(dora);
+    server.terminate()?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    let sql = "DELETE FROM revocation WHERE subject LIKE 'cleared % TEL'";
+    assert_eq!(database.execute(sql, [])?, 1);
+    drop(database);
+
+    server.run()?;
+    let mut dora = log_in(&server, "dora").await?;
+    let card = dora.ask("get", "v", "<vCard xmlns='vcard-temp'/>").await?;
+    ensure!(card.to_string().contains("555"), "{card}");
     Ok(())
 }

@@ -371,5 +371,10 @@ async fn an_accident_is_undone_and_what_came_before_it_stays() -> Result<()> {
     );
     ensure!(admits_bert(&server, TEAM).await?);
     ensure!(history(&server, "bert", TEAM).await?.contains(">agenda<"));
+
+    // Another copy of the file may have the deletion of the room's archive, which must not count as lost.
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    let sql = "SELECT count(*) FROM revocation WHERE subject LIKE 'cleared %'";
+    assert_eq!(database.query_row(sql, [], |row| row.get::<_, i64>(0))?, 1);
     Ok(())
 }

@@ -57,7 +57,7 @@ fn expiry(is_purged: bool) -> i64 {
 }
 
 /// The subject of a file that its `owner` has created at `made_at`.
-pub(super) fn subject(id: &str, owner: i64, made_at: i64, is_purged: bool) -> String {
+fn subject(id: &str, owner: i64, made_at: i64, is_purged: bool) -> String {
     let word = if is_purged { "purged-file" } else { "file" };
     format!("{word} {owner} {made_at} {}", digest_of(id))
 }

@@ -122,7 +122,8 @@ pub(super) async fn read_chats<S: Sql + ?Sized>(
     Ok((!peers.is_empty()).then_some(Access::Chats(peers)))
 }
 
-/// `None` if the revocation is of another kind, or the archive's owner does not exist.
+/// `None` if the revocation is of another kind, or the archive's owner does not exist. Also `None` for a vCard
+/// whose account was used in this database after the revocation, because she may have entered the field again.
 pub(super) async fn deletion<S: Sql + ?Sized>(
     sql: &S,
     revocation: &Revocation,
@@ -152,6 +153,11 @@ pub(super) async fn deletion<S: Sql + ?Sized>(
             },
         ),
         (Some(Subject::Cleared(account, Clearing::VCardField(name))), Access::Nothing) => {
+            let text = "SELECT 1 FROM account WHERE id = $1 AND (last_login > $2 OR last_at > $2)";
+            let later_use = statement!(text, account.id, revocation.at);
+            if !sql.select(later_use).await?.is_empty() {
+                return Ok(None);
+            }
             let address = account.address(sql).await?;
             return Ok(address.map(|address| LostDeletion::VCardField {
                 account: account.id,

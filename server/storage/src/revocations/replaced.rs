@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use rusqlite::Connection;
 use tokio::sync::Mutex;
 
-use super::{COMPONENTS_KEY, HOOKS_KEY, Revocation, Revocations as _, files, meta, now};
+use super::{COMPONENTS_KEY, HOOKS_KEY, Revocation, Revocations as _, meta};
 use crate::sql::{Dialect, Rows, Sql, Statement, Transaction, Workload, statement};
 use crate::sqlite::error;
 use crate::sqlite::maintenance::open_to_read;
@@ -150,7 +150,6 @@ impl File {
         if !backup.texts(has_viewers).await?.is_empty() {
             all.extend(backup.texts(VIEWER_SUBJECTS).await?);
         }
-        all.extend(self.deleted_files(backup).await?);
         let has_policies = "SELECT name FROM sqlite_schema WHERE name = 'host_policy'";
         if !backup.texts(has_policies).await?.is_empty() {
             all.extend(self.texts(POLICY_SUBJECTS).await?);
@@ -174,26 +173,6 @@ impl File {
             }
         }
         Ok(all)
-    }
-
-    /// The subjects of the files that an account had in the backup, and has lost before their expiry.
-    async fn deleted_files(&self, backup: &File) -> Result<Vec<String>, Error> {
-        let text = format!(
-            "SELECT id, account, made_at FROM upload WHERE stored_at IS NOT NULL AND expires_at > {}",
-            now(Dialect::Sqlite)
-        );
-        let rows = backup.select(statement!(text)).await?;
-        let uploads: Vec<(String, i64, i64)> =
-            rows.all(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
-
-        let text = "SELECT 1 FROM account WHERE id = $1 AND NOT EXISTS (SELECT 1 FROM upload u WHERE u.id = $2 AND u.expires_at > 0)";
-        let mut subjects = Vec::new();
-        for (id, account, made_at) in uploads {
-            if !self.select(statement!(text, account, id)).await?.is_empty() {
-                subjects.push(files::subject(&id, account, made_at, false));
-            }
-        }
-        Ok(subjects)
     }
 
     async fn has_revocations(&self) -> Result<bool, Error> {
