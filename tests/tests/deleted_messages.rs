@@ -437,7 +437,7 @@ async fn a_retraction_in_a_room_finds_distant_versions() -> Result<()> {
     for _ in 0..21 {
         say(&others).await?;
     }
-    say(&[("c", edit("a")), ("d", edit("c"))]).await?;
+    say(&[("c", edit("a")), ("d", edit("&#99;"))]).await?;
     let correction = say(&[("e", edit("b"))]).await?;
     assert_eq!(copies(&server, "secret")?, 5);
 

@@ -12,6 +12,8 @@
 //! After the last page, the room archives a notice that its history has changed. A client that was offline finds it there, and so
 //! does a cached conversation list.
 
+use std::collections::{BTreeMap, HashMap, HashSet};
+
 use eider_base::{clock, tasks};
 use eider_core::messages::selection;
 use eider_core::messages::stanza_ids::imported_id;
@@ -34,6 +36,17 @@ fn moderator_in(message: &Stanza, name: &str) -> Option<(String, String)> {
     let element = message.find(name, ns::RETRACTION)?.element();
     let by = element.child("moderated", ns::MODERATION)?.attr("by")?;
     Some((by.to_owned(), element.attr("id")?.to_owned()))
+}
+
+/// What an announcement and its tombstones have in common: the moderator's address and the announcement's id.
+type Mark = (String, String);
+
+/// The mark of an announcement, and the id of the moderated message. An announcement comes from the room's bare address, unlike a
+/// user's own retraction.
+fn announced(message: &Stanza) -> Option<(Mark, String)> {
+    message.from().filter(|from| from.is_bare())?;
+    let (by, target) = moderator_in(message, "retract")?;
+    Some(((by, message.id().unwrap_or_default().into_owned()), target))
 }
 
 impl Task {
@@ -94,19 +107,14 @@ impl Task {
             .with_attr("type", "groupchat")
             .with_child(retracted);
         let blank = Stanza::from_element(&blank);
+        let moderated_rows = self.moderated_rows(sender, rows).await?;
         let (mut commit, mut ids, mut redactions) = (Commit::default(), Vec::new(), Vec::new());
         for row in rows {
             let message = Stanza::parse_stored(row.bytes.clone()).ok();
             let mut replacement = blank.clone();
-            // An announcement comes from the room's bare address, unlike a user's own retraction. The moderated message stays
-            // retracted, but the room replaces the user as the moderator, and the reason is removed.
-            if let Some(message) = &message
-                && message.from().is_some_and(|from| from.is_bare())
-                && let Some((by, target)) = moderator_in(message, "retract")
-            {
-                // The tombstones of this moderation name the same moderator, and the id of this announcement.
-                let mark = (by, message.id().unwrap_or_default().into_owned());
-                let tombstones = self.moderated_rows(sender, &target, &mark, row.pos).await?;
+            // The moderated message stays retracted, but the room replaces the user as the moderator, and the reason is removed.
+            if let Some((mark, target)) = message.as_ref().and_then(announced) {
+                let tombstones = moderated_rows.get(&mark).map_or(&[][..], Vec::as_slice);
                 let room = self.room()?;
                 let occupant_id = room.occupant_id(&address);
                 let moderated = Moderated {
@@ -117,7 +125,7 @@ impl Task {
                 let (announcement, retracted) = room.moderation(&moderated, &target, row.at);
                 // A redaction holds the new tombstones: those for the archive are committed below, and the rest of it updates the
                 // history afterwards.
-                let mut redaction = room.redaction_for(&tombstones, &retracted);
+                let mut redaction = room.redaction_for(tombstones, &retracted);
                 commit.tombstones.append(&mut redaction.tombstones);
                 redactions.push(redaction);
                 replacement = announcement;
@@ -145,46 +153,62 @@ impl Task {
         Some(())
     }
 
-    /// Finds the tombstones that one moderation left for the message `target` and its versions. They are those for which
-    /// [`moderator_in`] returns `mark`: the moderator's address and the announcement's id. The moderator's own messages are left
-    /// out, because they are erased anyway. Returns `None` if a query fails.
+    /// Finds the tombstones that the announcements among `rows` have left. The moderator's own messages are left out, because they
+    /// are erased anyway. Returns `None` if a query fails.
     async fn moderated_rows(
         &mut self,
         moderator: &BareJid,
-        target: &str,
-        mark: &(String, String),
-        announced: Position,
-    ) -> Option<Vec<(Position, Stanza)>> {
-        let (owner, targets) = (self.room()?.id(), [target.to_owned()]);
+        rows: &[ArchivedRow],
+    ) -> Option<HashMap<Mark, Vec<(Position, Stanza)>>> {
+        let owner = self.room()?.id();
         let (ids, storage) = (&self.shared.ids.messages, &*self.shared.storage);
-        let found = ids.find(storage, owner, &targets).await.ok()?;
-        let Some(position) = found.get(target).copied() else {
-            return Some(Vec::new());
-        };
-        let named = storage.archive_row(owner, position).await.ok()?;
 
         // The moderator may have named a correction, and its tombstone no longer shows that, so all rows of its sender are searched
-        // up to the announcement. If retention has deleted the named row, its sender is unknown, and everybody's later rows are searched.
-        let earlier = ArchiveFilter {
-            after: named.is_none().then_some(position),
-            with: named.map(|row| (row.peer, None)),
-            before: Some(announced),
-            ..ArchiveFilter::default()
-        };
-        let mut tombstones = Vec::new();
-        let visit = |row: ArchivedRow| {
-            if row.peer != moderator.as_str()
-                && retraction::may_be_in(&row.bytes)
-                && let Ok(message) = Stanza::parse_stored(row.bytes)
-                && moderator_in(&message, "retracted").as_ref() == Some(mark)
-            {
-                tombstones.push((row.pos, message));
-            }
-            true
-        };
-        selection::scan(storage, owner, &earlier, visit)
-            .await
-            .ok()?;
+        // up to the announcement, once for all of `rows`. If retention has deleted the named row, its sender is unknown, and
+        // everybody's later rows are searched.
+        let mut announced_at = HashMap::new();
+        let mut searches = BTreeMap::<Option<String>, (Position, Position)>::new();
+        for row in rows {
+            let message = Stanza::parse_stored(row.bytes.clone()).ok();
+            let Some((mark, target)) = message.as_ref().and_then(announced) else {
+                continue;
+            };
+            let targets = [target];
+            let found = ids.find(storage, owner, &targets).await.ok()?;
+            let Some(position) = found.get(&targets[0]).copied() else {
+                continue;
+            };
+            let named = storage.archive_row(owner, position).await.ok()?;
+            let search = searches.entry(named.map(|named| named.peer));
+            let range = search.or_insert((position, row.pos));
+            *range = (range.0.min(position), row.pos);
+            announced_at.insert(mark, row.pos);
+        }
+
+        let mut tombstones = HashMap::<Mark, Vec<(Position, Stanza)>>::new();
+        let mut seen = HashSet::new();
+        for (sender, (first_named, last_announced)) in searches {
+            let earlier = ArchiveFilter {
+                after: sender.is_none().then_some(first_named),
+                with: sender.map(|sender| (sender, None)),
+                before: Some(last_announced),
+                ..ArchiveFilter::default()
+            };
+            let visit = |row: ArchivedRow| {
+                if row.peer != moderator.as_str()
+                    && retraction::may_be_in(&row.bytes)
+                    && let Ok(message) = Stanza::parse_stored(row.bytes)
+                    && let Some(mark) = moderator_in(&message, "retracted")
+                    && announced_at.get(&mark).is_some_and(|at| row.pos < *at)
+                    && seen.insert(row.pos.0)
+                {
+                    tombstones.entry(mark).or_default().push((row.pos, message));
+                }
+                true
+            };
+            let scan = selection::scan(storage, owner, &earlier, visit);
+            scan.await.ok()?;
+        }
         Some(tombstones)
     }
 }

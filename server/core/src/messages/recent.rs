@@ -118,10 +118,19 @@ impl<'a> RecentMessages<'a> {
     }
 
     pub(super) async fn older_version(&mut self) -> Result<Option<Version>, Error> {
+        self.older_version_if(|_| true).await
+    }
+
+    /// Skips the messages whose XML is not wanted, without parsing them.
+    pub(super) async fn older_version_if(
+        &mut self,
+        is_wanted: impl Fn(&[u8]) -> bool,
+    ) -> Result<Option<Version>, Error> {
         loop {
             while let Some(row) = self.rows.pop() {
                 if row.peer == self.peer
                     && row.flags.outgoing == self.outgoing
+                    && is_wanted(&row.bytes)
                     && let Some(version) = Version::parse(&row)
                     && (self.occupant.is_none()
                         || private_sender(&version.stanza).as_deref() == self.occupant)

@@ -25,13 +25,15 @@ use super::selection;
 const CONTENT_BYTES_MAX: usize = 16 << 20;
 /// The number of rows after a message that [`Reach::Near`] covers.
 const NEAR_ROWS: usize = 1_000;
+/// With more ids than this, parsing a row is cheaper than looking for each of them.
+const SCREENED_IDS_MAX: usize = 16;
 
 /// How far from one version the others are searched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
     /// Some thousand rows, for a search that anybody can cause.
     Near,
-    /// All rows of the sender, for a deletion.
+    /// All rows of the sender, for a deletion. From a tombstone it is `Near`, because its retraction can be repeated at will.
     Whole,
 }
 
@@ -242,9 +244,10 @@ pub async fn of_row(
         return Ok(vec![named]);
     }
 
+    let is_whole = reach == Reach::Whole && !named.is_retracted();
     let sender = named.stanza.from().cloned();
     let mut recent = RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing);
-    if reach == Reach::Whole {
+    if is_whole {
         recent = recent.unlimited();
     }
     let (mut chain, after) = start_of(recent.before(row.pos), named).await?;
@@ -257,6 +260,7 @@ pub async fn of_row(
     let (mut later_rows, mut bytes) = (0, 0);
     let visit = |next: ArchivedRow| {
         if next.flags.outgoing == row.flags.outgoing
+            && chain.may_be_named_in(&next.bytes)
             && let Some(message) = Version::parse(&next).filter(Version::can_be_linked)
             && let Some(version) = chain.add(message)
         {
@@ -266,7 +270,7 @@ pub async fn of_row(
             }
         }
         later_rows += usize::from(next.pos > row.pos);
-        reach == Reach::Whole || later_rows < NEAR_ROWS
+        is_whole || later_rows < NEAR_ROWS
     };
     selection::scan(storage, owner, &filter, visit).await?;
 
@@ -312,6 +316,14 @@ fn reacted_id(message: &Stanza) -> Option<String> {
     reactions.attr("id").map(Cow::into_owned)
 }
 
+/// Whether unparsed XML can have `id` as an attribute's value. Any character may be escaped, and white space is normalised.
+fn may_have_id(xml: &[u8], id: &str) -> bool {
+    let Ok(xml) = std::str::from_utf8(xml) else {
+        return true;
+    };
+    xml.contains(id) || xml.contains("&#") || id.contains(['&', '<', '>', '"', '\'', ' '])
+}
+
 /// Goes back from a version to the original. Returns the start of the chain, and the position after which its corrections follow.
 async fn start_of(
     mut earlier: RecentMessages<'_>,
@@ -321,10 +333,17 @@ async fn start_of(
     let Some(mut wanted) = corrected_id(&named.stanza) else {
         return Ok((Chain::of(named), oldest));
     };
-    while let Some(message) = earlier.older_version().await? {
-        oldest = message.position;
+    loop {
+        let found = earlier.older_version_if(|xml| may_have_id(xml, &wanted));
+        let Some(message) = found.await? else {
+            break;
+        };
         if message.can_be_linked() && message.is_original_of(&mut wanted) {
-            return Ok((Chain::of(message), oldest));
+            let position = message.position;
+            return Ok((Chain::of(message), position));
+        }
+        if corrected_id(&message.stanza).as_ref() == Some(&wanted) {
+            oldest = message.position;
         }
     }
     Ok((Chain::without_original(wanted), Position(oldest.0 - 1)))
@@ -384,6 +403,11 @@ impl Chain {
             ids: HashSet::from([id]),
             versions: Vec::new(),
         }
+    }
+
+    /// Whether an unparsed message can be a correction, or take over an id.
+    fn may_be_named_in(&self, xml: &[u8]) -> bool {
+        self.ids.len() > SCREENED_IDS_MAX || self.ids.iter().any(|id| may_have_id(xml, id))
     }
 
     /// Takes in the sender's next message. Returns it if it is a version.
