@@ -13,6 +13,7 @@ mod deleted_chats;
 pub mod files;
 pub mod health;
 pub mod interrupted_uploads;
+mod old_listings;
 mod old_retractions;
 pub mod ownership;
 pub mod pace;
@@ -128,9 +129,11 @@ pub fn run(
                 forget_words_if_due(&*storage, &mut next_words_run).await;
                 let is_full_run = next_full_run <= Instant::now();
                 empty_deleted_chats(&*storage, &current, is_full_run).await;
-                let applied =
-                    old_retractions::apply(&*storage, &current, &changes.sessions.peers).await;
+                let peers = &changes.sessions.peers;
+                let applied = old_retractions::apply(&*storage, &current, peers).await;
                 rows_or_warn("applying earlier retractions", applied.map(|()| 0));
+                let withdrawn = old_listings::withdraw(&*storage, &current, peers).await;
+                rows_or_warn("withdrawing earlier listings in the user search", withdrawn);
                 if !is_full_run {
                     return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }

@@ -139,6 +139,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("local_authority"),
     MetaKey::of_server("name_salt"),
     MetaKey::of_server("occupant_id_key"),
+    MetaKey::of_server("old_listings"),
     MetaKey::of_server("old_retractions"),
     MetaKey::of_server("own_backups"),
     MetaKey::of_server("owner"),

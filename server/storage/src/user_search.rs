@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use crate::codec::{decode_strings, encode_strings};
-use crate::sql::{Sql, Transaction, Workload, statement};
+use crate::sql::{Sql, Workload, statement};
 use crate::{AccountId, Error};
 
 /// An account's entry in the search index.
@@ -40,12 +40,11 @@ pub trait UserSearch: Sql {
         rows.first(|row| row.get(0))
     }
 
-    /// Withdraws the agreement to be found for all accounts of a host that come from a source.
-    async fn search_unlist_sourced(&self, host: &str) -> Result<(), Error> {
-        let sql = "UPDATE search_entry SET is_listed = 0
-                   WHERE is_listed = 1 AND account IN (SELECT id FROM account WHERE host = $1 AND source <> 0)";
-        let transaction = Transaction::of([statement!(sql, host)]);
-        self.transact(transaction.for_maintenance()).await.map(drop)
+    /// Withdraws the agreement to be found for at most `limit` accounts of a host that come from a source. Returns their number.
+    async fn search_unlist_sourced(&self, host: &str, limit: u32) -> Result<u64, Error> {
+        let sql = "UPDATE search_entry SET is_listed = 0 WHERE account IN (SELECT e.account FROM search_entry e
+                   JOIN account a ON a.id = e.account WHERE e.is_listed = 1 AND a.host = $1 AND a.source <> 0 LIMIT $2)";
+        self.execute(statement!(sql, host, limit)).await
     }
 
     /// The localparts and cards of the enabled accounts whose words contain all `terms`. Only accounts of the searcher's host

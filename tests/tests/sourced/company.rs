@@ -150,16 +150,25 @@ async fn turning_list_users_off_unlists_everybody() -> Result<()> {
         until_answer(&mut anna, "set", "localhost", search, user).await?;
     }
 
-    // This is how 0.6.0 has listed them. Any one's login withdraws that for all.
+    // This is how 0.6.0 has listed them. The upgrade and a login leave that as it is.
     server.terminate()?;
-    database()?.execute("UPDATE search_entry SET is_listed = 1", [])?;
+    database()?.execute_batch(
+        "UPDATE search_entry SET is_listed = 1; DELETE FROM meta WHERE key = 'old_listings'",
+    )?;
     server.run()?;
-    let mut anna = online(&server, "anna").await?;
-    until_answer(&mut anna, "set", "localhost", search, "bert@").await?;
+    online(&server, "anna").await?;
+    let count = |rows: &str| {
+        let sql = format!("SELECT count(*) FROM {rows}");
+        database()?.query_row(&sql, [], |row| row.get::<_, i64>(0))
+    };
+    let pending = "meta WHERE key = 'old_listings' AND length(value) > 0";
+    until("the upgrade", async || Ok(count(pending)? == 1)).await?;
+    assert_eq!(count("search_entry WHERE is_listed = 0")?, 0);
 
     server.terminate()?;
     server.change_config(&config(&slapd, ""))?;
     server.run()?;
+    until("the withdrawal", async || Ok(count(pending)? == 0)).await?;
     let mut anna = online(&server, "anna").await?;
     let found = until_answer(&mut anna, "set", "localhost", search, "result").await?;
     ensure!(!found.contains("<item"), "{found}");

@@ -51,19 +51,11 @@ impl SourcedAccounts {
                 self.changes.set_profile(account, id, new).await?;
             }
         }
-        if source.settings.list_users {
+        if source.settings.list_users && storage.search_is_listed(id).await?.is_none() {
             // The search itself applies `list_users`, so that turning it off takes effect at once. Version 0.6.0 stored it as
             // each user's own agreement instead, and its members still search by that.
             let is_upgraded = self.changes.sessions.peers.all_support(FeatureLevel::V0_7);
-            match storage.search_is_listed(id).await? {
-                Some(true) if is_upgraded => {
-                    storage.search_unlist_sourced(account.domain()).await?
-                }
-                None => {
-                    user_search::index(storage, account, id, (!is_upgraded).then_some(true)).await?
-                }
-                Some(_) => {}
-            }
+            user_search::index(storage, account, id, (!is_upgraded).then_some(true)).await?;
         }
         if let Some(groups) = &person.groups {
             self.changes.set_source_groups(account, id, groups).await?;
