@@ -6,9 +6,11 @@ use anyhow::{Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server, Slapd, is_long};
 use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use eider_tests::scripts::control;
+use eider_tests::scripts::xml::Node;
 use tokio::task::block_in_place;
 
 use crate::commands::{refused, run};
+use crate::pages::{get, link, post};
 
 const PASSWORD: &str = "first-password";
 const ROOM: &str = "team@conference.localhost";
@@ -66,6 +68,74 @@ async fn an_invitation_to_a_group_needs_its_scope_and_free_places() -> Result<()
     run(&server, "invite --group Team --uses 1999", "").await?;
     run(&server, "invite --group Team", "").await?;
     refused(&server, "invite --group Team", "more than 2000 members").await
+}
+
+#[tokio::test]
+async fn an_invitation_is_paused_by_a_removal_from_its_group() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let (_, add) = prepare_team(&server, 7).await?;
+    run(&server, &add, "").await?;
+    until_applied(&server).await?;
+    let invite = |options: &str| {
+        let command = format!("invite --group Team --from m0000@localhost {options}");
+        link(&server, &Vec::from_iter(command.split_whitespace()))
+    };
+    let form = format!("display_name=Other+Name&new_password={PASSWORD}");
+    let named = invite("--name late")?;
+
+    for removal in [
+        "group set Team@localhost --remove m0001@localhost".to_owned(),
+        format!("room set {ROOM} --ban m0002@localhost"),
+        format!("room set {ROOM} --none m0003@localhost"),
+        "user disable m0004@localhost".to_owned(),
+        "user remove m0005@localhost".to_owned(),
+        "user erase m0006@localhost".to_owned(),
+    ] {
+        let shared = invite("--uses 30")?;
+        until_applied(&server).await?;
+        get(&server, &shared, "").await?.expect(200, &[]);
+        run(&server, &removal, "").await?;
+        let page = post(&server, &shared, &form).await?;
+        ensure!(!page.is_ok(), "{removal}");
+        page.expect(404, &[]);
+    }
+    let mut inviter = Client::log_in(Transport::Direct, &server, ("m0000", PASSWORD), "x").await?;
+    inviter.send(b"<presence/>").await?;
+    let is_notice = |node: &Node| node.to_string().contains("eider invite adopt");
+    inviter.until(is_notice).await?;
+    get(&server, &named, "").await?.expect(200, &[]);
+
+    let mut paused = server.json_rows(&["invite", "list"])?;
+    paused.retain(|one| one["paused"].is_string());
+    assert_eq!(paused.len(), 6);
+    let id = paused[0]["id"].as_str().unwrap_or_default();
+    run(&server, &format!("invite adopt {id}"), "").await?;
+    let listed = server.json_rows(&["invite", "list"])?;
+    ensure!(
+        listed
+            .iter()
+            .any(|one| one["id"] == id && one["paused"].is_null())
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_invitation_loses_its_room_when_a_member_is_disabled() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    prepare_team(&server, 3).await?;
+    let create = format!("room create {ROOM} --owner m0000@localhost --member m0001@localhost");
+    run(&server, &create, "").await?;
+    link(
+        &server,
+        &["invite", "--from", "m0000@localhost", "--room", ROOM],
+    )?;
+
+    for (account, has_room) in [("m0002", true), ("m0001", false)] {
+        run(&server, &format!("user disable {account}@localhost"), "").await?;
+        let listed = server.json_rows(&["invite", "list"])?;
+        assert_eq!(listed[0]["room"] == ROOM, has_room);
+    }
+    Ok(())
 }
 
 fn with_directory(slapd: &Slapd) -> String {

@@ -12,6 +12,7 @@ mod new_password;
 mod outage;
 mod reused_names;
 mod switching;
+pub mod unconfirmed;
 
 use anyhow::{Context, Result, bail};
 use base64::Engine as _;

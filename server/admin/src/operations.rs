@@ -102,6 +102,7 @@ pub mod pubsub;
 pub mod queues;
 pub mod quotas;
 pub mod rebind;
+mod removed_members;
 pub mod reports;
 mod request;
 pub mod retraction;

@@ -32,6 +32,7 @@ mod sender;
 mod silent;
 mod summary;
 mod tallies;
+mod unconfirmed;
 mod unread;
 
 use std::sync::{Arc, OnceLock};
@@ -117,6 +118,8 @@ pub struct Push {
     shown: ShownChats,
     /// The badge that each device was last sent.
     badges: Cache<DeviceKey, u32>,
+    /// The minute in which an account was last found to be confirmed by its source.
+    confirmed: Cache<AccountId, i64>,
     /// Each account's cached unread total, so that a badge usually needs no query.
     tallies: Tallies,
     /// The push services that are contacted without an app server, such as APNs and FCM.
@@ -186,6 +189,7 @@ impl Push {
             services: direct::Services::default(),
             shown: ShownChats::new(),
             badges: Cache::new(BADGES_MAX),
+            confirmed: Cache::new(unconfirmed::CACHED_MAX),
             tallies: Tallies::new(),
             conversations: OnceLock::new(),
             policy: OnceLock::new(),

@@ -14,7 +14,7 @@ use crate::affiliation::Entry;
 use crate::channel::{ADMINS_WRITE, EVERYBODY};
 use crate::config::HIDE_HISTORY;
 use crate::room::{AccountRequest, Effect, Effects, Incoming, Room};
-use crate::{nick, refuse};
+use crate::{nick, pseudonyms, refuse};
 
 impl Room {
     /// Handles an IQ to the room or to an occupant.
@@ -125,11 +125,17 @@ impl Room {
             return Err(refuse(StanzaCondition::NotAllowed));
         }
         if matches!(query.ns(), ns::VCARD | ns::PUBSUB) {
+            let is_pseudonym = !self.sees_jids(requester.role) && target.account != input.from.bare;
+            if is_pseudonym && !pseudonyms::may_ask(query) {
+                let text = "this room hides addresses, so only avatars can be read through it";
+                return Err(refuse(StanzaCondition::Forbidden).text(text));
+            }
             out.0.push(Effect::Account(Box::new(AccountRequest {
                 input: input.clone(),
                 account: target.account.clone(),
                 occupant: requester.jid.to_jid(),
                 shows_jids: self.config.shows_jids,
+                is_pseudonym,
             })));
             return Ok(());
         }

@@ -57,6 +57,7 @@ mod owner;
 mod presence;
 mod presence_batches;
 mod private_past;
+mod pseudonyms;
 mod push;
 mod queueing;
 mod rate_limit;

@@ -121,6 +121,8 @@ pub struct AccountRequest {
     /// The requester's address in the room.
     pub occupant: Jid,
     pub shows_jids: bool,
+    /// Whether the requester must not learn whose account it is.
+    pub is_pseudonym: bool,
 }
 
 /// An action that the room's task carries out. Effects are carried out in order.

@@ -399,6 +399,11 @@ impl Shared {
             return;
         };
 
+        let is_pseudonym = request.is_pseudonym;
+        let visible = move |answer: Answer| match answer {
+            Ok(Some(payload)) if is_pseudonym => Ok(crate::pseudonyms::avatar_of(&payload)),
+            other => other,
+        };
         let is_remote = self.remote_domains.has(&account.to_jid());
         let is_read = request_kind(&input.stanza) == Some(false);
         // In an anonymous room, an answer that only contacts get would reveal who is behind a nickname.
@@ -416,7 +421,7 @@ impl Shared {
                 .await;
             // Only the condition is kept, because the rest of an error could reveal the real JID.
             let condition_only = |error: StanzaError| StanzaError::new(error.condition);
-            return self.answer(input, answer.map_err(condition_only));
+            return self.answer(input, visible(answer.map_err(condition_only)));
         }
         let request = Request {
             stanza,
@@ -430,7 +435,7 @@ impl Shared {
         };
         let afterwards = request.afterwards.clone();
         let answer = routes.answer(Target::Account, request).await;
-        self.answer(input, answer);
+        self.answer(input, visible(answer));
         afterwards.run().await;
     }
 

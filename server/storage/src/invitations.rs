@@ -11,11 +11,18 @@
 //! The removal or ban of a room's member *closes* the room's links, because she could use them with another account: it clears
 //! their column `room`. It also adds finished use rows, which have no account and count against nobody's limit. One keeps her from
 //! using the link at all, and the *closing row* has the room, so that the inviter can be told why the link has admitted nobody.
+//!
+//! A link into a shared group is *paused* instead, because the account that it would create needs the group's contact policy. It
+//! then has a finished *pause row*, until it is adopted. A link for a given name was not handed to the others, and is never paused.
+
+pub(crate) mod pauses;
 
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
+pub use self::pauses::KnownLinks;
+use self::pauses::pause_row_id;
 use crate::account_status::group_policy;
 use crate::groups::split_names;
 use crate::sql::{Dialect, Row, Sql, Statement, Transaction, statement};
@@ -330,14 +337,19 @@ pub trait Invitations: Sql {
     }
 
     /// Replaces the creator of an unused invitation. Returns false if there is none. If the inviter has created it, it still passes
-    /// on her contact policy.
+    /// on her contact policy. This also ends a pause.
     async fn invitation_adopt(&self, id: &str, creator: &Creator) -> Result<bool, Error> {
         let sql = "UPDATE invitation SET created_by = $2, creator_account = $3, creator_token = $4,
                    was_inviters = CASE WHEN coalesce(created_by, inviter) = inviter THEN 1 ELSE was_inviters END
                    WHERE id = $1 AND state = 0";
         let (name, token) = (creator.name.as_str(), creator.token.as_deref());
         let query = statement!(sql, id, name, creator.account, token);
-        Ok(self.execute(query).await? > 0)
+        if self.execute(query).await? == 0 {
+            return Ok(false);
+        }
+
+        let resume = statement!("DELETE FROM invitation WHERE id = $1", pause_row_id(id));
+        self.execute(resume).await.map(|_| true)
     }
 
     /// Uses up an invitation and creates the account, in one transaction. Returns false if the invitation is not usable for this
@@ -401,6 +413,59 @@ pub trait Invitations: Sql {
 
         let statements = exclusion(room, removed, true);
         self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
+    /// Pauses the links into the groups that have this room, because somebody is banned from it, or because their members with
+    /// the bare JIDs `removed` are removed from it. Somebody who loses the room with the group was dealt with at that time.
+    async fn invitation_pause_for_room(
+        &self,
+        room: AccountId,
+        removed: &[String],
+        has_ban: bool,
+    ) -> Result<(), Error> {
+        let query = if has_ban {
+            pauses::of_room(room)
+        } else {
+            pauses::of_room_members(self.dialect(), room, removed)
+        };
+        self.execute(query).await.map(drop)
+    }
+
+    /// Pauses the links into a group, because the members with these localparts are about to be removed from it.
+    async fn invitation_pause_for_group(
+        &self,
+        (host, group): (&str, &str),
+        removed: &[String],
+        links: KnownLinks,
+    ) -> Result<(), Error> {
+        let query = pauses::of_group_members(self.dialect(), (host, group), removed, links);
+        self.execute(query).await.map(drop)
+    }
+
+    /// Closes the links into an account's rooms and pauses those into its groups, because it is about to be disabled or removed.
+    async fn invitation_exclude_account(
+        &self,
+        account: AccountId,
+        links: KnownLinks,
+    ) -> Result<(), Error> {
+        let rooms = self.select(pauses::rooms_of(account, links)).await?;
+        let mut statements = vec![pauses::of_account(account, links)];
+        for room in rooms.all(|row| row.get(0))? {
+            statements.extend(exclusion(room, &[], true));
+        }
+        self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
+    /// Whether a removal from one of its groups has paused a link.
+    async fn invitation_is_paused(&self, id: &str) -> Result<bool, Error> {
+        let query = statement!("SELECT 1 FROM invitation WHERE id = $1", pause_row_id(id));
+        Ok(!self.select(query).await?.is_empty())
+    }
+
+    /// Records that somebody has tried a paused link. Returns true only for the first attempt.
+    async fn invitation_note_refusal(&self, id: &str) -> Result<bool, Error> {
+        let sql = "UPDATE invitation SET note = 'refused' WHERE id = $1 AND note IS NULL";
+        Ok(self.execute(statement!(sql, pause_row_id(id))).await? > 0)
     }
 
     /// The room that a link has lost by [`Invitations::invitation_exclude`].

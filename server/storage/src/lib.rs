@@ -125,7 +125,8 @@ pub use idempotency::{Attempt, EarlierAttempt, Idempotency};
 pub use identity::Location;
 pub use imports::{ImportMark, ImportPlace, Imports, NO_OWNER};
 pub use invitations::{
-    InvitationKind, InvitationLimit, InvitationRecord, InvitationTerms, Invitations, PendingContact,
+    InvitationKind, InvitationLimit, InvitationRecord, InvitationTerms, Invitations, KnownLinks,
+    PendingContact,
 };
 pub use maintenance::{
     Description, Finding, IndexSize, Maintenance, MaintenanceLock, Obstacle, PoolState, Progress,

@@ -11,6 +11,7 @@ use serde_json::json;
 use super::{config, response, with_bearer};
 use crate::device_passwords::REQUEST_TOKEN;
 use crate::fast::one_round_trip;
+use crate::sourced::unconfirmed::{Phone, backdate};
 
 async fn expect(server: &Server, token: &str, outcome: &str, reason: &str) -> Result<()> {
     let (_, told) = with_bearer(server, token).await?;
@@ -85,5 +86,26 @@ async fn tokens_are_checked_and_keys_rotate() -> Result<()> {
     let fresh = Server::start(Kind::Eider, &config(&provider))?;
     let token = provider.token("anna", 3_600)?;
     expect(&fresh, &token, "internal-server-error", "").await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn notifications_lose_their_content_a_week_after_the_last_token() -> Result<()> {
+    let (provider, mut phone) = (OidcProvider::start()?, Phone::start().await?);
+    let config = format!("{}\n{}", config(&provider), phone.service());
+    let server = Server::start(Kind::Eider, &config)?;
+    let token = response(&provider.token("anna", 3_600)?);
+    let (app, _) = one_round_trip(&server, "OAUTHBEARER", &token, "").await?;
+    Phone::register(app).await?;
+
+    // Without its grant, the account is like one whose tokens have expired.
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    database.execute("UPDATE account SET oidc_grant = x''", [])?;
+    backdate(&server, "confirmed/%", 8).await?;
+    ensure!(!phone.shows_content(&server).await?);
+
+    let (app, _) = one_round_trip(&server, "OAUTHBEARER", &token, "").await?;
+    app.close().await?;
+    ensure!(phone.shows_content(&server).await?);
     Ok(())
 }

@@ -9,9 +9,11 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server, free_port};
+use eider_tests::load::scram::Hash;
 use parking_lot::Mutex;
 use serde_json::json;
 
+use super::unconfirmed::{Phone, backdate};
 use super::{ended, failure, is_disabled, online, token_login, until, with_token};
 use crate::commands::{refused, run};
 use crate::device_passwords;
@@ -183,6 +185,42 @@ async fn without_lookups_only_the_password_renews_a_token() -> Result<()> {
             is_renewed
         );
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn without_lookups_devices_are_paused_until_the_password_is_accepted() -> Result<()> {
+    let (_, config) = start().await?;
+    let (without_lookups, _) = config.split_once(", lookup_url").context("no URL")?;
+    let mut phone = Phone::start().await?;
+    let config = format!("{without_lookups} }}\n{}", phone.service());
+    let server = Server::start(Kind::Eider, &config)?;
+    let page = crate::pages::log_in(&server, "anna", "any").await?;
+    let password = device_passwords::create(&server, page.ticket()?, "phone").await?;
+    let (app, token) = device_passwords::with_token(&server, &password).await?;
+    Phone::register(app).await?;
+    let outcomes = async || {
+        let scram = device_passwords::scram(&server, Hash::Sha256, &password).await?;
+        let by_token = token_login(&server, &token).await?;
+        anyhow::Ok([scram, by_token])
+    };
+
+    // The time counts from the upgrade at the earliest.
+    backdate(&server, "confirmed/%", 99).await?;
+    backdate(&server, "confirming", 29).await?;
+    assert_eq!(outcomes().await?, ["success", "success"]);
+
+    backdate(&server, "confirming", 31).await?;
+    assert_eq!(outcomes().await?, ["account-disabled", "failure"]);
+    let refusal = failure(&server, "anna", &password).await?;
+    ensure!(refusal.contains("paused"), "{refusal}");
+    ensure!(!phone.shows_content(&server).await?);
+
+    crate::pages::log_in(&server, "anna", "any")
+        .await?
+        .ticket()?;
+    ensure!(phone.shows_content(&server).await?);
+    assert_eq!(outcomes().await?, ["success", "success"]);
     Ok(())
 }
 

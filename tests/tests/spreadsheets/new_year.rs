@@ -247,3 +247,26 @@ async fn a_name_alone_gives_nobody_the_account_of_a_leaver() -> Result<()> {
     assert_eq!(members(&server, "6a")?, "al bo ed");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_new_year_pauses_only_the_links_that_are_older_than_a_leaver() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let invite =
+        |note| server.json_rows(&["invite", "--group", "5a", "--uses", "9", "--note", note]);
+    import(&server, "User", "5a: a b c", "").await?;
+    invite("old")?;
+    import(&server, "User", "5a: a b c d", "").await?;
+    invite("fresh")?;
+
+    import(&server, "User", "5a: a b c", ALL).await?;
+    assert_eq!(
+        group(&server, "5a")?["members"].as_array().map(Vec::len),
+        Some(3)
+    );
+    let listed = server.json_rows(&["invite", "list"])?;
+    assert_eq!(listed.len(), 2);
+    for link in listed {
+        assert_eq!(link["paused"].is_string(), link["note"] == "old", "{link}");
+    }
+    Ok(())
+}

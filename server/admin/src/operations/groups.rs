@@ -9,6 +9,7 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::removed_members::{known_links, pause_group_links};
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement, host_of};
 use crate::account_status::policy_text;
 use crate::groups;
@@ -82,6 +83,9 @@ inputs! {
         pub shown_to: Option<Vec<String>>,
         /// Whether all accounts of the host see this group.
         pub everybody: Option<bool>,
+        /// Spares the group's invitation links that are newer than the accounts that leave it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub keep_newer_links: Option<bool>,
     }
 
     /// Removes a shared group, and the contacts that only it made. Its room stays.
@@ -115,6 +119,7 @@ impl GroupSet {
     pub fn of(group: String) -> GroupSet {
         GroupSet {
             group,
+            keep_newer_links: None,
             add: Vec::new(),
             remove: Vec::new(),
             room: None,
@@ -342,6 +347,10 @@ async fn store(
         }
         None if change.no_room => group.room = None,
         None => {}
+    }
+    if let Some(before) = before {
+        let links = known_links(change.keep_newer_links);
+        pause_group_links(context, host, (before, &group), links).await?;
     }
     context.accounts().save_group(host, before, &group).await?;
     tracing::info!(group = change.group, "shared group changed by command");

@@ -402,7 +402,7 @@ pub struct InvitationInfo {
     pub inviter: Option<String>,
     /// Who created or adopted it, as in the audit log. Null if an older version did not record that.
     pub created_by: Option<String>,
-    /// Why it does not work at present, if its creator has lost the right to it. `invitation-adopt` resumes it.
+    /// Why it does not work at present: its creator has lost the right to it, or its group a member. `invitation-adopt` resumes it.
     pub paused: Option<String>,
     /// When it expires: `2026-03-01T12:00:00Z`.
     pub expires: String,

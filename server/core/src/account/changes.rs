@@ -532,6 +532,8 @@ async fn change_stored(
                 }
                 crate::account::clients::forget_device_passwords(storage, config, account, id)
                     .await?;
+                let links = eider_storage::KnownLinks::All;
+                storage.invitation_exclude_account(id, links).await?;
             }
             let is_applied = storage.account_update(id, update, events).await?;
             // The account is already bound to another person's id in its source.
@@ -555,7 +557,7 @@ async fn change_stored(
             let is_found = storage
                 .account_remove(id, events, Cause::Consequence)
                 .await?;
-            names::forget_chosen_name(storage, &account.host, id).await;
+            names::forget_records(storage, &account.host, id).await;
             is_found
         }
         Change::Enable(on) => {

@@ -10,6 +10,7 @@ mod creators;
 mod finishing;
 mod newcomer;
 mod own;
+mod paused;
 mod rooms;
 pub(crate) mod token;
 
@@ -293,6 +294,9 @@ impl Invitations {
         let id = token::id_of(token).ok_or(Error::Invalid)?;
         let config = self.config();
         let found = usable(&*self.storage, &config, &id).await?;
+        if found.is_none() {
+            self.report_if_paused(&id).await?;
+        }
         let is_valid = |record: &InvitationRecord| record.expires_at > clock::timestamp();
         let record = found.filter(is_valid).ok_or(Error::Invalid)?;
         Ok(with_token(&config, record, token))

@@ -24,7 +24,7 @@ use std::time::Instant;
 use eider_base::waiting::Overloaded;
 use eider_config::ConfigWatch;
 use eider_config::sources::SourceKind;
-use eider_net::stream::{NoAccount, SourceAccounts};
+use eider_net::stream::{Confirmation, NoAccount, SourceAccounts};
 use eider_sources::{AccountSources, Fault, Found, HostSource, Person, Sender};
 use eider_storage::{
     AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
@@ -288,6 +288,10 @@ impl SourcedAccounts {
         }
         // Copy the person's changed details from the source. A failure is only logged, and does not prevent the login.
         self.copy_details(&source, account, login.id, &person).await;
+        let config = self.config.borrow().clone();
+        if let Some(confirmation) = Confirmation::of(&config, account, login.id) {
+            confirmation.record(&*self.changes.storage).await?;
+        }
         let updates = activation_updates(&login.status, stored_kind(source.kind));
         // A login with a new password ends the earlier ones at once, and must not be ended with them at the next check.
         let has_ended = self

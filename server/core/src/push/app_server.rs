@@ -108,7 +108,7 @@ impl Push {
                 self.send_directly((account, id), device.id, target, summary)
                     .await
             }
-            None => self.ask_app_server(account, device, summary).await,
+            None => self.ask_app_server((account, id), device, summary).await,
         };
         tracing::debug!(
             %account,
@@ -124,13 +124,22 @@ impl Push {
 
     async fn ask_app_server(
         &self,
-        account: &BareJid,
+        (account, owner): (&BareJid, AccountId),
         device: &Device,
         summary: &Summary,
     ) -> Outcome {
         let (settings, service) = (&device.settings, &device.settings.service);
+        // Only an encrypted notification has a sender and a text.
+        let is_withheld =
+            settings.encryption.is_some() && !self.may_show_content(account, owner).await;
         let request = |id: &str| {
-            let notification = notification::build(settings, summary, clock::timestamp());
+            let notification = if is_withheld {
+                let mut unencrypted = settings.clone();
+                unencrypted.encryption = None;
+                notification::build(&unencrypted, summary, clock::timestamp())
+            } else {
+                notification::build(settings, summary, clock::timestamp())
+            };
             let iq = Element::new("iq", ns::CLIENT)
                 .with_attr("type", "set")
                 .with_attr("id", id)

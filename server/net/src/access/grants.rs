@@ -65,6 +65,8 @@ pub enum GrantProblem {
         "it is, or comes from, a token with more scopes, hosts or time than its declared creator has now"
     )]
     Narrowed,
+    #[error("somebody who may have the link was removed from its group")]
+    MemberRemoved,
 }
 
 /// What the database says about a creator now.

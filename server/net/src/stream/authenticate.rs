@@ -22,7 +22,7 @@ use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Profile, Refusal};
 use super::source_login::KeyOwner;
-use super::{Identity, Inline, KnownClient, device_password};
+use super::{Confirmation, Identity, Inline, KnownClient, device_password};
 use crate::access::SessionPermit;
 
 /// The number of random bytes in the server's half of a SCRAM nonce.
@@ -133,6 +133,7 @@ impl Negotiation<'_> {
                 let mut verified =
                     self.admit(account, Mechanism::Scram { hash, plus }, Some(login))?;
                 verified.device_password = device;
+                self.refuse_if_paused(&verified).await?;
                 Ok((verified, verifier))
             }
             (Err(error), _) if error != ScramError::InvalidProof => {
@@ -167,6 +168,7 @@ impl Negotiation<'_> {
             .await?;
         let mut verified = self.admit(account, Mechanism::Plain, Some(login))?;
         verified.device_password = device;
+        self.refuse_if_paused(&verified).await?;
         let account = &verified.identity.account;
         if device.is_none() && host.is_from_source(account.localpart().unwrap_or_default()) {
             let keys = self.parts.keys.token_keys();
@@ -217,6 +219,11 @@ impl Negotiation<'_> {
         match login {
             Some(mut login) => {
                 self.check(&account).confirm(&mut login).await?;
+                // The certificate's CA vouches for somebody who may never send her password.
+                if let Some(confirmation) = Confirmation::of(&self.config, &account, login.id) {
+                    let recorded = confirmation.record(&*self.parts.storage).await;
+                    recorded.map_err(|error| super::check::unavailable(&error, &account))?;
+                }
                 self.admit(account, Mechanism::External, Some(login))
             }
             None => Err(Refusal::malformed(Failure::NotAuthorized)

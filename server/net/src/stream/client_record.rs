@@ -30,7 +30,7 @@ const HOUR_MICROS: i64 = 3_600 * 1_000_000;
 /// A token is replaced at its first use after this time.
 const DAY_MICROS: i64 = 24 * HOUR_MICROS;
 /// How long a token lasts if only a login with the password shows that its user is still in the account source.
-const UNCONFIRMED_DAYS: u32 = 7;
+pub(super) const UNCONFIRMED_DAYS: u32 = 7;
 
 /// The client record that a login relies on. Members send this to each other as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -210,7 +210,7 @@ impl Negotiation<'_> {
         options: TokenOptions,
     ) -> LoginEvent {
         // A source without lookups never reports that somebody has left, so it has to accept her password again. A device
-        // password would be accepted anyway.
+        // password's token is paused together with it.
         let account = &verified.identity.account;
         let is_unconfirmed = self.config.host(account.domain()).is_some_and(|host| {
             host.source.lacks_lookups()

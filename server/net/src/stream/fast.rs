@@ -194,6 +194,7 @@ impl Negotiation<'_> {
         self.check(&account).confirm(&mut login).await?;
         let mut verified = self.admit(account, mechanism, Some(login))?;
         verified.device_password = device;
+        self.refuse_if_paused(&verified).await?;
         let used = UsedToken {
             client,
             expiry: proved.expiry,

@@ -5,6 +5,7 @@ use super::{
 };
 use crate::clients::refusing_logouts;
 use crate::codec::{decode_credentials, encode_credentials};
+use crate::invitations::{KnownLinks, pauses};
 use crate::sql::{Sql, statement};
 use crate::{
     AccountId, Credentials, DevicePassword, DisabledBy, Error, Timestamp, device_passwords,
@@ -120,6 +121,7 @@ impl Plan {
         if (found.disabled == 0 && access.disabled != 0) || is_overruled {
             let sql = "UPDATE account SET disabled = $2 WHERE id = $1";
             self.add(statement!(sql, id, access.disabled));
+            self.add(pauses::of_account(id, KnownLinks::All));
             self.revoked.push(Revoked::Account(found.address.clone()));
         }
 

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::{COMPONENTS_KEY, HOOKS_KEY, Plan, Revoked, Stamp, digest_of, meta, now, secret_digest};
 use crate::groups::MARK_ACCOUNT;
+use crate::invitations::pauses;
 use crate::sql::{Sql, Statement, statement};
 use crate::{Creator, Error, Timestamp};
 
@@ -177,6 +178,7 @@ async fn leave_groups<S: Sql + ?Sized>(
             let text = "DELETE FROM group_member WHERE account = $1 AND name = $2";
             plan.add(statement!(text, account.id, group.name));
             plan.add(statement!(MARK_ACCOUNT, account.id));
+            plan.add(pauses::of_group(&group.host, &group.name));
             plan.revoked.push(Revoked::Group {
                 account: address.clone(),
                 group: format!("{}@{}", group.name, group.host),

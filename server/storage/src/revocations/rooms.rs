@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{Access, Plan, Revoked, Stamp, secret_digest};
 use crate::codec::random_hex;
-use crate::invitations::exclusion;
+use crate::invitations::{exclusion, pauses};
 use crate::sql::{Sql, statement};
 use crate::{Error, UNTIL_NEXT_MESSAGE};
 
@@ -335,6 +335,9 @@ pub(super) async fn reduce_member<S: Sql + ?Sized>(
         let closes = is_lower || (before == NONE && found.config["members_only"] == true);
         plan.statements
             .extend(exclusion(room.id, &[jid.as_str()], closes));
+        if is_lower {
+            plan.add(pauses::of_room(room.id));
+        }
     }
     if is_lower {
         plan.revoked.push(Revoked::Member {

@@ -20,7 +20,7 @@ pub(super) async fn adopt(context: &Context, id: &str, host: Option<&str>) -> Re
     let creator = creator(context).await?;
     link.creator = Some(creator.clone());
     if let Some(problem) = LinkCheck::new(storage, &context.config)
-        .problem(&link)
+        .creator_problem(&link)
         .await?
     {
         let what = format!("with you as its creator, the link would be paused, because {problem}");

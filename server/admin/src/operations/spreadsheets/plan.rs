@@ -31,6 +31,7 @@ use super::{
 use crate::groups::{self, GROUPS_MAX, MEMBERS_MAX};
 use crate::operations::groups::{GroupAdd, GroupSet};
 use crate::operations::profiles::ProfileSet;
+use crate::operations::removed_members::keep_newer_links;
 use crate::operations::text_limit::TEXT_BYTES_MAX;
 use crate::operations::users::{UserAdd, UserEnable};
 use crate::operations::{Context, Request};
@@ -81,6 +82,7 @@ impl Plan {
             let disable = UserEnable {
                 account: leaver.account.clone(),
                 enabled: false,
+                keep_newer_links: keep_newer_links(context),
                 withdraw_mechanisms: None,
             };
             plan.requests.push(request(context, disable)?);
@@ -354,6 +356,7 @@ impl Plan {
                 change.rename = Some(group.name.clone());
                 change.add.clone_from(&group.joining);
                 change.remove.clone_from(&group.leaving);
+                change.keep_newer_links = keep_newer_links(context);
             } else {
                 // No group is ready, so the groups exchange their names in a cycle. One of them gets a temporary name such as
                 // `10a (2027)`, which frees its old name, and then waits again under the temporary one.
@@ -390,6 +393,7 @@ impl Plan {
             let address = format!("{}@{}", group.name, host.name);
             let change = if group.stored_name.is_some() {
                 let set = GroupSet {
+                    keep_newer_links: keep_newer_links(context),
                     group: address,
                     add: group.joining.clone(),
                     remove: group.leaving.clone(),

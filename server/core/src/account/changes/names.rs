@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use aws_lc_rs::hmac;
 use eider_base::{clock, random};
 use eider_config::{Action, Config};
-use eider_net::stream::Kick;
+use eider_net::stream::{Confirmation, Kick};
 use eider_storage::{
     AccountId, DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, StatusUpdate, Storage, Timestamp,
 };
@@ -301,8 +301,11 @@ pub async fn keep_room_claim(
     Ok(())
 }
 
-/// Deletes a record of a removed account. It must not go earlier, and does no harm if it stays.
-pub(super) async fn forget_chosen_name(storage: &dyn Storage, host: &str, id: AccountId) {
+/// Deletes the records of a removed account. They must not go earlier, and do no harm if they stay.
+pub(super) async fn forget_records(storage: &dyn Storage, host: &str, id: AccountId) {
+    if let Err(error) = Confirmation::forget(storage, host, id).await {
+        tracing::debug!(%error, "cannot delete the last confirmation of a removed account");
+    }
     if let Err(error) = storage
         .meta_remove(&eider_storage::chosen_name_key(host, id))
         .await

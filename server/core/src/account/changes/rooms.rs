@@ -53,6 +53,11 @@ pub async fn exclude_from_links(
     if removed.is_empty() && !has_ban {
         return Ok(());
     }
+
+    let jids = Vec::from_iter(removed.iter().map(|jid| (*jid).to_owned()));
+    storage
+        .invitation_pause_for_room(room, &jids, has_ban)
+        .await?;
     storage.invitation_exclude(room, &removed).await
 }
 

@@ -1,4 +1,4 @@
-//! Decides whether a link is paused, because its creator could no longer create it.
+//! Decides whether a link is paused, because its creator could no longer create it, or a removed member may have it.
 
 use std::collections::HashMap;
 
@@ -34,6 +34,20 @@ impl<'a> LinkCheck<'a> {
     /// # Errors
     /// If the database fails.
     pub async fn problem(
+        &mut self,
+        link: &InvitationRecord,
+    ) -> Result<Option<GrantProblem>, Error> {
+        if !link.terms.groups.is_empty() && self.storage.invitation_is_paused(&link.id).await? {
+            return Ok(Some(GrantProblem::MemberRemoved));
+        }
+        self.creator_problem(link).await
+    }
+
+    /// Why a link's creator has no right to it, if that is so.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn creator_problem(
         &mut self,
         link: &InvitationRecord,
     ) -> Result<Option<GrantProblem>, Error> {

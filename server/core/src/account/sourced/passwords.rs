@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use eider_base::tasks::run_to_completion;
 use eider_config::{Config, Host};
-use eider_net::stream::Kick;
+use eider_net::stream::{Confirmation, Kick};
 use eider_sources::Person;
 use eider_storage::{AccountFilter, AccountId, AccountStatus, OwnPassword, Timestamp};
 use eider_xmpp::jid::BareJid;
@@ -106,6 +106,8 @@ impl SourcedAccounts {
         let Some(kind) = host.source.kind else {
             return Ok(true);
         };
+        // Like the passwords, this follows the configuration even if the periodic check is off.
+        Confirmation::follow_host(&**storage, host).await?;
 
         let of_source = AccountFilter {
             source: Some(stored_kind(kind)),

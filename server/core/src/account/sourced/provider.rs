@@ -2,7 +2,7 @@
 //!
 //! The *grant* is what this server has stored from the user's sign-in, mainly the refresh token.
 
-use eider_net::stream::Kick;
+use eider_net::stream::{Confirmation, Kick};
 use eider_sources::oidc::{GrantStatus, Oidc};
 use eider_sources::{Fault, HostSource};
 use eider_storage::{AccountSource, AccountSummary, StatusUpdate};
@@ -36,6 +36,7 @@ impl SourcedAccounts {
         let grants = grants.ok_or_else(|| Fault::new("the server is still starting"))?;
         let checked = grants.check(oidc, account.id).await;
         let standing = checked.inspect_err(|fault| source.record(Some(fault)))?;
+        self.note_standing(account, &standing).await?;
         match &standing {
             GrantStatus::Renewed(person) => {
                 if let Some(person) = person
@@ -70,6 +71,25 @@ impl SourcedAccounts {
             self.reset_sessions(account).await;
         }
         Ok(Answer::CannotTell)
+    }
+
+    /// Starts or ends the time after which an account that cannot be checked gets notifications without their texts.
+    async fn note_standing(
+        &self,
+        account: &AccountSummary,
+        standing: &GrantStatus,
+    ) -> Result<(), Fault> {
+        let jid = BareJid::new(Some(&account.localpart), &account.host).map_err(Fault::new)?;
+        let (config, storage) = (self.config.borrow().clone(), &*self.changes.storage);
+        let Some(confirmation) = Confirmation::of(&config, &jid, account.id) else {
+            return Ok(());
+        };
+        let noted = match standing {
+            GrantStatus::Renewed(_) | GrantStatus::Unexpired => confirmation.record(storage).await,
+            GrantStatus::Lapsed | GrantStatus::Unknown => confirmation.lapse(storage).await,
+            GrantStatus::Refused | GrantStatus::Revoked | GrantStatus::Undecided => Ok(()),
+        };
+        noted.map_err(Fault::new)
     }
 
     /// Makes an account's clients log in again, with a new access token. If the account's home member does not answer, the next

@@ -281,6 +281,9 @@ impl Push {
             has_text: false,
             details: own_data.collect(),
         };
+        if !self.may_show_content(account, id).await {
+            return content;
+        }
         if settings.includes(PushDetail::Text) && matches!(kind, Kind::Message | Kind::Edit) {
             let mut text = summary.text.clone();
             if text.is_none() && summary.message.has_text {

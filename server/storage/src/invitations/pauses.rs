@@ -1,0 +1,86 @@
+//! The statements that find the links by which a removed member could return, and add their pause rows.
+
+use crate::AccountId;
+use crate::sql::{Dialect, Statement, statement};
+
+/// Follows a link's id in the id of its pause row.
+const SUFFIX: &str = "/paused";
+/// Joins the members of the link's group `g`, as the accounts `a`.
+const MEMBERS: &str =
+    "JOIN group_member m ON m.host = g.host AND m.name = g.name JOIN account a ON a.id = m.account";
+/// Joins the settings of the link's group `g`, as `s`.
+const SETTINGS: &str = "JOIN shared_group s ON s.host = g.host AND s.name = g.name";
+
+/// The links that a member who is removed may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KnownLinks {
+    All,
+    /// Only those with which she may have signed up. This spares the links for next year's class.
+    UpToSignUp,
+}
+
+impl KnownLinks {
+    /// The condition on the link `i` and the account `a`.
+    fn condition(self) -> &'static str {
+        match self {
+            KnownLinks::All => "true",
+            KnownLinks::UpToSignUp => "i.created_at <= a.created_at",
+        }
+    }
+}
+
+pub(super) fn pause_row_id(link: &str) -> String {
+    format!("{link}{SUFFIX}")
+}
+
+fn pause(joins: &str, condition: &str) -> String {
+    format!(
+        "INSERT INTO invitation (id, kind, host, created_at, expires_at, state)
+         SELECT DISTINCT i.id || '{SUFFIX}', i.kind, i.host, i.created_at, i.expires_at, 3
+         FROM invitation_group g JOIN invitation i ON i.id = g.invitation {joins}
+         WHERE i.state = 0 AND i.localpart IS NULL AND {condition} ON CONFLICT DO NOTHING"
+    )
+}
+
+pub(crate) fn of_group(host: &str, name: &str) -> Statement {
+    statement!(pause("", "g.host = $1 AND g.name = $2"), host, name)
+}
+
+pub(super) fn of_group_members(
+    dialect: Dialect,
+    (host, name): (&str, &str),
+    localparts: &[String],
+    links: KnownLinks,
+) -> Statement {
+    let (is_removed, is_known) = (dialect.is_among("$3"), links.condition());
+    let condition =
+        format!("g.host = $1 AND g.name = $2 AND m.localpart {is_removed} AND {is_known}");
+    statement!(pause(MEMBERS, &condition), host, name, localparts)
+}
+
+pub(crate) fn of_room(room: AccountId) -> Statement {
+    statement!(pause(SETTINGS, "s.room_id = $1"), room)
+}
+
+pub(super) fn of_room_members(dialect: Dialect, room: AccountId, jids: &[String]) -> Statement {
+    let is_removed = dialect.is_among("$2");
+    let condition = format!("s.room_id = $1 AND (a.localpart || '@' || a.host) {is_removed}");
+    let joins = format!("{SETTINGS} {MEMBERS}");
+    statement!(pause(&joins, &condition), room, jids)
+}
+
+pub(crate) fn of_account(account: AccountId, links: KnownLinks) -> Statement {
+    let condition = format!("a.id = $1 AND {}", links.condition());
+    statement!(pause(MEMBERS, &condition), account)
+}
+
+/// Selects the account's rooms that have such a link.
+pub(super) fn rooms_of(account: AccountId, links: KnownLinks) -> Statement {
+    let sql = format!(
+        "SELECT DISTINCT i.room FROM account a JOIN room_affiliation r ON r.jid = a.localpart || '@' || a.host
+         JOIN invitation i ON i.room = r.room
+         WHERE a.id = $1 AND r.affiliation IN ('member', 'admin', 'owner') AND i.state <> 3 AND {}",
+        links.condition()
+    );
+    statement!(sql, account)
+}
