@@ -104,7 +104,7 @@ async fn notifications_lose_their_content_a_week_after_the_last_token() -> Resul
     backdate(&server, "confirmed/%", 8).await?;
     ensure!(!phone.shows_content(&server).await?);
 
-    let (app, _) = one_round_trip(&server, "OAUTHBEARER", &token, "").await?;
+    let (mut app, _) = one_round_trip(&server, "OAUTHBEARER", &token, "").await?;
     app.close().await?;
     ensure!(phone.shows_content(&server).await?);
     Ok(())
