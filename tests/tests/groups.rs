@@ -85,7 +85,7 @@ async fn an_invitation_is_paused_by_a_removal_from_its_group() -> Result<()> {
 
     for removal in [
         "group set Team@localhost --remove m0001@localhost".to_owned(),
-        format!("room set {ROOM} --ban m0002@localhost"),
+        format!("room set {ROOM} --outcast m0002@localhost"),
         format!("room set {ROOM} --none m0003@localhost"),
         "user disable m0004@localhost".to_owned(),
         "user remove m0005@localhost".to_owned(),
