@@ -1,7 +1,7 @@
 // The notifications of calls while the page is open. The server pushes a ringing call even then, but not its end.
 
 import { notify } from '../notifications/page.js';
-import { inTurn } from '../notifications/push.js';
+import { closeShown, inTurn } from '../notifications/push.js';
 import { nameOf } from '../state/profiles.js';
 import { client, summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
@@ -16,7 +16,7 @@ const DECISION_MS = 3000;
 function close(matches) {
     return inTurn(async (worker) => {
         for (const shown of await worker.getNotifications())
-            if (shown.data?.call && matches(shown.data.call)) shown.close();
+            if (shown.data?.call && matches(shown.data.call)) closeShown(worker, shown);
     });
 }
 

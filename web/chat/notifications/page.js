@@ -10,7 +10,7 @@ import { client, session, summaryOf } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { showToast } from '../ui/toast.js';
 import { useLayoutEffect } from '../vendor/preact.js';
-import { closeNotifications, inTurn, subscribeToPush } from './push.js';
+import { closeNotifications, closeShown, inTurn, subscribeToPush } from './push.js';
 import { mutedMentions, NewReactions, signalFor } from './rules.js';
 import { playSound, prepareSound } from './sound.js';
 
@@ -28,7 +28,7 @@ export async function notify(title, options) {
         await worker.showNotification(title, { icon: 'icon.png', ...options });
         // Safari does not replace a notification by its tag. Chromium can lose the new one if the old one is closed first.
         for (const shown of await worker.getNotifications({ tag: options.tag }))
-            if (shown.body !== options.body) shown.close();
+            if (shown.body !== options.body) closeShown(worker, shown);
     });
 }
 

@@ -77,11 +77,21 @@ async function removeClassicRegistration() {
     localStorage.removeItem('eiderPushNode');
 }
 
+/**
+ * Safari can ignore this, so the worker follows it up.
+ * @param {ServiceWorkerRegistration} worker
+ * @param {Notification & {timestamp?: number}} shown
+ */
+export function closeShown(worker, shown) {
+    shown.close();
+    worker.active?.postMessage({ tag: shown.tag, body: shown.body, timestamp: shown.timestamp });
+}
+
 /** @param {string} [chat] Without it, all notifications are closed. */
 export function closeNotifications(chat) {
     return inTurn(async (worker) => {
         for (const shown of await worker.getNotifications())
-            if (!chat || shown.data?.jid === chat) shown.close();
+            if (!chat || shown.data?.jid === chat) closeShown(worker, shown);
     });
 }
 
