@@ -1136,9 +1136,29 @@ describe("the API", { concurrency: 3 }, () => {
     await notify();
     assert.match(notifications.join(), /her-phone/);
 
+    await anna.chat.push.enable({ service: "fcm", token: "pushkit", topic: "org.example.voip" });
+    await anna.chat.pause();
+    const [bert] = await people(t, other, "bert");
+    const audio = {
+      name: "description",
+      attrs: { xmlns: "urn:xmpp:jingle:apps:rtp:1", media: "audio" },
+    };
+    const attrs = { xmlns: "urn:xmpp:jingle-message:0", id: "c" };
+    await bert.chat
+      .conversation(anna.address)
+      .send({ text: "Call", elements: [{ name: "propose", attrs, children: [audio] }] });
+    const tokens = () => notifications.map((one) => /her-phone|pushkit/.exec(one)[0]).sort();
+    await equals(tokens, ["her-phone", "her-phone", "pushkit"]);
+
+    anna.chat.reconnect();
+    await equals(() => anna.chat.status.get().state, "online");
     assert.ok(await anna.chat.logout());
+    const nodes = (name) =>
+      new Set(anna.sent.join().match(RegExp(`(?<=<${name} [^>]*node=")[^"]+`, "g")));
+    assert.equal(nodes("enable").size, 2);
+    assert.deepEqual(nodes("disable"), nodes("enable"));
     await notify().catch(() => {});
-    assert.equal(notifications.length, 1);
+    assert.equal(notifications.length, 3);
   });
 
   test("nothing registers for push during a logout", async (t) => {

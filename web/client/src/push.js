@@ -7,6 +7,9 @@ import * as ns from './protocol/ns.js';
 import { form } from './protocol/xml.js';
 import { Job } from './tasks.js';
 
+/** Ends the topic of a PushKit token, and the node of its registration. */
+const VOIP = '.voip';
+
 /** @param {Parameters<import('../api.js').Push['enable']>[0]} target */
 function fieldsOf(target) {
     if (!('service' in target)) {
@@ -17,7 +20,7 @@ function fieldsOf(target) {
             auth: target.keys?.auth,
         };
     }
-    const { service, token, silent, sandbox } = target;
+    const { service, token, silent, sandbox, topic } = target;
     if (!service || !token || typeof token !== 'string')
         throw invalid('A push registration needs a service and a token.');
     return {
@@ -25,6 +28,7 @@ function fieldsOf(target) {
         device_id: token,
         silent: silent ? 'true' : undefined,
         mode: sandbox ? 'dev' : undefined,
+        topic,
     };
 }
 
@@ -34,38 +38,43 @@ function fieldsOf(target) {
  * @returns {import('../api.js').Push}
  */
 export function pushActions(session, hasPush) {
-    /** @type {Record<string, string | undefined> | undefined} */
-    let enabled;
+    /** By the suffix of their node. @type {Record<string, Record<string, string | undefined> | undefined>} */
+    const enabled = {};
     const service = { xmlns: ns.PUSH, jid: domainOf(session.account) };
-    /** @param {typeof enabled} fields */
-    async function register(fields) {
+    /** @param {string} suffix @param {Record<string, string | undefined>} [fields] */
+    async function register(suffix, fields) {
         const connection = await session.connected();
         // It would follow the logout's `<disable/>`, and stay for good.
         if (fields && session.isLoggingOut) return;
 
-        const attrs = { ...service, node: session.storage.device.get()?.tag };
+        const attrs = { ...service, node: session.storage.device.get()?.tag + suffix };
         await connection.request(
             'set',
             fields ? xml('enable', attrs, form(fields)) : xml('disable', attrs),
         );
-        enabled = fields;
-        hasPush.set(Boolean(fields));
+        enabled[suffix] = fields;
+        if (!suffix) hasPush.set(Boolean(fields));
     }
-    const renewal = new Job(session, async () => enabled && register(enabled));
+    const renewal = new Job(session, async () => {
+        for (const suffix in enabled) if (enabled[suffix]) await register(suffix, enabled[suffix]);
+    });
     session.online.on(() => renewal.schedule());
 
     return {
         key: async () =>
             (await session.request('get', xml('vapid', { xmlns: ns.EIDER_PUSH })))?.text() ?? '',
-        enable: async (target) =>
-            register({
-                ...fieldsOf(target),
+        async enable(target) {
+            const fields = fieldsOf(target);
+            await register(fields.topic?.endsWith(VOIP) ? VOIP : '', {
+                ...fields,
                 known_callers: session.options.calls ? 'true' : undefined,
-            }),
+            });
+        },
         async disable(node) {
             await (node
                 ? session.request('set', xml('disable', { ...service, node }))
-                : register(undefined));
+                : // An earlier run of the app may have registered for PushKit.
+                  Promise.all([register(''), register(VOIP)]));
         },
     };
 }
