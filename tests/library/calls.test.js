@@ -428,7 +428,6 @@ describe("the responder's session", () => {
   /** It answers with the offer itself, and its own offer adds video. */
   class PeerConnection {
     connectionState = "connected";
-    getConfiguration() {}
     setConfiguration() {}
     close() {}
     getTransceivers = () => [];
@@ -466,6 +465,7 @@ describe("the responder's session", () => {
     const session = new JingleSession({
       session: { connection, stanzas: new Signal(), online: new Signal() },
       connection: new PeerConnection(),
+      configuration: {},
       capture,
       id: "c",
       device: `${BERT}/phone`,

@@ -280,13 +280,16 @@ class Calls {
         if (hasMoved && isVideo) this.#capture.shareScreen(false);
         else if (hasMoved) this.#capture.stopVideo();
         const { RTCPeerConnection: PeerConnection, relayOnly } = this.#platform;
+        /** @type {RTCConfiguration} */
+        const configuration = relayOnly ? { iceTransportPolicy: 'relay' } : {};
         const connection = /** @type {RTCPeerConnection} */ (
-            new PeerConnection({ iceTransportPolicy: relayOnly ? 'relay' : 'all' })
+            new PeerConnection({ ...configuration })
         );
         /** @type {JingleSession} */
         const session = new JingleSession({
             session: this.#parts.session,
             connection,
+            configuration,
             capture: this.#capture,
             id,
             device,

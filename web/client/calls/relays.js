@@ -30,14 +30,16 @@ export async function findRelays(connection) {
     }
 }
 
-/** A browser refuses the whole list for one entry that it cannot use. @param {Record<string, string | undefined>} service */
+/** @param {Record<string, string | undefined>} service */
 function toIceServer({ type, host, port, transport, username, password }) {
     if (!host) return undefined;
     const url = `${type}:${host.includes(':') ? `[${host}]` : host}${port ? `:${port}` : ''}`;
     if (type === 'stun') return { urls: url };
     if ((type !== 'turn' && type !== 'turns') || !username || !password) return undefined;
+    // Some builds of WebKit refuse any query.
+    const isDefault = !transport || transport === (type === 'turn' ? 'udp' : 'tcp');
     return {
-        urls: transport ? `${url}?transport=${transport}` : url,
+        urls: isDefault ? url : `${url}?transport=${transport}`,
         username,
         credential: password,
     };

@@ -1,20 +1,33 @@
-// Sends the requests of one Jingle session in order, and repeats each until the other device answers.
+// Sends the requests of one Jingle session in order, and repeats each until the other device answers. Some requests are never
+// answered: Monal ignores notices and changes of contents, and its newer versions acknowledge no candidate.
 
 import { capabilities } from '../src/protocol/discovery.js';
 import * as ns from '../src/protocol/ns.js';
 import { serial } from '../src/tasks.js';
 import { xml } from '../vendor/xmpp.js';
 
-/** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { Child, Element } from '../vendor/xmpp.js' */
 
 const JINGLE_ERRORS = 'urn:xmpp:jingle:errors:1';
 /** Conversations ends the call if a slow request is repeated. */
 const ANSWER_TIMEOUT_MS = 10_000;
+/** A request that has met with silence this often is repeated only when a side reconnects. */
+const SILENCES_MAX = 3;
+/** How long the next request waits for an answer that may never come. */
+const HOLD_MS = 2000;
 const RETRY_MS = 500;
 const RETRY_MAX_MS = 2000;
 /** With these, a server answers for a device that is not connected now. */
 const ABSENT = ['service-unavailable', 'recipient-unavailable', 'remote-server-not-found'];
+
+/**
+ * @typedef {object} Pending
+ * @property {() => Element | undefined} build
+ * @property {(refusal?: string) => unknown} [done]
+ * @property {() => void} [onIgnored]
+ * @property {() => void} release Lets the next request go.
+ * @property {() => void} wake Ends the wait for an answer, or the pause after a failure.
+ */
 
 /** @type {Record<string, string>} */
 const CONDITIONS = {
@@ -43,8 +56,8 @@ export class Requests {
     #onGone;
     #inTurn = serial();
     #isClosed = false;
-    /** Ends the wait for an answer, or the pause after a failure. */
-    #wake = () => {};
+    /** In the order in which they were first sent. @type {Set<Pending>} */
+    #pending = new Set();
     #stops;
 
     /** @param {import('../src/session.js').Session} session @param {string} id @param {string} device @param {() => void} onGone The device does not know the session. */
@@ -75,27 +88,24 @@ export class Requests {
     }
 
     /**
-     * `build` runs before each attempt, and returns nothing once the request is obsolete. `done` gets the condition of a refusal,
-     * and runs before the next request is built.
-     * @param {() => Element | undefined} build
-     * @param {(refusal?: string) => unknown} [done]
+     * The next request waits while this one cannot be delivered, and then briefly for its answer.
+     * @param {Pending['build']} build Runs before each attempt, and returns nothing once the request is obsolete.
+     * @param {Pending['done']} [done] Gets the condition of a refusal.
+     * @param {Pending['onIgnored']} [onIgnored] Runs when the device has left several attempts unanswered.
      */
-    send(build, done) {
-        this.#inTurn(async () => {
-            for (
-                let pauseMs = RETRY_MS;
-                !this.#isClosed;
-                pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS)
-            ) {
-                const payload = build();
-                if (!payload) return;
-                const outcome = await this.#attempt(this.#session.connection, payload, pauseMs);
-                if (!outcome || this.#isClosed) continue;
-                return outcome.refusal === CONDITIONS['unknown-session']
-                    ? this.#onGone()
-                    : done?.(outcome.refusal);
-            }
-        }).catch(console.error);
+    send(build, done, onIgnored) {
+        this.#inTurn(
+            () =>
+                new Promise((resolve) => {
+                    const release = () => resolve(undefined);
+                    this.#deliver({ build, done, onIgnored, release, wake() {} });
+                }),
+        );
+    }
+
+    /** Like `send`, but the next request does not wait. @param {Pending['build']} build */
+    notify(build) {
+        this.#inTurn(async () => void this.#deliver({ build, release() {}, wake() {} }));
     }
 
     close() {
@@ -104,29 +114,79 @@ export class Requests {
         for (const stop of this.#stops) stop();
     }
 
+    #wake() {
+        for (const request of this.#pending) request.wake();
+    }
+
+    /** @param {Pending} request */
+    async #deliver(request) {
+        this.#pending.add(request);
+        try {
+            const outcome = await this.#repeat(request);
+            if (!outcome || this.#isClosed) return;
+            if (outcome.refusal === CONDITIONS['unknown-session']) this.#onGone();
+            else await request.done?.(outcome.refusal);
+        } catch (error) {
+            console.error(error);
+        } finally {
+            this.#pending.delete(request);
+            request.release();
+        }
+    }
+
+    /** Returns nothing if the request has become obsolete. @param {Pending} request */
+    async #repeat(request) {
+        let silences = 0;
+        for (
+            let pauseMs = RETRY_MS;
+            !this.#isClosed;
+            pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS)
+        ) {
+            const payload = request.build();
+            if (!payload) break;
+            const outcome = await this.#attempt(request, payload, pauseMs);
+            if (typeof outcome === 'object') return outcome;
+
+            silences = outcome === 'silence' ? silences + 1 : 0;
+            if (silences < SILENCES_MAX || this.#isClosed) continue;
+            request.onIgnored?.();
+            await new Promise((resolve) => (request.wake = () => resolve(undefined)));
+        }
+        return undefined;
+    }
+
     /**
-     * Returns nothing if the request must be repeated now.
-     * @param {Connection | undefined} connection
+     * @param {Pending} request
      * @param {Element} payload
      * @param {number} pauseMs
-     * @returns {Promise<{refusal?: string} | undefined>}
+     * @returns {Promise<{refusal?: string} | 'silence' | 'undelivered'>}
      */
-    #attempt(connection, payload, pauseMs) {
+    #attempt(request, payload, pauseMs) {
+        const { connection } = this.#session;
         /** @type {ReturnType<typeof setTimeout>} */
         let timer;
+        const hold = connection && setTimeout(request.release, HOLD_MS);
+        let isOver = false;
         return new Promise((resolve) => {
-            const repeat = () => resolve(undefined);
-            this.#wake = repeat;
-            timer = setTimeout(repeat, ANSWER_TIMEOUT_MS);
+            request.wake = () => resolve('undelivered');
+            timer = setTimeout(
+                () => resolve(connection ? 'silence' : 'undelivered'),
+                ANSWER_TIMEOUT_MS,
+            );
             connection?.request('set', payload, this.#device).then(
                 () => resolve({}),
                 ({ code, isTemporary }) => {
                     if (!isTemporary && !ABSENT.includes(code)) return resolve({ refusal: code });
-                    if (this.#wake !== repeat || this.#isClosed) return;
+                    if (isOver) return;
+                    clearTimeout(hold);
                     clearTimeout(timer);
-                    timer = setTimeout(repeat, pauseMs);
+                    timer = setTimeout(request.wake, pauseMs);
                 },
             );
-        }).finally(() => clearTimeout(timer));
+        }).finally(() => {
+            isOver = true;
+            clearTimeout(hold);
+            clearTimeout(timer);
+        });
     }
 }

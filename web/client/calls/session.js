@@ -28,6 +28,7 @@ import { Transport } from './transport.js';
  * @typedef {object} Setup
  * @property {Session} session
  * @property {RTCPeerConnection} connection
+ * @property {RTCConfiguration} configuration What the library demands of the connection, apart from the relays.
  * @property {Capture} capture
  * @property {string} id
  * @property {string} device The other side's full address.
@@ -75,6 +76,8 @@ export class JingleSession {
     #creators = new Map();
     /** The contents that each side has declared as muted. */
     #muted = { own: new Set(), other: new Set() };
+    /** By content, the latest `mute` or `unmute`. An earlier one must not be repeated after it. @type {Map<string, Element>} */
+    #notices = new Map();
 
     /** @param {Setup} setup */
     constructor(setup) {
@@ -420,7 +423,12 @@ export class JingleSession {
             creator: this.#creatorOf(name),
             name,
         });
-        this.#requests.send(() => this.#requests.compose('session-info', notice));
+        this.#notices.set(name, notice);
+        this.#requests.notify(() =>
+            this.#notices.get(name) === notice
+                ? this.#requests.compose('session-info', notice)
+                : undefined,
+        );
     }
 
     /** Dino adds video in one direction only. @param {Content} content */
@@ -451,15 +459,17 @@ export class JingleSession {
             'content-add',
             negotiation.local.filter(({ name }) => name === addition.name),
         );
+        /** @param {string} refusal */
+        const withdraw = (refusal) =>
+            this.#inTurn(async () => this.#addition === addition && this.#withdraw(refusal));
         this.#requests.send(
             () => (this.#addition === addition ? jingle : undefined),
             (refusal) => {
                 addition.isAcknowledged = !refusal;
-                if (refusal)
-                    return this.#inTurn(
-                        async () => this.#addition === addition && this.#withdraw(refusal),
-                    );
+                if (refusal) return withdraw(refusal);
             },
+            // Monal cannot add video, and does not say so. The camera must not seem to be sent.
+            () => withdraw('timeout'),
         );
     }
 
@@ -480,15 +490,19 @@ export class JingleSession {
     #sendContents(action, contents, attributes) {
         const jingle = this.#compose(action, contents, attributes);
         const { session, report } = this.#setup;
+        let attempts = 0;
         this.#requests.send(
             () => {
+                if (session.connection) attempts++;
                 if (action === 'session-initiate' && session.connection)
                     report({ type: 'initiated' });
                 return jingle;
             },
             (refusal) => {
-                // Dino refuses a repeated acceptance.
-                const isRepeated = action === 'session-accept' && refusal === 'unexpected-request';
+                // Dino refuses a repeated acceptance, and Monal any repeated description.
+                const isRepeated =
+                    (action === 'session-accept' && refusal === 'unexpected-request') ||
+                    (attempts > 1 && refusal === 'conflict');
                 if (refusal && !isRepeated && action !== 'content-accept')
                     report({ type: 'failed' });
             },

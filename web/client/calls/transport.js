@@ -19,7 +19,7 @@ const EARLY_MAX = 200;
 const RETIRED_MAX = 100;
 
 export class Transport {
-    /** Whether the server has said that it has no TURN server. */
+    /** Whether the server has named no TURN server that the platform accepts. */
     lacksRelay = false;
     /** This side's restart, until it is answered. @type {{isAcknowledged: boolean} | undefined} */
     restart;
@@ -32,8 +32,8 @@ export class Transport {
     #early = [];
     /** The other side's user names (ufrag) that are obsolete. @type {string[]} */
     #retired = [];
-    /** Candidates that wait for their turn share a request. @type {{name: string, ufrag?: string, elements: Element[]} | undefined} */
-    #batch;
+    /** Those that the connection has accepted. @type {RTCIceServer[]} */
+    #iceServers = [];
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     #timer;
 
@@ -101,15 +101,34 @@ export class Transport {
     }
 
     async #tryRelays() {
-        const { session, connection } = this.#link;
-        const iceServers = await findRelays(session.connection);
+        const iceServers = await findRelays(this.#link.session.connection);
         if (!iceServers || this.#link.isClosed()) return false;
-        this.lacksRelay = !iceServers.some(({ credential }) => credential);
-        try {
-            connection.setConfiguration({ ...connection.getConfiguration(), iceServers });
-        } catch (error) {
-            console.warn('The browser refuses the relays.', error);
+
+        // A browser refuses the whole list for one entry that it cannot use.
+        if (!this.#configure(iceServers)) {
+            const accepted = [];
+            for (const server of iceServers)
+                if (this.#configure([...accepted, server])) accepted.push(server);
         }
+        this.lacksRelay = !this.#iceServers.some(({ credential }) => credential);
+        return true;
+    }
+
+    /**
+     * Returns whether the platform accepts them. It resets whatever is left out, and React Native has no `getConfiguration`.
+     * @param {RTCIceServer[]} iceServers
+     */
+    #configure(iceServers) {
+        const { connection, configuration } = this.#link;
+        try {
+            // An app's subclass can have settings of its own.
+            const current = connection.getConfiguration?.();
+            connection.setConfiguration({ ...current, ...configuration, iceServers });
+        } catch (error) {
+            console.warn('The platform refuses a relay.', error);
+            return false;
+        }
+        this.#iceServers = iceServers;
         return true;
     }
 
@@ -204,28 +223,30 @@ export class Transport {
         return isBundled && remote.length > 0 && name !== remote[0].name;
     }
 
-    /** @param {RTCIceCandidate} candidate */
+    /** Each has its own request, because older versions of Monal read only the first. @param {RTCIceCandidate} candidate */
     #send({ candidate, sdpMid, usernameFragment }) {
-        const { negotiation, requests, creatorOf } = this.#link;
+        const { negotiation, requests, creatorOf, configuration, report } = this.#link;
         const name = sdpMid ?? '';
         const own = () => negotiation.local.find((content) => content.name === name)?.transport;
-        const ufrag = usernameFragment ?? own()?.ufrag;
+        // React Native names the generation only in the line.
+        const ufrag = usernameFragment ?? / ufrag (\S+)/.exec(candidate)?.[1] ?? own()?.ufrag;
         const element = writeCandidate(candidate, this.#generation);
         if (!element) return;
-        if (this.#batch?.name === name && this.#batch.ufrag === ufrag)
-            return void this.#batch.elements.push(element);
 
-        const batch = { name, ufrag, elements: [element] };
-        this.#batch = batch;
-        requests.send(() => {
-            if (this.#batch === batch) this.#batch = undefined;
+        if (configuration.iceTransportPolicy === 'relay') {
+            // A platform that ignores the policy would also send packets from this address.
+            if (element.attrs.type !== 'relay') return report({ type: 'failed' });
+            // The related address is the user's public one, unless the platform has hidden it.
+            Object.assign(element.attrs, { 'rel-addr': '0.0.0.0', 'rel-port': '0' });
+        }
+        requests.notify(() => {
             const transport = own();
             if (!transport || transport.ufrag !== ufrag || this.#isBundledAway(name))
                 return undefined;
             const content = xml(
                 'content',
                 { creator: creatorOf(name), name },
-                writeTransport(transport, batch.elements),
+                writeTransport(transport, [element]),
             );
             return requests.compose('transport-info', content);
         });
