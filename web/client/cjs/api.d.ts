@@ -645,10 +645,12 @@ export interface PushToken {
     /** `apns`, `fcm`, or the `name` of one of the server's `push.services`. */
     service: string;
     token: string;
-    /** Whether the app shows the notifications itself, which Android apps should do. */
+    /** Whether the app shows the notifications itself. Expo does not, without a background task. */
     silent?: boolean;
     /** For APNs: whether it is a development build. */
     sandbox?: boolean;
+    /** For APNs: the bundle ID plus `.voip` marks a PushKit token. It gets only ringing calls, and the ordinary token stays registered. */
+    topic?: string;
 }
 
 export interface PubsubItem {

@@ -418,6 +418,8 @@ var Inbox = class {
 };
 var JINGLE_ERRORS = "urn:xmpp:jingle:errors:1";
 var ANSWER_TIMEOUT_MS = 1e4;
+var SILENCES_MAX = 3;
+var HOLD_MS = 2e3;
 var RETRY_MS = 500;
 var RETRY_MAX_MS = 2e3;
 var ABSENT = ["service-unavailable", "recipient-unavailable", "remote-server-not-found"];
@@ -444,9 +446,8 @@ var Requests = class {
   #onGone;
   #inTurn = (0, import_chunk_2F3SHQQW.serial)();
   #isClosed = false;
-  /** Ends the wait for an answer, or the pause after a failure. */
-  #wake = () => {
-  };
+  /** In the order in which they were first sent. @type {Set<Pending>} */
+  #pending = /* @__PURE__ */ new Set();
   #stops;
   /** @param {import('../src/session.js').Session} session @param {string} id @param {string} device @param {() => void} onGone The device does not know the session. */
   constructor(session, id, device, onGone) {
@@ -473,50 +474,96 @@ var Requests = class {
     return (0, import_chunk_S323OLRF.export_xml)("jingle", { xmlns: import_chunk_2F3SHQQW.JINGLE, action, sid: this.#id, ...attributes }, children);
   }
   /**
-   * `build` runs before each attempt, and returns nothing once the request is obsolete. `done` gets the condition of a refusal,
-   * and runs before the next request is built.
-   * @param {() => Element | undefined} build
-   * @param {(refusal?: string) => unknown} [done]
+   * The next request waits while this one cannot be delivered, and then briefly for its answer.
+   * @param {Pending['build']} build Runs before each attempt, and returns nothing once the request is obsolete.
+   * @param {Pending['done']} [done] Gets the condition of a refusal.
+   * @param {Pending['onIgnored']} [onIgnored] Runs when the device has left several attempts unanswered.
    */
-  send(build, done) {
-    this.#inTurn(async () => {
-      for (let pauseMs = RETRY_MS; !this.#isClosed; pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS)) {
-        const payload = build();
-        if (!payload) return;
-        const outcome = await this.#attempt(this.#session.connection, payload, pauseMs);
-        if (!outcome || this.#isClosed) continue;
-        return outcome.refusal === CONDITIONS["unknown-session"] ? this.#onGone() : done?.(outcome.refusal);
-      }
-    }).catch(console.error);
+  send(build, done, onIgnored) {
+    this.#inTurn(
+      () => new Promise((resolve) => {
+        const release = () => resolve(void 0);
+        this.#deliver({ build, done, onIgnored, release, wake() {
+        } });
+      })
+    );
+  }
+  /** Like `send`, but the next request does not wait. @param {Pending['build']} build */
+  notify(build) {
+    this.#inTurn(async () => void this.#deliver({ build, release() {
+    }, wake() {
+    } }));
   }
   close() {
     this.#isClosed = true;
     this.#wake();
     for (const stop of this.#stops) stop();
   }
+  #wake() {
+    for (const request of this.#pending) request.wake();
+  }
+  /** @param {Pending} request */
+  async #deliver(request) {
+    this.#pending.add(request);
+    try {
+      const outcome = await this.#repeat(request);
+      if (!outcome || this.#isClosed) return;
+      if (outcome.refusal === CONDITIONS["unknown-session"]) this.#onGone();
+      else await request.done?.(outcome.refusal);
+    } catch (error) {
+      console.error(error);
+    } finally {
+      this.#pending.delete(request);
+      request.release();
+    }
+  }
+  /** Returns nothing if the request has become obsolete. @param {Pending} request */
+  async #repeat(request) {
+    let silences = 0;
+    for (let pauseMs = RETRY_MS; !this.#isClosed; pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS)) {
+      const payload = request.build();
+      if (!payload) break;
+      const outcome = await this.#attempt(request, payload, pauseMs);
+      if (typeof outcome === "object") return outcome;
+      silences = outcome === "silence" ? silences + 1 : 0;
+      if (silences < SILENCES_MAX || this.#isClosed) continue;
+      request.onIgnored?.();
+      await new Promise((resolve) => request.wake = () => resolve(void 0));
+    }
+    return void 0;
+  }
   /**
-   * Returns nothing if the request must be repeated now.
-   * @param {Connection | undefined} connection
+   * @param {Pending} request
    * @param {Element} payload
    * @param {number} pauseMs
-   * @returns {Promise<{refusal?: string} | undefined>}
+   * @returns {Promise<{refusal?: string} | 'silence' | 'undelivered'>}
    */
-  #attempt(connection, payload, pauseMs) {
+  #attempt(request, payload, pauseMs) {
+    const { connection } = this.#session;
     let timer;
+    const hold = connection && setTimeout(request.release, HOLD_MS);
+    let isOver = false;
     return new Promise((resolve) => {
-      const repeat = () => resolve(void 0);
-      this.#wake = repeat;
-      timer = setTimeout(repeat, ANSWER_TIMEOUT_MS);
+      request.wake = () => resolve("undelivered");
+      timer = setTimeout(
+        () => resolve(connection ? "silence" : "undelivered"),
+        ANSWER_TIMEOUT_MS
+      );
       connection?.request("set", payload, this.#device).then(
         () => resolve({}),
         ({ code, isTemporary }) => {
           if (!isTemporary && !ABSENT.includes(code)) return resolve({ refusal: code });
-          if (this.#wake !== repeat || this.#isClosed) return;
+          if (isOver) return;
+          clearTimeout(hold);
           clearTimeout(timer);
-          timer = setTimeout(repeat, pauseMs);
+          timer = setTimeout(request.wake, pauseMs);
         }
       );
-    }).finally(() => clearTimeout(timer));
+    }).finally(() => {
+      isOver = true;
+      clearTimeout(hold);
+      clearTimeout(timer);
+    });
   }
 };
 var __create = Object.create;
@@ -1552,8 +1599,9 @@ function toIceServer({ type, host, port, transport, username, password }) {
   const url = `${type}:${host.includes(":") ? `[${host}]` : host}${port ? `:${port}` : ""}`;
   if (type === "stun") return { urls: url };
   if (type !== "turn" && type !== "turns" || !username || !password) return void 0;
+  const isDefault = !transport || transport === (type === "turn" ? "udp" : "tcp");
   return {
-    urls: transport ? `${url}?transport=${transport}` : url,
+    urls: isDefault ? url : `${url}?transport=${transport}`,
     username,
     credential: password
   };
@@ -1564,7 +1612,7 @@ var RELAYS_RETRY_MS = 500;
 var EARLY_MAX = 200;
 var RETIRED_MAX = 100;
 var Transport = class {
-  /** Whether the server has said that it has no TURN server. */
+  /** Whether the server has named no TURN server that the platform accepts. */
   lacksRelay = false;
   /** This side's restart, until it is answered. @type {{isAcknowledged: boolean} | undefined} */
   restart;
@@ -1576,8 +1624,8 @@ var Transport = class {
   #early = [];
   /** The other side's user names (ufrag) that are obsolete. @type {string[]} */
   #retired = [];
-  /** Candidates that wait for their turn share a request. @type {{name: string, ufrag?: string, elements: Element[]} | undefined} */
-  #batch;
+  /** Those that the connection has accepted. @type {RTCIceServer[]} */
+  #iceServers = [];
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   /** @param {Link} link */
@@ -1631,15 +1679,30 @@ var Transport = class {
     clearTimeout(this.#timer);
   }
   async #tryRelays() {
-    const { session, connection } = this.#link;
-    const iceServers = await findRelays(session.connection);
+    const iceServers = await findRelays(this.#link.session.connection);
     if (!iceServers || this.#link.isClosed()) return false;
-    this.lacksRelay = !iceServers.some(({ credential }) => credential);
-    try {
-      connection.setConfiguration({ ...connection.getConfiguration(), iceServers });
-    } catch (error) {
-      console.warn("The browser refuses the relays.", error);
+    if (!this.#configure(iceServers)) {
+      const accepted = [];
+      for (const server of iceServers)
+        if (this.#configure([...accepted, server])) accepted.push(server);
     }
+    this.lacksRelay = !this.#iceServers.some(({ credential }) => credential);
+    return true;
+  }
+  /**
+   * Returns whether the platform accepts them. It resets whatever is left out, and React Native has no `getConfiguration`.
+   * @param {RTCIceServer[]} iceServers
+   */
+  #configure(iceServers) {
+    const { connection, configuration } = this.#link;
+    try {
+      const current = connection.getConfiguration?.();
+      connection.setConfiguration({ ...current, ...configuration, iceServers });
+    } catch (error) {
+      console.warn("The platform refuses a relay.", error);
+      return false;
+    }
+    this.#iceServers = iceServers;
     return true;
   }
   #followState() {
@@ -1717,27 +1780,26 @@ var Transport = class {
     const { isBundled, remote } = this.#link.negotiation;
     return isBundled && remote.length > 0 && name !== remote[0].name;
   }
-  /** @param {RTCIceCandidate} candidate */
+  /** Each has its own request, because older versions of Monal read only the first. @param {RTCIceCandidate} candidate */
   #send({ candidate, sdpMid, usernameFragment }) {
-    const { negotiation, requests, creatorOf } = this.#link;
+    const { negotiation, requests, creatorOf, configuration, report } = this.#link;
     const name = sdpMid ?? "";
     const own = () => negotiation.local.find((content) => content.name === name)?.transport;
-    const ufrag = usernameFragment ?? own()?.ufrag;
+    const ufrag = usernameFragment ?? / ufrag (\S+)/.exec(candidate)?.[1] ?? own()?.ufrag;
     const element = writeCandidate(candidate, this.#generation);
     if (!element) return;
-    if (this.#batch?.name === name && this.#batch.ufrag === ufrag)
-      return void this.#batch.elements.push(element);
-    const batch = { name, ufrag, elements: [element] };
-    this.#batch = batch;
-    requests.send(() => {
-      if (this.#batch === batch) this.#batch = void 0;
+    if (configuration.iceTransportPolicy === "relay") {
+      if (element.attrs.type !== "relay") return report({ type: "failed" });
+      Object.assign(element.attrs, { "rel-addr": "0.0.0.0", "rel-port": "0" });
+    }
+    requests.notify(() => {
       const transport = own();
       if (!transport || transport.ufrag !== ufrag || this.#isBundledAway(name))
         return void 0;
       const content = (0, import_chunk_S323OLRF.export_xml)(
         "content",
         { creator: creatorOf(name), name },
-        writeTransport(transport, batch.elements)
+        writeTransport(transport, [element])
       );
       return requests.compose("transport-info", content);
     });
@@ -1765,6 +1827,8 @@ var JingleSession = class {
   #creators = /* @__PURE__ */ new Map();
   /** The contents that each side has declared as muted. */
   #muted = { own: /* @__PURE__ */ new Set(), other: /* @__PURE__ */ new Set() };
+  /** By content, the latest `mute` or `unmute`. An earlier one must not be repeated after it. @type {Map<string, Element>} */
+  #notices = /* @__PURE__ */ new Map();
   /** @param {Setup} setup */
   constructor(setup) {
     this.#setup = setup;
@@ -2055,7 +2119,10 @@ var JingleSession = class {
       creator: this.#creatorOf(name),
       name
     });
-    this.#requests.send(() => this.#requests.compose("session-info", notice));
+    this.#notices.set(name, notice);
+    this.#requests.notify(
+      () => this.#notices.get(name) === notice ? this.#requests.compose("session-info", notice) : void 0
+    );
   }
   /** Dino adds video in one direction only. @param {Content} content */
   async #joinVideo(content) {
@@ -2080,15 +2147,15 @@ var JingleSession = class {
       "content-add",
       negotiation.local.filter(({ name }) => name === addition.name)
     );
+    const withdraw = (refusal) => this.#inTurn(async () => this.#addition === addition && this.#withdraw(refusal));
     this.#requests.send(
       () => this.#addition === addition ? jingle : void 0,
       (refusal) => {
         addition.isAcknowledged = !refusal;
-        if (refusal)
-          return this.#inTurn(
-            async () => this.#addition === addition && this.#withdraw(refusal)
-          );
-      }
+        if (refusal) return withdraw(refusal);
+      },
+      // Monal cannot add video, and does not say so. The camera must not seem to be sent.
+      () => withdraw("timeout")
     );
   }
   /** @param {string} action @param {Content[]} contents @param {Record<string, string | undefined>} [attributes] */
@@ -2107,14 +2174,16 @@ var JingleSession = class {
   #sendContents(action, contents, attributes) {
     const jingle = this.#compose(action, contents, attributes);
     const { session, report } = this.#setup;
+    let attempts = 0;
     this.#requests.send(
       () => {
+        if (session.connection) attempts++;
         if (action === "session-initiate" && session.connection)
           report({ type: "initiated" });
         return jingle;
       },
       (refusal) => {
-        const isRepeated = action === "session-accept" && refusal === "unexpected-request";
+        const isRepeated = action === "session-accept" && refusal === "unexpected-request" || attempts > 1 && refusal === "conflict";
         if (refusal && !isRepeated && action !== "content-accept")
           report({ type: "failed" });
       }
@@ -2528,13 +2597,15 @@ var Calls = class {
     if (hasMoved && isVideo) this.#capture.shareScreen(false);
     else if (hasMoved) this.#capture.stopVideo();
     const { RTCPeerConnection: PeerConnection, relayOnly } = this.#platform;
+    const configuration = relayOnly ? { iceTransportPolicy: "relay" } : {};
     const connection = (
       /** @type {RTCPeerConnection} */
-      new PeerConnection({ iceTransportPolicy: relayOnly ? "relay" : "all" })
+      new PeerConnection({ ...configuration })
     );
     const session = new JingleSession({
       session: this.#parts.session,
       connection,
+      configuration,
       capture: this.#capture,
       id,
       device,

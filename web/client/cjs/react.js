@@ -25,7 +25,7 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_R373Q45Z = require("./chunk-R373Q45Z.js");
+var import_chunk_6YD6KVLE = require("./chunk-6YD6KVLE.js");
 var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
 var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
 var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_R373Q45Z.createChat)(
+      chat = (0, import_chunk_6YD6KVLE.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_R373Q45Z_exports = {};
-__export(chunk_R373Q45Z_exports, {
+var chunk_6YD6KVLE_exports = {};
+__export(chunk_6YD6KVLE_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_R373Q45Z_exports);
+module.exports = __toCommonJS(chunk_6YD6KVLE_exports);
 var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
 var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
 var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
@@ -5905,6 +5905,7 @@ function applyChange(items, change) {
   const [payload] = change.getChildElements();
   return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_S323OLRF.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
 }
+var VOIP = ".voip";
 function fieldsOf(target) {
   if (!("service" in target)) {
     return {
@@ -5914,40 +5915,49 @@ function fieldsOf(target) {
       auth: target.keys?.auth
     };
   }
-  const { service, token, silent, sandbox } = target;
+  const { service, token, silent, sandbox, topic } = target;
   if (!service || !token || typeof token !== "string")
     throw (0, import_chunk_2F3SHQQW.invalid)("A push registration needs a service and a token.");
   return {
     service,
     device_id: token,
     silent: silent ? "true" : void 0,
-    mode: sandbox ? "dev" : void 0
+    mode: sandbox ? "dev" : void 0,
+    topic
   };
 }
 function pushActions(session, hasPush) {
-  let enabled;
+  const enabled = {};
   const service = { xmlns: import_chunk_2F3SHQQW.PUSH, jid: (0, import_chunk_S323OLRF.domainOf)(session.account) };
-  async function register(fields) {
+  async function register(suffix, fields) {
     const connection = await session.connected();
     if (fields && session.isLoggingOut) return;
-    const attrs = { ...service, node: session.storage.device.get()?.tag };
+    const attrs = { ...service, node: session.storage.device.get()?.tag + suffix };
     await connection.request(
       "set",
       fields ? (0, import_chunk_S323OLRF.export_xml)("enable", attrs, (0, import_chunk_S323OLRF.form)(fields)) : (0, import_chunk_S323OLRF.export_xml)("disable", attrs)
     );
-    enabled = fields;
-    hasPush.set(Boolean(fields));
+    enabled[suffix] = fields;
+    if (!suffix) hasPush.set(Boolean(fields));
   }
-  const renewal = new import_chunk_2F3SHQQW.Job(session, async () => enabled && register(enabled));
+  const renewal = new import_chunk_2F3SHQQW.Job(session, async () => {
+    for (const suffix in enabled) if (enabled[suffix]) await register(suffix, enabled[suffix]);
+  });
   session.online.on(() => renewal.schedule());
   return {
     key: async () => (await session.request("get", (0, import_chunk_S323OLRF.export_xml)("vapid", { xmlns: import_chunk_2F3SHQQW.EIDER_PUSH })))?.text() ?? "",
-    enable: async (target) => register({
-      ...fieldsOf(target),
-      known_callers: session.options.calls ? "true" : void 0
-    }),
+    async enable(target) {
+      const fields = fieldsOf(target);
+      await register(fields.topic?.endsWith(VOIP) ? VOIP : "", {
+        ...fields,
+        known_callers: session.options.calls ? "true" : void 0
+      });
+    },
     async disable(node) {
-      await (node ? session.request("set", (0, import_chunk_S323OLRF.export_xml)("disable", { ...service, node })) : register(void 0));
+      await (node ? session.request("set", (0, import_chunk_S323OLRF.export_xml)("disable", { ...service, node })) : (
+        // An earlier run of the app may have registered for PushKit.
+        Promise.all([register(""), register(VOIP)])
+      ));
     }
   };
 }
