@@ -75,6 +75,7 @@ pub(super) struct Rotation {
     store: Store,
     port: Arc<TcpTransport>,
     ring: KeyRing,
+    cluster_id: [u8; 16],
     file: PathBuf,
     records: RecordCache,
     state: Mutex<State>,
@@ -98,7 +99,9 @@ impl Rotation {
         let reloader = &setup.reloader;
         let file = reloader.current().data_directory.join(FILE);
         let mut last_use = LastUse::read(&file);
-        if joined.is_new || last_use == Some(LastUse::NEW_MEMBER) {
+        let cluster_id = joined.run.cluster;
+        let is_of_another = |last: &LastUse| last.cluster != Some(cluster_id);
+        if joined.is_new || last_use.as_ref().is_some_and(is_of_another) {
             let switch_at = founding::switch_at(members, joined).await?;
             last_use.get_or_insert(LastUse::NEW_MEMBER).switch_at = switch_at;
         }
@@ -106,6 +109,7 @@ impl Rotation {
             store: joined.store.clone(),
             port: joined.port.clone(),
             ring: setup.secrets.clone(),
+            cluster_id,
             file,
             records: RecordCache::default(),
             state: Mutex::new(State {
@@ -242,7 +246,7 @@ impl Rotation {
             tracing::info!("this member now uses the new join secret");
         }
 
-        let last_use = LastUse::of(&report, state.last_use.as_ref());
+        let last_use = LastUse::of(&report, state.last_use.as_ref(), self.cluster_id);
         if state.last_use.as_ref() != Some(&last_use)
             && let Err(error) = last_use.write(&self.file)
         {

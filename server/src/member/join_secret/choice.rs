@@ -13,6 +13,8 @@ pub(super) struct LastUse {
     was_mismatched: bool,
     /// Until when a founder waits for the other members, in Unix microseconds.
     pub switch_at: Option<i64>,
+    /// The cluster in which the member has run. A recovery keeps this file, and creates another cluster.
+    pub cluster: Option<[u8; 16]>,
 }
 
 impl LastUse {
@@ -20,15 +22,17 @@ impl LastUse {
         in_use: None,
         was_mismatched: false,
         switch_at: None,
+        cluster: None,
     };
 
-    pub fn of(report: &JoinSecrets, before: Option<&LastUse>) -> LastUse {
+    pub fn of(report: &JoinSecrets, before: Option<&LastUse>, cluster: [u8; 16]) -> LastUse {
         let switch_at = match before {
             Some(before) if report.awaits_members => before.switch_at,
             _ => None,
         };
         LastUse {
             switch_at,
+            cluster: Some(cluster),
             in_use: Some(report.in_use.clone()),
             was_mismatched: report.authority.is_none(),
         }
@@ -125,7 +129,7 @@ mod tests {
         Some(LastUse {
             in_use: Some(secret.to_owned()),
             was_mismatched,
-            switch_at: None,
+            ..LastUse::NEW_MEMBER
         })
     }
 

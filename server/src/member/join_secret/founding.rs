@@ -66,5 +66,8 @@ pub(super) fn with_first(
 pub(super) async fn switch_at(members: &Members, joined: &Joined) -> Result<Option<i64>, Error> {
     let own = (joined.run.cluster, joined.port.member().0);
     let is_founder = members.founding().await? == Some(own);
-    Ok(is_founder.then(|| later(clock::timestamp(), JOIN_SECONDS).0))
+    // `eider cluster recover` records no founder.
+    let status = joined.store.status();
+    let is_alone = status.is_ok_and(|status| status.members.len() == 1);
+    Ok((is_founder || is_alone).then(|| later(clock::timestamp(), JOIN_SECONDS).0))
 }
