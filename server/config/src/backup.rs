@@ -20,7 +20,7 @@ section! {
         #[option(member_specific)]
         pub directory: Option<PathBuf> = None,
         /// The number of backups to keep. If unset, it is 14 with `directory` or `bucket`, and otherwise 3.
-        #[option(range(1..=1_000))]
+        #[option(range(1..=1_000), counted_per_cluster)]
         pub keep: Option<u32> = None,
         /// The hour of the daily backup, in UTC.
         #[option(range(0..=23))]

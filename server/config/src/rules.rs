@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn every_limit_has_a_scope() {
         for_each_field("", &Config::fields(), &|key, field| {
-            let suffixes = ["_ms", "_seconds", "_hours", "_days", "port"];
+            let suffixes = ["_ms", "_seconds", "_hours", "_days", "port", ".hour"];
             let is_limit = matches!(field.shape, Shape::Number(_))
                 && !suffixes.iter().any(|suffix| key.ends_with(*suffix));
             assert_eq!(
