@@ -201,6 +201,7 @@ async fn a_token_follows_its_entry_until_it_is_removed() -> Result<()> {
     refused(&server, "reload", "cannot be read").await?;
     assert!(works(&server, FIRST).await?);
 
+    declare(&server, "declared-one", FIRST)?;
     for narrower in [
         "['all:read']",
         "['all'], hosts = ['localhost']",

@@ -193,7 +193,10 @@ async fn without_lookups_devices_are_paused_until_the_password_is_accepted() -> 
     let (_, config) = start().await?;
     let (without_lookups, _) = config.split_once(", lookup_url").context("no URL")?;
     let mut phone = Phone::start().await?;
-    let config = format!("{without_lookups} }}\n{}", phone.service());
+    let config = format!(
+        "{without_lookups} }}\noffer_scram = 'always'\n{}",
+        phone.service()
+    );
     let server = Server::start(Kind::Eider, &config)?;
     let page = crate::pages::log_in(&server, "anna", "any").await?;
     let password = device_passwords::create(&server, page.ticket()?, "phone").await?;
