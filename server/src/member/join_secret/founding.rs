@@ -10,6 +10,7 @@ use eider_base::clock;
 use eider_cluster::Joined;
 use eider_config::{Cluster, ConfigWatch};
 use eider_storage::{Error, Members};
+use raft_store::Role;
 use raft_store::transport::{JoinSecret, TcpTransport};
 
 use super::{name, reseal};
@@ -67,7 +68,9 @@ pub(super) async fn switch_at(members: &Members, joined: &Joined) -> Result<Opti
     let own = (joined.run.cluster, joined.port.member().0);
     let is_founder = members.founding().await? == Some(own);
     // `eider cluster recover` records no founder.
-    let status = joined.store.status();
-    let is_alone = status.is_ok_and(|status| status.members.len() == 1);
+    let is_alone = joined.store.status().is_ok_and(|status| {
+        let members = status.members.iter();
+        members.filter(|one| one.role != Role::Removed).count() == 1
+    });
     Ok((is_founder || is_alone).then(|| later(clock::timestamp(), JOIN_SECONDS).0))
 }
