@@ -24,9 +24,6 @@ use eider_storage::{
 use super::nobodys::EXEMPT_CALLS;
 use super::*;
 
-/// This call accesses no data.
-const CLOSE: &str = "close";
-
 /// One file a day, so that alice's upload would use up eve's quota if it were counted for her.
 const UPLOADS: UploadLimits = UploadLimits {
     per_day: 1,
@@ -484,6 +481,8 @@ async fn archive_reads(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cove
     coverage.check("archive_floor", floor == Position(0));
     let exist = s.archive_exists(eve, &positions(&[1, 2])).await.unwrap();
     coverage.check("archive_exists", exist == [false, false]);
+    let row = s.archive_row(eve, Position(1)).await.unwrap();
+    coverage.check("archive_row", row.is_none());
     let metadata = s.archive_metadata(eve).await.unwrap();
     coverage.check("archive_metadata", metadata == Default::default());
     let sent = s.archive_recent_sent(eve, Position(i64::MAX), 9, u64::MAX, u32::MAX);
@@ -593,7 +592,8 @@ pub async fn every_call(bench: &mut Bench) {
 
     let mut listed = coverage.0;
     listed.extend(EXEMPT_CALLS.iter().map(|(call, _)| *call));
-    listed.insert(CLOSE);
+    // This call accesses no data.
+    listed.insert("close");
     let listed: BTreeSet<String> = listed.into_iter().map(str::to_owned).collect();
     assert_eq!(listed, all_calls(), "a call is neither checked nor exempt");
 }
