@@ -81,6 +81,11 @@ impl Version {
         false
     }
 
+    /// A stanza without content, such as a reaction or a row whose text was not stored, is meant only if no other has the id.
+    fn is_empty_with_id(&self, id: &str) -> bool {
+        !self.can_take_over_id() && sender_ids(&self.stanza).iter().any(|own| own == id)
+    }
+
     fn can_take_over_id(&self) -> bool {
         visible::visible(&self.stanza).is_some()
             || visible::has_custom_payload(&self.stanza)
@@ -333,6 +338,7 @@ async fn start_of(
     let Some(mut wanted) = corrected_id(&named.stanza) else {
         return Ok((Chain::of(named), oldest));
     };
+    let mut empty = None;
     loop {
         let found = earlier.older_version_if(|xml| may_have_id(xml, &wanted));
         let Some(message) = found.await? else {
@@ -345,6 +351,15 @@ async fn start_of(
         if corrected_id(&message.stanza).as_ref() == Some(&wanted) {
             oldest = message.position;
         }
+        empty.take_if(|one: &mut Version| !one.is_empty_with_id(&wanted));
+        if message.can_be_linked() && message.is_empty_with_id(&wanted) {
+            empty.get_or_insert(message);
+        }
+    }
+
+    if let Some(original) = empty {
+        let position = original.position;
+        return Ok((Chain::of(original), position));
     }
     Ok((Chain::without_original(wanted), Position(oldest.0 - 1)))
 }
@@ -365,11 +380,7 @@ async fn search(
         later.push(message);
     }
 
-    // A stanza without content, such as a reaction, is meant only if no other has the id.
-    let is_wanted = |message: &Version| {
-        !message.can_take_over_id() && sender_ids(&message.stanza).contains(&wanted)
-    };
-    if let Some(index) = later.iter().position(is_wanted) {
+    if let Some(index) = later.iter().position(|one| one.is_empty_with_id(&wanted)) {
         let original = later.remove(index);
         return Ok(with_corrections(original, later));
     }
