@@ -188,7 +188,7 @@ fn is_declared(key: &str) -> bool {
 
 /// Whether a source file writes only declared keys of `meta`. The key is the first argument of each call. If that is a constant
 /// of the same file or of the storage crate, its value must be declared. Otherwise the file must at least contain a string that
-/// starts with a declared key.
+/// starts with a declared key, or call a function that builds one.
 fn writes_declared_keys(source: &str) -> bool {
     let calls = [".meta_init(", ".meta_set(", ".meta_swap("];
     let mut calls = calls.iter().flat_map(|call| source.split(*call).skip(1));
@@ -204,8 +204,21 @@ fn writes_declared_keys(source: &str) -> bool {
             None => {
                 let mut keys = META_KEYS.iter();
                 keys.any(|key| source.contains(&format!("\"{}", key.name)))
+                    || builds_declared_key(source)
             }
         }
+    })
+}
+
+fn builds_declared_key(source: &str) -> bool {
+    let builders = concat!(
+        include_str!("../../../server/core/src/account/changes/names.rs"),
+        include_str!("../../../server/storage/src/account_status.rs")
+    );
+    builders.split("fn ").any(|function| {
+        let name = function.split('(').next().unwrap_or_default();
+        let key = function.split("format!(\"").nth(1).unwrap_or_default();
+        name.ends_with("_key") && source.contains(&format!("{name}(")) && is_declared(key)
     })
 }
 

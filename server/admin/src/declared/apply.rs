@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use eider_base::tasks;
 use eider_config::Config;
-use eider_core::account::changes::{Mark, declared_password_key};
+use eider_core::account::changes::Mark;
 use eider_storage::{AccountId, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -150,9 +150,9 @@ impl Pass {
             }
             Action::RememberPassword(password) => {
                 if let Some((id, _)) = find(storage, entry).await? {
-                    let key = declared_password_key(self.host_of(entry), id);
+                    let host = self.host_of(entry);
                     let iterations = self.config.login.iterations;
-                    passwords::remember(storage, &key, &password, iterations).await?;
+                    passwords::remember(storage, host, id, &password, iterations).await?;
                 }
             }
         }

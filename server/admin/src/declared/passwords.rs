@@ -7,7 +7,8 @@ use std::num::NonZeroU32;
 
 use eider_base::{random, tasks};
 use eider_config::Secret;
-use eider_storage::{Error, ScramKeys, Storage};
+use eider_core::account::changes::declared_password_key;
+use eider_storage::{AccountId, Error, ScramKeys, Storage};
 use eider_xmpp::sasl;
 use parking_lot::Mutex;
 
@@ -60,10 +61,11 @@ pub(super) async fn opens(password: &Secret, keys: &ScramKeys) -> bool {
     keys.stored_key.starts_with(&derived)
 }
 
-/// Stores a new fingerprint under this key of `meta`.
+/// Stores a new fingerprint for an account or a room.
 pub(super) async fn remember(
     storage: &dyn Storage,
-    key: &str,
+    host: &str,
+    id: AccountId,
     password: &Secret,
     iterations: u32,
 ) -> Result<(), Error> {
@@ -76,5 +78,6 @@ pub(super) async fn remember(
     };
     let fingerprint = serde_json::to_vec(&keys).expect("lists of numbers");
     note_verified(&fingerprint, password);
-    storage.meta_set(key, &fingerprint).await
+    let key = declared_password_key(host, id);
+    storage.meta_set(&key, &fingerprint).await
 }
