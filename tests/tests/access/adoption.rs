@@ -283,15 +283,23 @@ async fn a_link_includes_its_room_only_while_she_may_invite_into_it() -> Result<
     let server = start(&host("invitations = 'accounts'")).await?;
     let create = "membersonly=1 allowinvites=0 roomname=Plotters --owner bert@localhost --admin anna@localhost";
     eider(&server, &format!("room create {ROOM} {create}")).await?;
-    let path = annas_link(&server, &format!("room={ROOM}")).await?;
     for role in ["member", "none", "outcast"] {
+        let path = annas_link(&server, &format!("room={ROOM}")).await?;
         get(&server, &path, "").await?.expect(200, &["Plotters"]);
         eider(&server, &format!("room set {ROOM} --{role} anna@localhost")).await?;
         get(&server, &path, "")
             .await?
             .expect(200, &[])
             .lacks("Plotters");
+
+        // A removal or a ban closes the link for good.
         eider(&server, &format!("room set {ROOM} --admin anna@localhost")).await?;
+        let page = get(&server, &path, "").await?;
+        if role == "member" {
+            page.expect(200, &["Plotters"]);
+        } else {
+            page.expect(200, &[]).lacks("Plotters");
+        }
     }
     Ok(())
 }
