@@ -217,6 +217,11 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("member-unreachable", "address", "192.0.2.2:5285"),
     ("member-unreachable", "port", "5285"),
     ("member-version", "others", "1.0.0"),
+    (
+        "join-secret-rotating",
+        "reason",
+        "for members that are down",
+    ),
     ("no-member-may-end", "members", "3"),
     ("component-port-taken", "port", "5347"),
     ("port-forbidden", "address", "0.0.0.0:443"),
