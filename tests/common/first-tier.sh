@@ -104,7 +104,7 @@ first_tier() {
 describe_rest() {
     has_postgresql ||
         note "left out: the storage tests on PostgreSQL, and the protocol scripts in a cluster (PostgreSQL 15 or newer was not found)"
-    has_nodejs || note "left out: the client library's unit tests (Node.js 20.10 or newer was not found)"
+    has_nodejs || note "left out: the client library's unit tests (Node.js 26 or newer was not found)"
     note "left out: system tests with a cluster or other programs, real clients, federation, deployments and linters"
     note "To run all that was left out: tests/run rest. It needs root, and installs packages: see docs/develop/testing.md."
 }

@@ -44,7 +44,7 @@ impl OidcProvider {
             .stdout(Stdio::null())
             .stderr(File::create(&log)?)
             .spawn()
-            .context("cannot start oidc-provider; run `tests/install nodejs npm oidc-provider`")?;
+            .context("cannot start oidc-provider; run `tests/install nodejs oidc-provider`")?;
         let mut provider = Self {
             port,
             control_port,
