@@ -2,7 +2,7 @@
 
 import { randomId } from '../src/platform.js';
 import * as ns from '../src/protocol/ns.js';
-import { sdp } from '../vendor/sdp.js';
+import * as sdp from '../vendor/sdp.js';
 import { xml } from '../vendor/xmpp.js';
 
 /** @import { Codec, Rtp } from '../vendor/sdp.js' */
@@ -302,9 +302,7 @@ function writeCodec({ payloadType, name, clockRate, channels, parameters, rtcpFe
             clockrate: clockRate,
             channels: channels > 1 ? channels : undefined,
         },
-        Object.entries(parameters).map(([name, value]) =>
-            xml('parameter', value === undefined ? { name: '', value: name } : { name, value }),
-        ),
+        Object.entries(parameters).map(([name, value]) => xml('parameter', { name, value })),
         rtcpFeedback.map(({ type, parameter }) =>
             xml('rtcp-fb', { xmlns: ns.RTP_FEEDBACK, type, subtype: parameter || undefined }),
         ),
