@@ -566,646 +566,371 @@ var Requests = class {
     });
   }
 };
-var __create = Object.create;
-var __defProp2 = Object.defineProperty;
-var __getOwnPropDesc2 = Object.getOwnPropertyDescriptor;
-var __getOwnPropNames2 = Object.getOwnPropertyNames;
-var __getProtoOf = Object.getPrototypeOf;
-var __hasOwnProp2 = Object.prototype.hasOwnProperty;
-var __commonJS = (cb, mod) => function __require() {
-  try {
-    return mod || (0, cb[__getOwnPropNames2(cb)[0]])((mod = { exports: {} }).exports, mod), mod.exports;
-  } catch (e) {
-    throw mod = 0, e;
+function generateIdentifier() {
+  return Math.random().toString(36).substring(2, 12);
+}
+var localCName = generateIdentifier();
+function splitLines(blob) {
+  return blob.trim().split("\n").map((line) => line.trim());
+}
+function splitSections(blob) {
+  const parts = blob.split("\nm=");
+  return parts.map((part, index) => (index > 0 ? "m=" + part : part).trim() + "\r\n");
+}
+function matchPrefix(blob, prefix) {
+  return splitLines(blob).filter((line) => line.indexOf(prefix) === 0);
+}
+function parseCandidate(line) {
+  let parts;
+  if (line.indexOf("a=candidate:") === 0) {
+    parts = line.substring(12).split(" ");
+  } else {
+    parts = line.substring(10).split(" ");
   }
-};
-var __copyProps2 = (to, from, except, desc) => {
-  if (from && typeof from === "object" || typeof from === "function") {
-    for (let key of __getOwnPropNames2(from))
-      if (!__hasOwnProp2.call(to, key) && key !== except)
-        __defProp2(to, key, { get: () => from[key], enumerable: !(desc = __getOwnPropDesc2(from, key)) || desc.enumerable });
-  }
-  return to;
-};
-var __toESM = (mod, isNodeMode, target) => (target = mod != null ? __create(__getProtoOf(mod)) : {}, __copyProps2(
-  // If the importer is in node compatibility mode or this is not an ESM
-  // file that has been converted to a CommonJS file using a Babel-
-  // compatible transform (i.e. "__esModule" has not been set), then set
-  // "default" to the CommonJS "module.exports" for node compatibility.
-  isNodeMode || !mod || !mod.__esModule ? __defProp2(target, "default", { value: mod, enumerable: true }) : target,
-  mod
-));
-var require_sdp = __commonJS({
-  "node_modules/sdp/sdp.js"(exports, module2) {
-    "use strict";
-    var SDPUtils = {};
-    SDPUtils.generateIdentifier = function() {
-      return Math.random().toString(36).substring(2, 12);
-    };
-    SDPUtils.localCName = SDPUtils.generateIdentifier();
-    SDPUtils.splitLines = function(blob) {
-      return blob.trim().split("\n").map((line) => line.trim());
-    };
-    SDPUtils.splitSections = function(blob) {
-      const parts = blob.split("\nm=");
-      return parts.map((part, index) => (index > 0 ? "m=" + part : part).trim() + "\r\n");
-    };
-    SDPUtils.getDescription = function(blob) {
-      const sections = SDPUtils.splitSections(blob);
-      return sections && sections[0];
-    };
-    SDPUtils.getMediaSections = function(blob) {
-      const sections = SDPUtils.splitSections(blob);
-      sections.shift();
-      return sections;
-    };
-    SDPUtils.matchPrefix = function(blob, prefix) {
-      return SDPUtils.splitLines(blob).filter((line) => line.indexOf(prefix) === 0);
-    };
-    SDPUtils.parseCandidate = function(line) {
-      let parts;
-      if (line.indexOf("a=candidate:") === 0) {
-        parts = line.substring(12).split(" ");
-      } else {
-        parts = line.substring(10).split(" ");
-      }
-      const candidate = {
-        foundation: parts[0],
-        component: { 1: "rtp", 2: "rtcp" }[parts[1]] || parts[1],
-        protocol: parts[2].toLowerCase(),
-        priority: parseInt(parts[3], 10),
-        ip: parts[4],
-        address: parts[4],
-        // address is an alias for ip.
-        port: parseInt(parts[5], 10),
-        // skip parts[6] == 'typ'
-        type: parts[7]
-      };
-      for (let i = 8; i < parts.length; i += 2) {
-        switch (parts[i]) {
-          case "raddr":
-            candidate.relatedAddress = parts[i + 1];
-            break;
-          case "rport":
-            candidate.relatedPort = parseInt(parts[i + 1], 10);
-            break;
-          case "tcptype":
-            candidate.tcpType = parts[i + 1];
-            break;
-          case "ufrag":
-            candidate.ufrag = parts[i + 1];
-            candidate.usernameFragment = parts[i + 1];
-            break;
-          default:
-            if (candidate[parts[i]] === void 0) {
-              candidate[parts[i]] = parts[i + 1];
-            }
-            break;
+  const candidate = {
+    foundation: parts[0],
+    component: { 1: "rtp", 2: "rtcp" }[parts[1]] || parts[1],
+    protocol: parts[2].toLowerCase(),
+    priority: parseInt(parts[3], 10),
+    ip: parts[4],
+    address: parts[4],
+    // address is an alias for ip.
+    port: parseInt(parts[5], 10),
+    // skip parts[6] == 'typ'
+    type: parts[7]
+  };
+  for (let i = 8; i < parts.length; i += 2) {
+    switch (parts[i]) {
+      case "raddr":
+        candidate.relatedAddress = parts[i + 1];
+        break;
+      case "rport":
+        candidate.relatedPort = parseInt(parts[i + 1], 10);
+        break;
+      case "tcptype":
+        candidate.tcpType = parts[i + 1];
+        break;
+      case "ufrag":
+        candidate.ufrag = parts[i + 1];
+        candidate.usernameFragment = parts[i + 1];
+        break;
+      default:
+        if (candidate[parts[i]] === void 0) {
+          candidate[parts[i]] = parts[i + 1];
         }
-      }
-      return candidate;
-    };
-    SDPUtils.writeCandidate = function(candidate) {
-      const sdp = [];
-      sdp.push(candidate.foundation);
-      const component = candidate.component;
-      if (component === "rtp") {
-        sdp.push(1);
-      } else if (component === "rtcp") {
-        sdp.push(2);
-      } else {
-        sdp.push(component);
-      }
-      sdp.push(candidate.protocol.toUpperCase());
-      sdp.push(candidate.priority);
-      sdp.push(candidate.address || candidate.ip);
-      sdp.push(candidate.port);
-      const type = candidate.type;
-      sdp.push("typ");
-      sdp.push(type);
-      if (type !== "host" && candidate.relatedAddress && candidate.relatedPort !== void 0) {
-        sdp.push("raddr");
-        sdp.push(candidate.relatedAddress);
-        sdp.push("rport");
-        sdp.push(candidate.relatedPort);
-      }
-      if (candidate.tcpType && candidate.protocol.toLowerCase() === "tcp") {
-        sdp.push("tcptype");
-        sdp.push(candidate.tcpType);
-      }
-      if (candidate.usernameFragment || candidate.ufrag) {
-        sdp.push("ufrag");
-        sdp.push(candidate.usernameFragment || candidate.ufrag);
-      }
-      return "candidate:" + sdp.join(" ");
-    };
-    SDPUtils.parseIceOptions = function(line) {
-      return line.substring(14).split(" ");
-    };
-    SDPUtils.parseRtpMap = function(line) {
-      let parts = line.substring(9).split(" ");
-      const parsed = {
-        payloadType: parseInt(parts.shift(), 10)
-        // was: id
-      };
-      parts = parts[0].split("/");
-      parsed.name = parts[0];
-      parsed.clockRate = parseInt(parts[1], 10);
-      parsed.channels = parts.length === 3 ? parseInt(parts[2], 10) : 1;
-      parsed.numChannels = parsed.channels;
-      return parsed;
-    };
-    SDPUtils.writeRtpMap = function(codec) {
-      let pt = codec.payloadType;
-      if (codec.preferredPayloadType !== void 0) {
-        pt = codec.preferredPayloadType;
-      }
-      const channels = codec.channels || codec.numChannels || 1;
-      return "a=rtpmap:" + pt + " " + codec.name + "/" + codec.clockRate + (channels !== 1 ? "/" + channels : "") + "\r\n";
-    };
-    SDPUtils.parseExtmap = function(line) {
-      const parts = line.substring(9).split(" ");
-      return {
-        id: parseInt(parts[0], 10),
-        direction: parts[0].indexOf("/") > 0 ? parts[0].split("/")[1] : "sendrecv",
-        uri: parts[1],
-        attributes: parts.slice(2).join(" ")
-      };
-    };
-    SDPUtils.writeExtmap = function(headerExtension) {
-      return "a=extmap:" + (headerExtension.id || headerExtension.preferredId) + (headerExtension.direction && headerExtension.direction !== "sendrecv" ? "/" + headerExtension.direction : "") + " " + headerExtension.uri + (headerExtension.attributes ? " " + headerExtension.attributes : "") + "\r\n";
-    };
-    SDPUtils.parseFmtp = function(line) {
-      const parsed = {};
-      const parts = line.substring(line.indexOf(" ") + 1).split(";");
-      for (let j = 0; j < parts.length; j++) {
-        const [key, ...rest] = parts[j].trim().split("=");
-        parsed[key.trim()] = rest.length ? rest.join("=") : void 0;
-      }
-      return parsed;
-    };
-    SDPUtils.writeFmtp = function(codec) {
-      let line = "";
-      let pt = codec.payloadType;
-      if (codec.preferredPayloadType !== void 0) {
-        pt = codec.preferredPayloadType;
-      }
-      if (codec.parameters && Object.keys(codec.parameters).length) {
-        const params = [];
-        Object.keys(codec.parameters).forEach((param) => {
-          if (codec.parameters[param] !== void 0) {
-            params.push(param + "=" + codec.parameters[param]);
-          } else {
-            params.push(param);
-          }
-        });
-        line += "a=fmtp:" + pt + " " + params.join(";") + "\r\n";
-      }
-      return line;
-    };
-    SDPUtils.parseRtcpFb = function(line) {
-      const parts = line.substring(line.indexOf(" ") + 1).split(" ");
-      return {
-        type: parts.shift(),
-        parameter: parts.join(" ")
-      };
-    };
-    SDPUtils.writeRtcpFb = function(codec) {
-      let lines = "";
-      let pt = codec.payloadType;
-      if (codec.preferredPayloadType !== void 0) {
-        pt = codec.preferredPayloadType;
-      }
-      if (codec.rtcpFeedback && codec.rtcpFeedback.length) {
-        codec.rtcpFeedback.forEach((fb) => {
-          lines += "a=rtcp-fb:" + pt + " " + fb.type + (fb.parameter && fb.parameter.length ? " " + fb.parameter : "") + "\r\n";
-        });
-      }
-      return lines;
-    };
-    SDPUtils.parseSsrcMedia = function(line) {
-      const sp = line.indexOf(" ");
-      const parts = {
-        ssrc: parseInt(line.substring(7, sp), 10)
-      };
-      const colon = line.indexOf(":", sp);
-      if (colon > -1) {
-        parts.attribute = line.substring(sp + 1, colon);
-        parts.value = line.substring(colon + 1);
-      } else {
-        parts.attribute = line.substring(sp + 1);
-      }
-      return parts;
-    };
-    SDPUtils.parseSsrcGroup = function(line) {
-      const parts = line.substring(13).split(" ");
-      return {
-        semantics: parts.shift(),
-        ssrcs: parts.map((ssrc) => parseInt(ssrc, 10))
-      };
-    };
-    SDPUtils.getMid = function(mediaSection) {
-      const mid = SDPUtils.matchPrefix(mediaSection, "a=mid:")[0];
-      if (mid) {
-        return mid.substring(6);
-      }
-    };
-    SDPUtils.parseFingerprint = function(line) {
-      const parts = line.substring(14).split(" ");
-      return {
-        algorithm: parts[0].toLowerCase(),
-        // algorithm is case-sensitive in Edge.
-        value: parts[1].toUpperCase()
-        // the definition is upper-case in RFC 4572.
-      };
-    };
-    SDPUtils.getDtlsParameters = function(mediaSection, sessionpart) {
-      const lines = SDPUtils.matchPrefix(
-        mediaSection + sessionpart,
-        "a=fingerprint:"
-      );
-      return {
-        role: "auto",
-        fingerprints: lines.map(SDPUtils.parseFingerprint)
-      };
-    };
-    SDPUtils.writeDtlsParameters = function(params, setupType) {
-      let sdp = "a=setup:" + setupType + "\r\n";
-      params.fingerprints.forEach((fp) => {
-        sdp += "a=fingerprint:" + fp.algorithm + " " + fp.value + "\r\n";
-      });
-      return sdp;
-    };
-    SDPUtils.parseCryptoLine = function(line) {
-      const parts = line.substring(9).split(" ");
-      return {
-        tag: parseInt(parts[0], 10),
-        cryptoSuite: parts[1],
-        keyParams: parts[2],
-        sessionParams: parts.slice(3)
-      };
-    };
-    SDPUtils.writeCryptoLine = function(parameters) {
-      return "a=crypto:" + parameters.tag + " " + parameters.cryptoSuite + " " + (typeof parameters.keyParams === "object" ? SDPUtils.writeCryptoKeyParams(parameters.keyParams) : parameters.keyParams) + (parameters.sessionParams ? " " + parameters.sessionParams.join(" ") : "") + "\r\n";
-    };
-    SDPUtils.parseCryptoKeyParams = function(keyParams) {
-      if (keyParams.indexOf("inline:") !== 0) {
-        return null;
-      }
-      const parts = keyParams.substring(7).split("|");
-      return {
-        keyMethod: "inline",
-        keySalt: parts[0],
-        lifeTime: parts[1],
-        mkiValue: parts[2] ? parts[2].split(":")[0] : void 0,
-        mkiLength: parts[2] ? parts[2].split(":")[1] : void 0
-      };
-    };
-    SDPUtils.writeCryptoKeyParams = function(keyParams) {
-      return keyParams.keyMethod + ":" + keyParams.keySalt + (keyParams.lifeTime ? "|" + keyParams.lifeTime : "") + (keyParams.mkiValue && keyParams.mkiLength ? "|" + keyParams.mkiValue + ":" + keyParams.mkiLength : "");
-    };
-    SDPUtils.getCryptoParameters = function(mediaSection, sessionpart) {
-      const lines = SDPUtils.matchPrefix(
-        mediaSection + sessionpart,
-        "a=crypto:"
-      );
-      return lines.map(SDPUtils.parseCryptoLine);
-    };
-    SDPUtils.getIceParameters = function(mediaSection, sessionpart) {
-      const ufrag = SDPUtils.matchPrefix(
-        mediaSection + sessionpart,
-        "a=ice-ufrag:"
-      )[0];
-      const pwd = SDPUtils.matchPrefix(
-        mediaSection + sessionpart,
-        "a=ice-pwd:"
-      )[0];
-      if (!(ufrag && pwd)) {
-        return null;
-      }
-      return {
-        usernameFragment: ufrag.substring(12),
-        password: pwd.substring(10)
-      };
-    };
-    SDPUtils.writeIceParameters = function(params) {
-      let sdp = "a=ice-ufrag:" + params.usernameFragment + "\r\na=ice-pwd:" + params.password + "\r\n";
-      if (params.iceLite) {
-        sdp += "a=ice-lite\r\n";
-      }
-      return sdp;
-    };
-    SDPUtils.parseRtpParameters = function(mediaSection) {
-      const description = {
-        codecs: [],
-        headerExtensions: [],
-        fecMechanisms: [],
-        rtcp: []
-      };
-      const lines = SDPUtils.splitLines(mediaSection);
-      const mline = lines[0].split(" ");
-      description.profile = mline[2];
-      for (let i = 3; i < mline.length; i++) {
-        const pt = mline[i];
-        const rtpmapline = SDPUtils.matchPrefix(
-          mediaSection,
-          "a=rtpmap:" + pt + " "
-        )[0];
-        if (rtpmapline) {
-          const codec = SDPUtils.parseRtpMap(rtpmapline);
-          const fmtps = SDPUtils.matchPrefix(
-            mediaSection,
-            "a=fmtp:" + pt + " "
-          );
-          codec.parameters = fmtps.length ? SDPUtils.parseFmtp(fmtps[0]) : {};
-          codec.rtcpFeedback = SDPUtils.matchPrefix(
-            mediaSection,
-            "a=rtcp-fb:" + pt + " "
-          ).map(SDPUtils.parseRtcpFb);
-          description.codecs.push(codec);
-          switch (codec.name.toUpperCase()) {
-            case "RED":
-            case "ULPFEC":
-              description.fecMechanisms.push(codec.name.toUpperCase());
-              break;
-            default:
-              break;
-          }
-        }
-      }
-      SDPUtils.matchPrefix(mediaSection, "a=extmap:").forEach((line) => {
-        description.headerExtensions.push(SDPUtils.parseExtmap(line));
-      });
-      const wildcardRtcpFb = SDPUtils.matchPrefix(mediaSection, "a=rtcp-fb:* ").map(SDPUtils.parseRtcpFb);
-      description.codecs.forEach((codec) => {
-        wildcardRtcpFb.forEach((fb) => {
-          const duplicate = codec.rtcpFeedback.find((existingFeedback) => {
-            return existingFeedback.type === fb.type && existingFeedback.parameter === fb.parameter;
-          });
-          if (!duplicate) {
-            codec.rtcpFeedback.push(fb);
-          }
-        });
-      });
-      return description;
-    };
-    SDPUtils.writeRtpDescription = function(kind, caps) {
-      let sdp = "";
-      sdp += "m=" + kind + " ";
-      sdp += caps.codecs.length > 0 ? "9" : "0";
-      sdp += " " + (caps.profile || "UDP/TLS/RTP/SAVPF") + " ";
-      sdp += caps.codecs.map((codec) => {
-        if (codec.preferredPayloadType !== void 0) {
-          return codec.preferredPayloadType;
-        }
-        return codec.payloadType;
-      }).join(" ") + "\r\n";
-      sdp += "c=IN IP4 0.0.0.0\r\n";
-      sdp += "a=rtcp:9 IN IP4 0.0.0.0\r\n";
-      caps.codecs.forEach((codec) => {
-        sdp += SDPUtils.writeRtpMap(codec);
-        sdp += SDPUtils.writeFmtp(codec);
-        sdp += SDPUtils.writeRtcpFb(codec);
-      });
-      let maxptime = 0;
-      caps.codecs.forEach((codec) => {
-        if (codec.maxptime > maxptime) {
-          maxptime = codec.maxptime;
-        }
-      });
-      if (maxptime > 0) {
-        sdp += "a=maxptime:" + maxptime + "\r\n";
-      }
-      if (caps.headerExtensions) {
-        caps.headerExtensions.forEach((extension) => {
-          sdp += SDPUtils.writeExtmap(extension);
-        });
-      }
-      return sdp;
-    };
-    SDPUtils.parseRtpEncodingParameters = function(mediaSection) {
-      const encodingParameters = [];
-      const description = SDPUtils.parseRtpParameters(mediaSection);
-      const hasRed = description.fecMechanisms.indexOf("RED") !== -1;
-      const hasUlpfec = description.fecMechanisms.indexOf("ULPFEC") !== -1;
-      const ssrcs = SDPUtils.matchPrefix(mediaSection, "a=ssrc:").map((line) => SDPUtils.parseSsrcMedia(line)).filter((parts) => parts.attribute === "cname");
-      const primarySsrc = ssrcs.length > 0 && ssrcs[0].ssrc;
-      let secondarySsrc;
-      const flows = SDPUtils.matchPrefix(mediaSection, "a=ssrc-group:FID").map((line) => {
-        const parts = line.substring(17).split(" ");
-        return parts.map((part) => parseInt(part, 10));
-      });
-      if (flows.length > 0 && flows[0].length > 1 && flows[0][0] === primarySsrc) {
-        secondarySsrc = flows[0][1];
-      }
-      description.codecs.forEach((codec) => {
-        if (codec.name.toUpperCase() === "RTX" && codec.parameters.apt) {
-          let encParam = {
-            ssrc: primarySsrc,
-            codecPayloadType: parseInt(codec.parameters.apt, 10)
-          };
-          if (primarySsrc && secondarySsrc) {
-            encParam.rtx = { ssrc: secondarySsrc };
-          }
-          encodingParameters.push(encParam);
-          if (hasRed) {
-            encParam = JSON.parse(JSON.stringify(encParam));
-            encParam.fec = {
-              ssrc: primarySsrc,
-              mechanism: hasUlpfec ? "red+ulpfec" : "red"
-            };
-            encodingParameters.push(encParam);
-          }
-        }
-      });
-      if (encodingParameters.length === 0 && primarySsrc) {
-        encodingParameters.push({
-          ssrc: primarySsrc
-        });
-      }
-      let bandwidth = SDPUtils.matchPrefix(mediaSection, "b=");
-      if (bandwidth.length) {
-        if (bandwidth[0].indexOf("b=TIAS:") === 0) {
-          bandwidth = parseInt(bandwidth[0].substring(7), 10);
-        } else if (bandwidth[0].indexOf("b=AS:") === 0) {
-          bandwidth = parseInt(bandwidth[0].substring(5), 10) * 1e3 * 0.95 - 50 * 40 * 8;
-        } else {
-          bandwidth = void 0;
-        }
-        encodingParameters.forEach((params) => {
-          params.maxBitrate = bandwidth;
-        });
-      }
-      return encodingParameters;
-    };
-    SDPUtils.parseRtcpParameters = function(mediaSection) {
-      const rtcpParameters = {};
-      const remoteSsrc = SDPUtils.matchPrefix(mediaSection, "a=ssrc:").map((line) => SDPUtils.parseSsrcMedia(line)).filter((obj) => obj.attribute === "cname")[0];
-      if (remoteSsrc) {
-        rtcpParameters.cname = remoteSsrc.value;
-        rtcpParameters.ssrc = remoteSsrc.ssrc;
-      }
-      const rsize = SDPUtils.matchPrefix(mediaSection, "a=rtcp-rsize");
-      rtcpParameters.reducedSize = rsize.length > 0;
-      rtcpParameters.compound = rsize.length === 0;
-      const mux = SDPUtils.matchPrefix(mediaSection, "a=rtcp-mux");
-      rtcpParameters.mux = mux.length > 0;
-      return rtcpParameters;
-    };
-    SDPUtils.writeRtcpParameters = function(rtcpParameters) {
-      let sdp = "";
-      if (rtcpParameters.reducedSize) {
-        sdp += "a=rtcp-rsize\r\n";
-      }
-      if (rtcpParameters.mux) {
-        sdp += "a=rtcp-mux\r\n";
-      }
-      if (rtcpParameters.ssrc !== void 0 && rtcpParameters.cname) {
-        sdp += "a=ssrc:" + rtcpParameters.ssrc + " cname:" + rtcpParameters.cname + "\r\n";
-      }
-      return sdp;
-    };
-    SDPUtils.parseMsid = function(mediaSection) {
-      let parts;
-      const spec = SDPUtils.matchPrefix(mediaSection, "a=msid:");
-      if (spec.length === 1) {
-        parts = spec[0].substring(7).split(" ");
-        return { stream: parts[0], track: parts[1] };
-      }
-      const planB = SDPUtils.matchPrefix(mediaSection, "a=ssrc:").map((line) => SDPUtils.parseSsrcMedia(line)).filter((msidParts) => msidParts.attribute === "msid");
-      if (planB.length > 0) {
-        parts = planB[0].value.split(" ");
-        return { stream: parts[0], track: parts[1] };
-      }
-    };
-    SDPUtils.parseSctpDescription = function(mediaSection) {
-      const mline = SDPUtils.parseMLine(mediaSection);
-      const maxSizeLine = SDPUtils.matchPrefix(mediaSection, "a=max-message-size:");
-      let maxMessageSize;
-      if (maxSizeLine.length > 0) {
-        maxMessageSize = parseInt(maxSizeLine[0].substring(19), 10);
-      }
-      if (isNaN(maxMessageSize)) {
-        maxMessageSize = 65536;
-      }
-      const sctpPort = SDPUtils.matchPrefix(mediaSection, "a=sctp-port:");
-      if (sctpPort.length > 0) {
-        return {
-          port: parseInt(sctpPort[0].substring(12), 10),
-          protocol: mline.fmt,
-          maxMessageSize
-        };
-      }
-      const sctpMapLines = SDPUtils.matchPrefix(mediaSection, "a=sctpmap:");
-      if (sctpMapLines.length > 0) {
-        const parts = sctpMapLines[0].substring(10).split(" ");
-        return {
-          port: parseInt(parts[0], 10),
-          protocol: parts[1],
-          maxMessageSize
-        };
-      }
-    };
-    SDPUtils.writeSctpDescription = function(media, sctp) {
-      let output = [];
-      if (media.protocol !== "DTLS/SCTP") {
-        output = [
-          "m=" + media.kind + " 9 " + media.protocol + " " + sctp.protocol + "\r\n",
-          "c=IN IP4 0.0.0.0\r\n",
-          "a=sctp-port:" + sctp.port + "\r\n"
-        ];
-      } else {
-        output = [
-          "m=" + media.kind + " 9 " + media.protocol + " " + sctp.port + "\r\n",
-          "c=IN IP4 0.0.0.0\r\n",
-          "a=sctpmap:" + sctp.port + " " + sctp.protocol + " 65535\r\n"
-        ];
-      }
-      if (sctp.maxMessageSize !== void 0) {
-        output.push("a=max-message-size:" + sctp.maxMessageSize + "\r\n");
-      }
-      return output.join("");
-    };
-    SDPUtils.generateSessionId = function() {
-      return Math.random().toString().substr(2, 22);
-    };
-    SDPUtils.writeSessionBoilerplate = function(sessId, sessVer, sessUser) {
-      let sessionId;
-      const version = sessVer !== void 0 ? sessVer : 2;
-      if (sessId) {
-        sessionId = sessId;
-      } else {
-        sessionId = SDPUtils.generateSessionId();
-      }
-      const user = sessUser || "thisisadapterortc";
-      return "v=0\r\no=" + user + " " + sessionId + " " + version + " IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\n";
-    };
-    SDPUtils.getDirection = function(mediaSection, sessionpart) {
-      const lines = SDPUtils.splitLines(mediaSection);
-      for (let i = 0; i < lines.length; i++) {
-        switch (lines[i]) {
-          case "a=sendrecv":
-          case "a=sendonly":
-          case "a=recvonly":
-          case "a=inactive":
-            return lines[i].substring(2);
-          default:
-        }
-      }
-      if (sessionpart) {
-        return SDPUtils.getDirection(sessionpart);
-      }
-      return "sendrecv";
-    };
-    SDPUtils.getKind = function(mediaSection) {
-      const lines = SDPUtils.splitLines(mediaSection);
-      const mline = lines[0].split(" ");
-      return mline[0].substring(2);
-    };
-    SDPUtils.isRejected = function(mediaSection) {
-      return mediaSection.split(" ", 2)[1] === "0";
-    };
-    SDPUtils.parseMLine = function(mediaSection) {
-      const lines = SDPUtils.splitLines(mediaSection);
-      const parts = lines[0].substring(2).split(" ");
-      return {
-        kind: parts[0],
-        port: parseInt(parts[1], 10),
-        protocol: parts[2],
-        fmt: parts.slice(3).join(" ")
-      };
-    };
-    SDPUtils.parseOLine = function(mediaSection) {
-      const line = SDPUtils.matchPrefix(mediaSection, "o=")[0];
-      const parts = line.substring(2).split(" ");
-      return {
-        username: parts[0],
-        sessionId: parts[1],
-        sessionVersion: parseInt(parts[2], 10),
-        netType: parts[3],
-        addressType: parts[4],
-        address: parts[5]
-      };
-    };
-    SDPUtils.isValidSDP = function(blob) {
-      if (typeof blob !== "string" || blob.length === 0) {
-        return false;
-      }
-      const lines = SDPUtils.splitLines(blob);
-      for (let i = 0; i < lines.length; i++) {
-        if (lines[i].length < 2 || lines[i].charAt(1) !== "=") {
-          return false;
-        }
-      }
-      return true;
-    };
-    if (typeof module2 === "object") {
-      module2.exports = SDPUtils;
+        break;
     }
   }
-});
-var import_sdp = __toESM(require_sdp());
-var export_sdp = import_sdp.default;
+  return candidate;
+}
+function writeCandidate(candidate) {
+  const sdp = [];
+  sdp.push(candidate.foundation);
+  const component = candidate.component;
+  if (component === "rtp") {
+    sdp.push(1);
+  } else if (component === "rtcp") {
+    sdp.push(2);
+  } else {
+    sdp.push(component);
+  }
+  sdp.push(candidate.protocol.toUpperCase());
+  sdp.push(candidate.priority);
+  sdp.push(candidate.address || candidate.ip);
+  sdp.push(candidate.port);
+  const type = candidate.type;
+  sdp.push("typ");
+  sdp.push(type);
+  if (type !== "host" && candidate.relatedAddress && candidate.relatedPort !== void 0) {
+    sdp.push("raddr");
+    sdp.push(candidate.relatedAddress);
+    sdp.push("rport");
+    sdp.push(candidate.relatedPort);
+  }
+  if (candidate.tcpType && candidate.protocol.toLowerCase() === "tcp") {
+    sdp.push("tcptype");
+    sdp.push(candidate.tcpType);
+  }
+  if (candidate.usernameFragment || candidate.ufrag) {
+    sdp.push("ufrag");
+    sdp.push(candidate.usernameFragment || candidate.ufrag);
+  }
+  return "candidate:" + sdp.join(" ");
+}
+function parseRtpMap(line) {
+  let parts = line.substring(9).split(" ");
+  const parsed = {
+    payloadType: parseInt(parts.shift(), 10)
+    // was: id
+  };
+  parts = parts[0].split("/");
+  parsed.name = parts[0];
+  parsed.clockRate = parseInt(parts[1], 10);
+  parsed.channels = parts.length === 3 ? parseInt(parts[2], 10) : 1;
+  parsed.numChannels = parsed.channels;
+  return parsed;
+}
+function writeRtpMap(codec) {
+  let pt = codec.payloadType;
+  if (codec.preferredPayloadType !== void 0) {
+    pt = codec.preferredPayloadType;
+  }
+  const channels = codec.channels || codec.numChannels || 1;
+  return "a=rtpmap:" + pt + " " + codec.name + "/" + codec.clockRate + (channels !== 1 ? "/" + channels : "") + "\r\n";
+}
+function parseExtmap(line) {
+  const parts = line.substring(9).split(" ");
+  return {
+    id: parseInt(parts[0], 10),
+    direction: parts[0].indexOf("/") > 0 ? parts[0].split("/")[1] : "sendrecv",
+    uri: parts[1],
+    attributes: parts.slice(2).join(" ")
+  };
+}
+function writeExtmap(headerExtension) {
+  return "a=extmap:" + (headerExtension.id || headerExtension.preferredId) + (headerExtension.direction && headerExtension.direction !== "sendrecv" ? "/" + headerExtension.direction : "") + " " + headerExtension.uri + (headerExtension.attributes ? " " + headerExtension.attributes : "") + "\r\n";
+}
+function parseFmtp(line) {
+  const parsed = {};
+  const parts = line.substring(line.indexOf(" ") + 1).split(";");
+  for (let j = 0; j < parts.length; j++) {
+    const [key, ...rest] = parts[j].trim().split("=");
+    if (rest.length) {
+      parsed[key.trim()] = rest.join("=");
+    } else {
+      parsed[""] = key.trim();
+    }
+  }
+  return parsed;
+}
+function writeFmtp(codec) {
+  let line = "";
+  let pt = codec.payloadType;
+  if (codec.preferredPayloadType !== void 0) {
+    pt = codec.preferredPayloadType;
+  }
+  if (codec.parameters && Object.keys(codec.parameters).length) {
+    const params = [];
+    Object.keys(codec.parameters).forEach((param) => {
+      if (param === "") {
+        params.push(codec.parameters[param]);
+      } else if (codec.parameters[param] !== void 0) {
+        params.push(param + "=" + codec.parameters[param]);
+      } else {
+        params.push(param);
+      }
+    });
+    line += "a=fmtp:" + pt + " " + params.join(";") + "\r\n";
+  }
+  return line;
+}
+function parseRtcpFb(line) {
+  const parts = line.substring(line.indexOf(" ") + 1).split(" ");
+  return {
+    type: parts.shift(),
+    parameter: parts.join(" ")
+  };
+}
+function writeRtcpFb(codec) {
+  let lines = "";
+  let pt = codec.payloadType;
+  if (codec.preferredPayloadType !== void 0) {
+    pt = codec.preferredPayloadType;
+  }
+  if (codec.rtcpFeedback && codec.rtcpFeedback.length) {
+    codec.rtcpFeedback.forEach((fb) => {
+      lines += "a=rtcp-fb:" + pt + " " + fb.type + (fb.parameter && fb.parameter.length ? " " + fb.parameter : "") + "\r\n";
+    });
+  }
+  return lines;
+}
+function parseSsrcMedia(line) {
+  const sp = line.indexOf(" ");
+  const parts = {
+    ssrc: parseInt(line.substring(7, sp), 10)
+  };
+  const colon = line.indexOf(":", sp);
+  if (colon > -1) {
+    parts.attribute = line.substring(sp + 1, colon);
+    parts.value = line.substring(colon + 1);
+  } else {
+    parts.attribute = line.substring(sp + 1);
+  }
+  return parts;
+}
+function parseSsrcGroup(line) {
+  const parts = line.substring(13).split(" ");
+  return {
+    semantics: parts.shift(),
+    ssrcs: parts.map((ssrc) => parseInt(ssrc, 10))
+  };
+}
+function getMid(mediaSection) {
+  const mid = matchPrefix(mediaSection, "a=mid:")[0];
+  if (mid) {
+    return mid.substring(6);
+  }
+}
+function parseFingerprint(line) {
+  const parts = line.substring(14).split(" ");
+  return {
+    algorithm: parts[0].toLowerCase(),
+    // algorithm is case-sensitive in Edge.
+    value: parts[1].toUpperCase()
+    // the definition is upper-case in RFC 4572.
+  };
+}
+function getDtlsParameters(mediaSection, sessionpart) {
+  const lines = matchPrefix(
+    mediaSection + sessionpart,
+    "a=fingerprint:"
+  );
+  return {
+    role: "auto",
+    fingerprints: lines.map(parseFingerprint)
+  };
+}
+function getIceParameters(mediaSection, sessionpart) {
+  const ufrag = matchPrefix(
+    mediaSection + sessionpart,
+    "a=ice-ufrag:"
+  )[0];
+  const pwd = matchPrefix(
+    mediaSection + sessionpart,
+    "a=ice-pwd:"
+  )[0];
+  if (!(ufrag && pwd)) {
+    return null;
+  }
+  return {
+    usernameFragment: ufrag.substring(12),
+    password: pwd.substring(10)
+  };
+}
+function parseRtpParameters(mediaSection) {
+  const description = {
+    codecs: [],
+    headerExtensions: [],
+    fecMechanisms: [],
+    rtcp: []
+  };
+  const lines = splitLines(mediaSection);
+  const mline = lines[0].split(" ");
+  description.profile = mline[2];
+  for (let i = 3; i < mline.length; i++) {
+    const pt = mline[i];
+    const rtpmapline = matchPrefix(
+      mediaSection,
+      "a=rtpmap:" + pt + " "
+    )[0];
+    if (rtpmapline) {
+      const codec = parseRtpMap(rtpmapline);
+      const fmtps = matchPrefix(
+        mediaSection,
+        "a=fmtp:" + pt + " "
+      );
+      codec.parameters = fmtps.length ? parseFmtp(fmtps[0]) : {};
+      codec.rtcpFeedback = matchPrefix(
+        mediaSection,
+        "a=rtcp-fb:" + pt + " "
+      ).map(parseRtcpFb);
+      description.codecs.push(codec);
+      switch (codec.name.toUpperCase()) {
+        case "RED":
+        case "ULPFEC":
+          description.fecMechanisms.push(codec.name.toUpperCase());
+          break;
+        default:
+          break;
+      }
+    }
+  }
+  matchPrefix(mediaSection, "a=extmap:").forEach((line) => {
+    description.headerExtensions.push(parseExtmap(line));
+  });
+  const wildcardRtcpFb = matchPrefix(mediaSection, "a=rtcp-fb:* ").map(parseRtcpFb);
+  description.codecs.forEach((codec) => {
+    wildcardRtcpFb.forEach((fb) => {
+      const duplicate = codec.rtcpFeedback.find((existingFeedback) => {
+        return existingFeedback.type === fb.type && existingFeedback.parameter === fb.parameter;
+      });
+      if (!duplicate) {
+        codec.rtcpFeedback.push(fb);
+      }
+    });
+  });
+  return description;
+}
+function writeRtpDescription(kind, caps) {
+  let sdp = "";
+  sdp += "m=" + kind + " ";
+  sdp += caps.codecs.length > 0 ? "9" : "0";
+  sdp += " " + (caps.profile || "UDP/TLS/RTP/SAVPF") + " ";
+  sdp += caps.codecs.map((codec) => {
+    if (codec.preferredPayloadType !== void 0) {
+      return codec.preferredPayloadType;
+    }
+    return codec.payloadType;
+  }).join(" ") + "\r\n";
+  sdp += "c=IN IP4 0.0.0.0\r\n";
+  sdp += "a=rtcp:9 IN IP4 0.0.0.0\r\n";
+  caps.codecs.forEach((codec) => {
+    sdp += writeRtpMap(codec);
+    sdp += writeFmtp(codec);
+    sdp += writeRtcpFb(codec);
+  });
+  let maxptime = 0;
+  caps.codecs.forEach((codec) => {
+    if (codec.maxptime > maxptime) {
+      maxptime = codec.maxptime;
+    }
+  });
+  if (maxptime > 0) {
+    sdp += "a=maxptime:" + maxptime + "\r\n";
+  }
+  if (caps.headerExtensions) {
+    caps.headerExtensions.forEach((extension) => {
+      sdp += writeExtmap(extension);
+    });
+  }
+  return sdp;
+}
+function generateSessionId() {
+  return Math.random().toString().substr(2, 22);
+}
+function writeSessionBoilerplate(sessId, sessVer, sessUser) {
+  let sessionId;
+  const version = sessVer !== void 0 ? sessVer : 2;
+  if (sessId) {
+    sessionId = sessId;
+  } else {
+    sessionId = generateSessionId();
+  }
+  const user = sessUser || "thisisadapterortc";
+  return "v=0\r\no=" + user + " " + sessionId + " " + version + " IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\n";
+}
+function getDirection(mediaSection, sessionpart) {
+  const lines = splitLines(mediaSection);
+  for (let i = 0; i < lines.length; i++) {
+    switch (lines[i]) {
+      case "a=sendrecv":
+      case "a=sendonly":
+      case "a=recvonly":
+      case "a=inactive":
+        return lines[i].substring(2);
+      default:
+    }
+  }
+  if (sessionpart) {
+    return getDirection(sessionpart);
+  }
+  return "sendrecv";
+}
+function getKind(mediaSection) {
+  const lines = splitLines(mediaSection);
+  const mline = lines[0].split(" ");
+  return mline[0].substring(2);
+}
 var GROUPING = "urn:xmpp:jingle:apps:grouping:0";
 var SOURCES = "urn:xmpp:jingle:apps:rtp:ssma:0";
 var MIXED = "extmap-allow-mixed";
@@ -1224,20 +949,20 @@ function token(value) {
   return value;
 }
 var optionalToken = (value) => value ? token(value) : void 0;
-var valueOf = (text, prefix) => export_sdp.matchPrefix(text, prefix)[0]?.slice(prefix.length);
+var valueOf = (text, prefix) => matchPrefix(text, prefix)[0]?.slice(prefix.length);
 function readSdp(description, role) {
-  const [session, ...sections] = export_sdp.splitSections(description);
+  const [session, ...sections] = splitSections(description);
   return sections.map((section) => {
-    const [fingerprint] = export_sdp.getDtlsParameters(section, session).fingerprints;
-    const ice = export_sdp.getIceParameters(section, session);
+    const [fingerprint] = getDtlsParameters(section, session).fingerprints;
+    const ice = getIceParameters(section, session);
     return {
-      name: export_sdp.getMid(section) ?? "",
-      media: export_sdp.getKind(section),
-      senders: sendersByDirection(role)[export_sdp.getDirection(section, session)],
-      rtp: export_sdp.parseRtpParameters(section),
+      name: getMid(section) ?? "",
+      media: getKind(section),
+      senders: sendersByDirection(role)[getDirection(section, session)],
+      rtp: parseRtpParameters(section),
       sources: readSources(section),
-      sourceGroups: export_sdp.matchPrefix(section, "a=ssrc-group:").map(export_sdp.parseSsrcGroup).map(({ semantics, ssrcs }) => ({ semantics, ssrcs: ssrcs.map(String) })),
-      allowsMixedExtensions: export_sdp.matchPrefix(section + session, `a=${MIXED}`).length > 0,
+      sourceGroups: matchPrefix(section, "a=ssrc-group:").map(parseSsrcGroup).map(({ semantics, ssrcs }) => ({ semantics, ssrcs: ssrcs.map(String) })),
+      allowsMixedExtensions: matchPrefix(section + session, `a=${MIXED}`).length > 0,
       transport: {
         ufrag: ice?.usernameFragment,
         pwd: ice?.password,
@@ -1249,7 +974,7 @@ function readSdp(description, role) {
   });
 }
 function readSources(section) {
-  const attributes = export_sdp.matchPrefix(section, "a=ssrc:").map(export_sdp.parseSsrcMedia).map(({ ssrc, attribute, value }) => ({ ssrc: String(ssrc), name: attribute, value }));
+  const attributes = matchPrefix(section, "a=ssrc:").map(parseSsrcMedia).map(({ ssrc, attribute, value }) => ({ ssrc: String(ssrc), name: attribute, value }));
   const msid = valueOf(section, "a=msid:");
   if (!msid || attributes.some(({ name }) => name === "msid")) return attributes;
   const ssrcs = new Set(attributes.map(({ ssrc }) => ssrc));
@@ -1259,7 +984,7 @@ function writeSdp(contents, { role, isBundled, version }) {
   const group = isBundled ? `a=group:BUNDLE ${contents.map(({ name }) => name).join(" ")}\r
 ` : "";
   const sections = contents.map((content) => writeSection(content, role));
-  return `${export_sdp.writeSessionBoilerplate("1", version, "-")}${group}a=msid-semantic: WMS *\r
+  return `${writeSessionBoilerplate("1", version, "-")}${group}a=msid-semantic: WMS *\r
 ${sections.join("")}`;
 }
 function writeSection(content, role) {
@@ -1286,7 +1011,7 @@ function writeSection(content, role) {
     ...groups.map((group) => `ssrc-group:${group.semantics} ${group.ssrcs.join(" ")}`),
     ...ssrcs.map((ssrc) => `ssrc:${ssrc} cname:${cname}`)
   ];
-  const head = export_sdp.writeRtpDescription(media, rtp);
+  const head = writeRtpDescription(media, rtp);
   return (content.isRejected ? head.replace(" 9 ", " 0 ") : head) + attributes.map((one) => one ? `a=${one}\r
 ` : "").join("");
 }
@@ -1354,7 +1079,7 @@ function readCandidates(content) {
   const all = content.getChild("transport", import_chunk_2F3SHQQW.ICE)?.getChildren("candidate") ?? [];
   return all.flatMap(({ attrs }) => {
     try {
-      return export_sdp.writeCandidate({
+      return writeCandidate({
         foundation: token(attrs.foundation),
         component: Number(attrs.component),
         protocol: token(attrs.protocol),
@@ -1411,16 +1136,14 @@ function writeCodec({ payloadType, name, clockRate, channels, parameters, rtcpFe
       clockrate: clockRate,
       channels: channels > 1 ? channels : void 0
     },
-    Object.entries(parameters).map(
-      ([name2, value]) => (0, import_chunk_S323OLRF.export_xml)("parameter", value === void 0 ? { name: "", value: name2 } : { name: name2, value })
-    ),
+    Object.entries(parameters).map(([name2, value]) => (0, import_chunk_S323OLRF.export_xml)("parameter", { name: name2, value })),
     rtcpFeedback.map(
       ({ type, parameter }) => (0, import_chunk_S323OLRF.export_xml)("rtcp-fb", { xmlns: import_chunk_2F3SHQQW.RTP_FEEDBACK, type, subtype: parameter || void 0 })
     )
   );
 }
 var writeTransport = ({ ufrag, pwd }, children) => (0, import_chunk_S323OLRF.export_xml)("transport", { xmlns: import_chunk_2F3SHQQW.ICE, ufrag, pwd }, children);
-function writeCandidate(line, generation) {
+function writeCandidate2(line, generation) {
   const {
     foundation,
     component,
@@ -1431,7 +1154,7 @@ function writeCandidate(line, generation) {
     type,
     relatedAddress,
     relatedPort
-  } = export_sdp.parseCandidate(line);
+  } = parseCandidate(line);
   if (protocol !== "udp" || component !== "rtp") return void 0;
   return (0, import_chunk_S323OLRF.export_xml)("candidate", {
     component: 1,
@@ -1786,7 +1509,7 @@ var Transport = class {
     const name = sdpMid ?? "";
     const own = () => negotiation.local.find((content) => content.name === name)?.transport;
     const ufrag = usernameFragment ?? / ufrag (\S+)/.exec(candidate)?.[1] ?? own()?.ufrag;
-    const element = writeCandidate(candidate, this.#generation);
+    const element = writeCandidate2(candidate, this.#generation);
     if (!element) return;
     if (configuration.iceTransportPolicy === "relay") {
       if (element.attrs.type !== "relay") return report({ type: "failed" });
