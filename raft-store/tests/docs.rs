@@ -137,9 +137,9 @@ fn sections_that_comments_name_are_there() {
 #[test]
 fn openraft_is_pinned_and_named_in_one_place() {
     let workspace = read(&root().join("../Cargo.toml"));
-    assert!(workspace.contains("openraft = { version = \"=0.9.25\""));
+    assert!(workspace.contains("openraft = { version = \"=0.9.26\""));
     let lock = read(&root().join("../Cargo.lock"));
-    assert!(lock.contains("name = \"openraft\"\nversion = \"0.9.25\"\n"));
+    assert!(lock.contains("name = \"openraft\"\nversion = \"0.9.26\"\n"));
     for path in all(&["src", "examples", "tests"]) {
         let inside = path.starts_with(root().join("src/raft"));
         let code = read(&path);

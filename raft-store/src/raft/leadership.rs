@@ -11,7 +11,7 @@
 //!
 //! `Core::take_vote` stores a vote by calling `install_full_snapshot` with an empty snapshot. No other openraft call can do that: a
 //! vote request is refused while the leader's lease is valid (`engine/engine_impl.rs:307`), and an append under an uncommitted vote
-//! fails an assertion (`raft_state/mod.rs:245`). This call updates the vote, finds nothing to install
+//! fails an assertion (`raft_state/mod.rs:235`). This call updates the vote, finds nothing to install
 //! (`engine/handler/following_handler/mod.rs:284`), and returns once the vote is synced. This is safe:
 //!
 //! - The stored vote only increases, which Raft allows at any time.

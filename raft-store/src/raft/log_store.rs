@@ -76,7 +76,7 @@ pub(super) struct LogStore {
     read_gate: Arc<ReadGate>,
     observer: Observer,
     /// For a replication stream: the log's truncation count when its leadership began. openraft does not wait for a deposed
-    /// leader's streams to stop (`core/raft_core.rs:860`), so they could send a later leader's entries under the old vote.
+    /// leader's streams to stop (`core/raft_core.rs:861`), so they could send a later leader's entries under the old vote.
     truncations: Option<u64>,
     /// Reads in a row that took longer than [`READ_TIMEOUT`].
     read_timeouts: u32,

@@ -1,5 +1,5 @@
 //! Receives a snapshot from the leader. It is written, verified and made durable before openraft gets it and swaps the state,
-//! because a slow installation inside openraft would block all votes and heartbeats (`core/raft_core.rs:1617`).
+//! because a slow installation inside openraft would block all votes and heartbeats (`core/raft_core.rs:1620`).
 //!
 //! Each snapshot message counts as a heartbeat, because the leader sends no others meanwhile. An interrupted transfer resumes,
 //! unless the process has restarted.

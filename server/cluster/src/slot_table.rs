@@ -71,8 +71,8 @@ impl Table {
         let homes = names.homes.split_off(SLOTS + 1);
         names.homes.truncate(SLOTS);
         let pins = names.pins.split_off(&Slot::KEEPER);
-        let bytes = postcard::to_extend(&(names, homes, pins), vec![VERSION]);
-        let mut bytes = bytes.expect("lists know their lengths");
+        let mut bytes = vec![VERSION];
+        postcard::to_extend(&(names, homes, pins), &mut bytes).expect("lists know their lengths");
 
         if self.close_counts != CloseCounts::default() {
             bytes.extend_from_slice(self.close_counts.as_bytes());
@@ -166,8 +166,8 @@ mod tests {
         let older: Table =
             postcard::from_bytes(&stored[1..]).expect("an older version can decode it");
         assert_eq!((older.homes.len(), older.pins.len()), (SLOTS, 1));
-        let written =
-            postcard::to_extend(&older, vec![VERSION]).expect("an older version can encode it");
+        let mut written = vec![VERSION];
+        postcard::to_extend(&older, &mut written).expect("an older version can encode it");
         let read = Table::decode(&written).expect("it is read");
         assert_eq!((read.entry(name), read.entry(domain)), (7, KEEPERS));
     }

@@ -94,7 +94,7 @@ impl Layer {
                 self.add_problem(&key, "", set_twice(field));
             }
             let value = self.check_value(&key, value, &field.shape);
-            checked.insert(field.name.to_owned(), value);
+            checked.insert(field.name, value);
         }
         checked
     }
@@ -199,7 +199,7 @@ impl Layer {
             Ok(text) => {
                 // Keys are checked in alphabetical order, so a direct `dsn` is already stored. The file's text replaces it, and
                 // the key is recorded so that the operator can be told.
-                let direct = into.insert(secret.to_owned(), text.trim_end().into());
+                let direct = into.insert(secret, text.trim_end());
                 let key = direct.and(key.strip_suffix("_file"));
                 self.overridden_secrets.extend(key.map(str::to_owned));
             }
@@ -461,9 +461,9 @@ fn secret_of_file_key<'a>(name: &'a str, fields: &[Field]) -> Option<&'a str> {
 fn insert(values: &mut Dict, path: &[&str], value: Value) -> bool {
     match path {
         [] => false,
-        [name] => values.insert((*name).to_owned(), value).is_none(),
+        [name] => values.insert(*name, value).is_none(),
         [name, rest @ ..] => {
-            let section = values.entry((*name).to_owned());
+            let section = values.entry(*name);
             match section.or_insert_with(|| Value::Dict(Tag::Default, Dict::new())) {
                 Value::Dict(_, section) => insert(section, rest, value),
                 _ => false,

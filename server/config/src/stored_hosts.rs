@@ -96,7 +96,9 @@ impl Host {
             return Err(describe(&layer.problems));
         }
         let values = figment::value::Value::from(layer.values);
-        let mut host: Self = values.deserialize().map_err(|error| error.to_string())?;
+        let mut host: Self = values
+            .deserialize()
+            .map_err(|error| error.kind.to_string())?;
         // Permissions are checked per key, so an option must not be set through its whole section.
         let known = host.options();
         if let Some(key) = options.keys().find(|key| !known.contains_key(*key)) {

@@ -265,8 +265,7 @@ impl Room {
         let x = user::x(None, &[], None);
         let message = self.reflected(speaker, &input.stanza);
         let message = message.rewrite().append(&x).build();
-        let mut clients: SmallVec<[_; 1]> =
-            target.clients.iter().map(|c| c.handle.clone()).collect();
+        let mut clients: SmallVec<_, 1> = target.clients.iter().map(|c| c.handle.clone()).collect();
         // The message is delivered to one client, a connected one if possible. The others get copies.
         clients.sort_by_key(|handle| !handle.has_stream());
         for client in &clients {

@@ -82,7 +82,7 @@ pub struct Occupant {
     /// The occupant id (XEP-0421).
     pub id: Fragment,
     /// Oldest first. The presence of the last one is shown.
-    pub clients: SmallVec<[Client; 1]>,
+    pub clients: SmallVec<Client, 1>,
     /// The cached presence in the form that most occupants get. See [`Occupant::shown`].
     pub cached_presence: OnceLock<Stanza>,
     /// Whether the room shows real JIDs to everybody, and not only to moderators. This selects the form that is cached.
@@ -165,7 +165,7 @@ impl Occupant {
         real: &Jid,
         details: &PresenceDetails<'_>,
     ) -> Stanza {
-        let mut codes: SmallVec<[u16; 8]> = SmallVec::new();
+        let mut codes: SmallVec<u16, 8> = SmallVec::new();
         codes.push(110);
         codes.extend_from_slice(details.codes);
         self.with_room_elements(presence, Some(real.as_str()), &codes, details)

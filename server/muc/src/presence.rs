@@ -256,7 +256,7 @@ impl Room {
         out: &mut Effects,
     ) {
         let to = &input.from;
-        let mut codes: SmallVec<[u16; 4]> = SmallVec::new();
+        let mut codes: SmallVec<u16, 4> = SmallVec::new();
         for (applies, code) in [
             (self.config.shows_jids, 100),
             (

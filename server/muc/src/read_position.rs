@@ -79,7 +79,7 @@ struct Note {
     /// Whether all occupants saw real JIDs at that time.
     showed_jids: bool,
     /// The keys of the sessions that got their own copy instead.
-    except: SmallVec<[u64; 2]>,
+    except: SmallVec<u64, 2>,
 }
 
 /// The recent broadcasts that are not archived, kept for clients that catch up.

@@ -93,7 +93,7 @@ pub struct Frame {
     /// For a presence, the step that first announced its occupant ([`Occupant::joined_step`]).
     pub joined_step: Step,
     /// The keys (numeric ids) of the sessions that do not get it.
-    pub except: SmallVec<[u64; 2]>,
+    pub except: SmallVec<u64, 2>,
 }
 
 /// A message for an account, which need not be in the room.
@@ -101,7 +101,7 @@ pub struct Notification {
     pub stanza: Stanza,
     pub to: Jid,
     /// Additional clients that get a copy if the delivery succeeds.
-    pub copies: SmallVec<[Arc<SessionHandle>; 1]>,
+    pub copies: SmallVec<Arc<SessionHandle>, 1>,
     /// The request that gets an error reply if the delivery fails.
     pub by: Option<Incoming>,
     /// The copy for the sender's own archive and carbons, used if the delivery succeeds.

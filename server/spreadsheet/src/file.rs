@@ -74,6 +74,7 @@ fn unsupported_format(bytes: &[u8]) -> Option<Error> {
         refuse("this is an OpenDocument file, such as .ods", in_excel)
     } else if archive
         .file_names()
+        .flatten()
         .any(|name| name.ends_with(".iwa") || name.ends_with("Index.zip"))
     {
         refuse(

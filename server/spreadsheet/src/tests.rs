@@ -165,6 +165,11 @@ fn only_an_additional_column_of_user_names_may_have_gaps() {
 
 /// A workbook with the content of these sheets, which are named `s0`, `s1` and so on.
 fn workbook(strings: &str, sheets: &[&str]) -> Vec<u8> {
+    workbook_with("workbook.xml", ("sharedStrings.xml", strings), sheets)
+}
+
+/// Like [`workbook`], with the name of the main part, and the name and content of one more part.
+fn workbook_with(main_part: &str, part: (&str, &str), sheets: &[&str]) -> Vec<u8> {
     let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
     let mut add = |name: &str, content: &str| {
         archive
@@ -186,20 +191,20 @@ fn workbook(strings: &str, sheets: &[&str]) -> Vec<u8> {
             &format!("<worksheet>{sheet}</worksheet>"),
         );
     }
-    let main = link(0, "officeDocument", "xl/workbook.xml");
+    let main = link(0, "officeDocument", &format!("xl/{main_part}"));
     add(
         "_rels/.rels",
         &format!("<Relationships>{main}</Relationships>"),
     );
     add(
-        "xl/_rels/workbook.xml.rels",
+        &format!("xl/_rels/{main_part}.rels"),
         &format!("<Relationships>{links}</Relationships>"),
     );
     add(
-        "xl/workbook.xml",
+        &format!("xl/{main_part}"),
         &format!("<workbook><sheets>{names}</sheets></workbook>"),
     );
-    add("xl/sharedStrings.xml", strings);
+    add(&format!("xl/{}", part.0), part.1);
     archive.finish().unwrap().into_inner()
 }
 
@@ -234,12 +239,22 @@ fn a_small_workbook_cannot_unpack_to_a_large_one() {
         "<sheetData>{}</sheetData>",
         "<c t='s'><v>0</v></c>".repeat(100_000)
     );
+    let styles = format!(
+        "<styleSheet><fonts><font><name val='{}'/></font></fonts><cellXfs>{}</cellXfs></styleSheet>",
+        "x".repeat(100_000),
+        "<xf fontId='0'/>".repeat(1_000)
+    );
     for file in [
         workbook("<sst/>", &[&" ".repeat(17 << 20)]),
         workbook("<sst/>", &[&cells("A1=Name XFD1048576=x")]),
-        workbook("<sst uniqueCount='99999999999999'/>", &[&cells("A1=Name")]),
         workbook(&long_string, &[&repeated]),
         workbook("<sst/>", &[""; 300]),
+        workbook_with("a.bin", ("sharedStrings.xml", "<sst/>"), &[""; 300]),
+        workbook_with(
+            "workbook.xml",
+            ("styles.xml", &styles),
+            &[&cells("A1=Name")],
+        ),
     ] {
         assert!(
             decode(&file, None, None)
@@ -247,6 +262,17 @@ fn a_small_workbook_cannot_unpack_to_a_large_one() {
                 .what
                 .contains("when it is unpacked")
         );
+    }
+}
+
+#[test]
+fn false_counts_and_parts_that_are_not_xml_are_ignored() {
+    for part in [
+        ("sharedStrings.xml", "<sst uniqueCount='99999999999999'/>"),
+        ("media/image1.png", "\0</a><!&"),
+    ] {
+        let file = workbook_with("workbook.xml", part, &[&cells("A1=Name")]);
+        assert_eq!(text(decode(&file, None, None)), "Name\n");
     }
 }
 

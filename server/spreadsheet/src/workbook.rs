@@ -20,10 +20,12 @@ const SHEETS_MAX: usize = 250;
 /// Some programs create a workbook with this many sheets, so empty sheets are skipped in one that has no more. In a larger one,
 /// finding them could take long.
 const DEFAULT_SHEETS: usize = 3;
-/// The parts that calamine, the library that reads workbooks, keeps in memory.
-const INDEX_PARTS: [&str; 4] = ["sharedstrings.xml", "styles.xml", "workbook.xml", ".rels"];
 /// The longest tag that defines a number format.
 const FORMAT_BYTES: usize = 1024;
+/// The memory of a style, without its number format and the name of its font.
+const STYLE_BYTES: usize = 256;
+/// The most memory for all styles. Excel allows about 65,000.
+const ALL_STYLES_BYTES: usize = 64 * 1024 * 1024;
 /// The longest tag that links one part to another.
 const LINK_BYTES: usize = 16 * 1024;
 /// Excel keeps 15 digits, so a number of this size has been rounded.
@@ -46,7 +48,7 @@ fn require_at_most(size: usize, limit: usize) -> Result<(), Error> {
 
 pub(super) fn decode(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Error> {
     check_parts(bytes)?;
-    // calamine panics at some invalid cell references.
+    // calamine, the library that reads workbooks, has a history of panics at invalid cells.
     std::panic::catch_unwind(|| convert(bytes, sheet))
         .unwrap_or_else(|_| Err(damaged("a cell is invalid")))
 }
@@ -57,45 +59,46 @@ fn check_parts(bytes: &[u8]) -> Result<(), Error> {
     let mut total = 0;
     for index in 0..archive.len() {
         let part = archive.by_index(index).map_err(damaged)?;
-        let name = part.name().to_lowercase();
         let mut content = Vec::new();
         let mut limited = part.take((UNPACKED_BYTES - total) as u64 + 1);
         total += limited.read_to_end(&mut content).map_err(damaged)?;
         require_at_most(total, UNPACKED_BYTES)?;
-        if INDEX_PARTS.iter().any(|end| name.ends_with(end)) {
-            check_index(&String::from_utf8_lossy(&content))?;
-        }
+        check_tags(&String::from_utf8_lossy(&content))?;
     }
     Ok(())
 }
 
-/// Limits what calamine does not: it allocates the declared number of strings, copies a link for each sheet, and parses a number
-/// format for each style.
-fn check_index(xml: &str) -> Result<(), Error> {
-    let mut reader = quick_xml::Reader::from_str(xml);
-    let mut sheets = 0;
+/// Limits what calamine does not: it copies a link for each sheet, and a font's name and a number format for each style.
+///
+/// A part's name does not tell what it is used for, so this checks all of them, up to the first error. It is at least as lenient
+/// as calamine, which therefore cannot read beyond that error either.
+fn check_tags(part: &str) -> Result<(), Error> {
+    let mut reader = quick_xml::Reader::from_str(part);
+    let config = reader.config_mut();
+    config.check_end_names = false;
+    config.allow_unmatched_ends = true;
+
+    let (mut sheets, mut styles, mut font_bytes, mut format_bytes) = (0, 0_usize, 0, 0);
     loop {
-        let tag = match reader.read_event().map_err(damaged)? {
-            Event::Start(tag) | Event::Empty(tag) => tag,
-            Event::Eof => return require_at_most(sheets, SHEETS_MAX),
-            _ => continue,
+        let tag = match reader.read_event() {
+            Ok(Event::Start(tag) | Event::Empty(tag)) => tag,
+            Ok(Event::Eof) | Err(_) => break,
+            Ok(_) => continue,
         };
         match tag.local_name().into_inner() {
             "sheet" => sheets += 1,
-            "numFmt" => require_at_most(tag.len(), FORMAT_BYTES)?,
+            "xf" | "font" | "fill" | "border" => styles += 1,
+            "name" => font_bytes = tag.len().max(font_bytes),
+            "numFmt" => format_bytes = tag.len().max(format_bytes),
             "Relationship" => require_at_most(tag.len(), LINK_BYTES)?,
-            // The shared string table declares its size in attributes. Every number in the tag is checked.
-            "sst" => {
-                for digits in tag
-                    .split(|c: char| !c.is_ascii_digit())
-                    .filter(|digits| !digits.is_empty())
-                {
-                    require_at_most(digits.parse().unwrap_or(usize::MAX), FILE_BYTES)?;
-                }
-            }
             _ => {}
         }
     }
+
+    require_at_most(sheets, SHEETS_MAX)?;
+    require_at_most(format_bytes, FORMAT_BYTES)?;
+    let style_bytes = STYLE_BYTES + font_bytes + format_bytes;
+    require_at_most(styles.saturating_mul(style_bytes), ALL_STYLES_BYTES)
 }
 
 fn convert(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Error> {

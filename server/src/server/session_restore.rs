@@ -14,7 +14,7 @@ use eider_core::sessions::SessionHandle;
 use eider_core::sessions::ledger::Acknowledged;
 use eider_storage::{AccountId, DeliveryProgress, Error, Position, TakenSession};
 use futures_util::future::try_join_all;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use tokio::time::{Instant, sleep};
 
 /// The number of sessions that one query is about.
@@ -246,8 +246,10 @@ fn register(parts: &SessionParts, restored: &Restored, acknowledged: Acknowledge
     // `debts` are the delivery debts in the session's queue, and `left` those that stayed in storage because it was full.
     sessions.with(handle.bare.as_str(), |entry| {
         if let Some(entry) = entry {
-            let debts = restored.debts.iter();
-            debts.for_each(|position| entry.ledger.add(Position(*position), smallvec![handle.key]));
+            for position in &restored.debts {
+                let holders = SmallVec::from([handle.key]);
+                entry.ledger.add(Position(*position), holders);
+            }
             entry.ledger.restore_left_debts(&restored.left, handle.key);
         }
     });

@@ -117,7 +117,7 @@ fn from_sqlite(
     values: [String; 2],
 ) -> rusqlite::Result<Vec<AccountRow>> {
     let deadline = Instant::now() + timeout;
-    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+    let mut connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
     connection.busy_timeout(timeout)?;
     connection.progress_handler(STEPS_PER_CHECK, Some(move || Instant::now() > deadline))?;
     let mut statement = connection.prepare(query)?;
@@ -126,7 +126,7 @@ fn from_sqlite(
             statement.raw_bind_parameter(index, value)?;
         }
     }
-    let columns = Vec::from_iter(statement.column_names().into_iter().map(str::to_owned));
+    let columns = Vec::from_iter(statement.column_names().map(str::to_owned));
     let (mut found, mut rows) = (statement.raw_query(), Vec::new());
     while let Some(row) = found.next()? {
         let mut values = AccountRow::new();

@@ -78,7 +78,7 @@ pub struct Framer {
     attributes: usize,
     elements: usize,
     /// Where the start tags of open elements begin.
-    open_tags: SmallVec<[u32; 8]>,
+    open_tags: SmallVec<u32, 8>,
     keepalives: u64,
 }
 

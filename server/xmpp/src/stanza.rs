@@ -197,7 +197,7 @@ pub(crate) struct Inner {
     attrs: [Option<AttrAt>; Slot::COUNT],
     to: Address,
     from: Address,
-    children: SmallVec<[ChildAt; 4]>,
+    children: SmallVec<ChildAt, 4>,
 }
 
 /// A stanza: bytes and an index of them. Clones are reference-counted.

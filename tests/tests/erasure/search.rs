@@ -50,7 +50,7 @@ pub(super) enum Database {
 
 fn sqlite_rows(connection: &rusqlite::Connection, query: &str) -> Result<Vec<Row>> {
     let mut statement = connection.prepare(query)?;
-    let names = Vec::from_iter(statement.column_names().into_iter().map(str::to_owned));
+    let names = Vec::from_iter(statement.column_names().map(str::to_owned));
     let (mut found, mut all) = (statement.query([])?, Vec::new());
     while let Some(values) = found.next()? {
         let mut row = Row::new();

@@ -16,7 +16,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::carbons::Copies;
 use eider_xmpp::stanza::{Child, Kind, Stanza};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 use super::{Router, Turn};
 
@@ -170,7 +170,7 @@ impl Router {
                 sent: false,
                 received: row.archived,
             },
-            rows: smallvec![row],
+            rows: SmallVec::from([row]),
             ..Message::new(error, from.clone(), to.clone())
         };
         matches!(self.writer.submit(message, SERVICE_WEIGHT).await, Ok(Ok(_)))

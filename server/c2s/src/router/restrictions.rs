@@ -58,7 +58,7 @@ fn strangers(
     from: &SessionHandle,
     stanza: &Stanza,
     to: &Jid,
-) -> SmallVec<[Addressee; 1]> {
+) -> SmallVec<Addressee, 1> {
     let mut all = addressees(from, stanza, to, Destination::of(config, to));
     all.retain(|addressee| {
         let jid = addressee.jid.as_str();

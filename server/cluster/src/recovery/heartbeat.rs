@@ -76,7 +76,9 @@ pub enum RecoveryObstacle {
 
 impl Heartbeat {
     pub(super) fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![VERSION]).expect("lists know their lengths")
+        let mut bytes = vec![VERSION];
+        postcard::to_extend(self, &mut bytes).expect("lists know their lengths");
+        bytes
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Heartbeat> {

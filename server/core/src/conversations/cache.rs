@@ -169,7 +169,9 @@ impl Cache {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT]).expect("maps know their lengths")
+        let mut bytes = vec![FORMAT];
+        postcard::to_extend(self, &mut bytes).expect("maps know their lengths");
+        bytes
     }
 }
 

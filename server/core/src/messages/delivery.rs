@@ -17,7 +17,7 @@ use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::{carbons, stanza_id};
 use eider_xmpp::stanza::{IqType, Kind, MessageType, Stanza, error_reply};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::messages::federation::RemoteDomains;
 use crate::messages::message::Message;
@@ -505,7 +505,7 @@ pub fn is_groupchat(message: &Stanza) -> bool {
     message.message_type() == MessageType::Groupchat
 }
 
-type Targets = SmallVec<[Arc<SessionHandle>; 2]>;
+type Targets = SmallVec<Arc<SessionHandle>, 2>;
 
 /// The sessions that get this message under RFC 6121 §8.5, according to their current state.
 fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets {
@@ -515,7 +515,7 @@ fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets 
             .iter()
             .find(|handle| handle.full.resource() == named)
     {
-        return smallvec![handle.clone()];
+        return SmallVec::from([handle.clone()]);
     }
 
     match incoming.recipients {

@@ -28,7 +28,7 @@ pub struct Message {
     /// Which sides get carbon copies (XEP-0280).
     pub carbons: Copies,
     /// The rows to commit, the sender's before the recipient's.
-    pub rows: SmallVec<[Row; 2]>,
+    pub rows: SmallVec<Row, 2>,
     /// The time of those rows, which the writer sets.
     pub stored_at: Option<Timestamp>,
     /// The text for the full-text index (XEP-0431).

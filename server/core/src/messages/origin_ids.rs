@@ -83,7 +83,7 @@ struct State {
 /// The hash of a message's origin-id, and the owners for which the message is stored.
 pub(super) struct Submitted {
     hash: u32,
-    owners: SmallVec<[AccountId; 3]>,
+    owners: SmallVec<AccountId, 3>,
 }
 
 /// The hashes of the recent origin-ids of the accounts and rooms that this member serves.
@@ -173,7 +173,7 @@ impl OriginIds {
     pub(super) fn submitted(&self, message: &Message) -> Option<Submitted> {
         let rows = message.rows.iter().map(|row| row.owner);
         let key = message.resend_key.as_ref().map(|key| key.account);
-        let owners: SmallVec<[AccountId; 3]> = rows.chain(key).collect();
+        let owners: SmallVec<AccountId, 3> = rows.chain(key).collect();
         if owners.is_empty() {
             return None;
         }

@@ -62,7 +62,7 @@ pub enum Sides {
 /// What the caller must do with a message next.
 pub enum Next {
     /// Load these accounts into the cache and run the pipeline again.
-    Load(SmallVec<[BareJid; 2]>),
+    Load(SmallVec<BareJid, 2>),
     /// Load the size of this account's offline backlog and run the pipeline again.
     LoadOwed(BareJid),
     /// Load this account's contacts and run the pipeline again.
@@ -217,7 +217,7 @@ impl Pipeline {
         &self,
         host: &Host,
         out: &Outgoing<'_>,
-        rows: SmallVec<[Row; 2]>,
+        rows: SmallVec<Row, 2>,
         stanza: Stanza,
     ) -> Message {
         let is_storable = offline::storable(&stanza, stanza.message_type());
@@ -307,7 +307,7 @@ impl Pipeline {
         to: &Jid,
         destination: Destination<'_>,
         sides: Sides,
-    ) -> Result<(MaybeAccount, MaybeAccount), SmallVec<[BareJid; 2]>> {
+    ) -> Result<(MaybeAccount, MaybeAccount), SmallVec<BareJid, 2>> {
         let mut missing = SmallVec::new();
         let mut find = |bare: &str, load: &dyn Fn() -> BareJid| match self.cache.cached(bare) {
             Some(known) => known,
@@ -430,7 +430,7 @@ impl Pipeline {
         recipient: Option<&CachedAccount>,
         stanza: &Stanza,
         store_offline: bool,
-    ) -> Result<SmallVec<[Row; 2]>, BareJid> {
+    ) -> Result<SmallVec<Row, 2>, BareJid> {
         let mut rows = SmallVec::new();
         let is_archivable = hints::archivable(stanza);
         let to_self = recipient.is_some() && out.from.bare_str() == out.to.bare_str();

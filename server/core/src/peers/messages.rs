@@ -478,8 +478,9 @@ protocol::messages! {
 
 /// Encodes a message or a reply with postcard.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    let bytes = Vec::with_capacity(256);
-    postcard::to_extend(value, bytes).expect("lists know their lengths")
+    let mut bytes = Vec::with_capacity(256);
+    postcard::to_extend(value, &mut bytes).expect("lists know their lengths");
+    bytes
 }
 
 /// Decodes a message or a reply. `None` if the bytes do not fit the type, for example because a newer version sent them.

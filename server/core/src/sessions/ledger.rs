@@ -19,7 +19,7 @@ const UNPAID_MAX: usize = 16_384;
 const LEFT_MAX: usize = UNPAID_MAX / 2;
 
 /// The keys of the sessions that hold a debt.
-pub type Holders = SmallVec<[u64; 1]>;
+pub type Holders = SmallVec<u64, 1>;
 
 /// A placeholder in [`Holders`]: one client has acknowledged the message, but another session has left it in storage and must still
 /// read it. No session has this key.

@@ -44,7 +44,7 @@ pub trait Outlet: Send + Sync {
 /// several threads at both ends for each stanza.
 #[derive(Default)]
 pub struct Batch<'a> {
-    homes: SmallVec<[(Run, &'a dyn Outlet); 4]>,
+    homes: SmallVec<(Run, &'a dyn Outlet), 4>,
 }
 
 impl<'a> Batch<'a> {

@@ -175,7 +175,7 @@ impl<K, V> PrunedMap<K, V> {
 #[derive(Default)]
 pub struct RemoteSessions {
     /// The sessions of other members, for as long as they are referenced here.
-    imported: Mutex<PrunedMap<BareJid, SmallVec<[RemoteSession; 1]>>>,
+    imported: Mutex<PrunedMap<BareJid, SmallVec<RemoteSession, 1>>>,
     /// Local sessions that other members have handles for, by key. The account is needed to report their end.
     exported: Mutex<PrunedMap<u64, (Weak<SessionHandle>, BareJid)>>,
     /// Each run that has been told that a local mailbox is full, with the key of that session.

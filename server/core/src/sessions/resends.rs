@@ -233,7 +233,7 @@ struct Suspect {
     /// When the account stops being a suspect.
     until: Instant,
     /// Its lost sessions that had a resumption id, oldest first.
-    lost: SmallVec<[Resumable; 1]>,
+    lost: SmallVec<Resumable, 1>,
 }
 
 impl Suspects {

@@ -21,7 +21,7 @@ pub struct Resumable {
 
 /// A session and its predecessors, newest first. Each began on a stream that failed to resume the next one in the list. The
 /// messages of any of them may be resent, because the client may have received no acknowledgement since.
-pub type Lineage = SmallVec<[Resumable; 1]>;
+pub type Lineage = SmallVec<Resumable, 1>;
 
 /// The most sessions in a lineage. Beyond this, the oldest is dropped.
 const LINEAGE_MAX: usize = 4;

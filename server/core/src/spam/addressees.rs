@@ -65,10 +65,10 @@ pub fn addressees(
     stanza: &Stanza,
     to: &Jid,
     destination: Destination<'_>,
-) -> SmallVec<[Addressee; 1]> {
+) -> SmallVec<Addressee, 1> {
     let is_room = matches!(destination, Destination::Component(Component::Rooms, _));
     let is_account = matches!(destination, Destination::Account(_));
-    let mut all = SmallVec::<[Addressee; 1]>::new();
+    let mut all = SmallVec::<Addressee, 1>::new();
     let mut add = |jid: Jid, is_message: bool| {
         // Servers, services and the sender's own account are not counted.
         if jid.localpart().is_some() && jid.bare_str() != from.bare.as_str() {

@@ -102,7 +102,7 @@ impl Tables {
             (query, i64::MIN)
         };
         let mut statement = self.connection.prepare(&query)?;
-        let columns = statement.column_names().into_iter().skip(1);
+        let columns = statement.column_names().skip(1);
         let table = Arc::new(Table {
             name: name.to_lowercase(),
             columns: columns.map(str::to_lowercase).collect(),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use eider_xmpp::element::Namespace;
 use eider_xmpp::{Element, ns};
 use quick_xml::events::{BytesRef, BytesStart, Event};
-use quick_xml::name::{NamespaceResolver, ResolveResult};
+use quick_xml::name::{NamespaceError, NamespaceResolver, ResolveResult};
 use quick_xml::{NsReader, XmlVersion};
 
 use crate::sink::{Error, Place};
@@ -157,8 +157,14 @@ impl Document {
     fn try_token(&mut self) -> Result<Token, String> {
         self.buffer.clear();
         self.reader.get_mut().token_bytes = 0;
-        let event = self.reader.read_event_into(&mut self.buffer);
-        Ok(match event.map_err(|error| error.to_string())? {
+        let (event, reserved) = match self.reader.read_event_into(&mut self.buffer) {
+            // A server may write `<xml:a/>` in this form. The reader has opened the element, but does not return its tag.
+            Err(quick_xml::Error::Namespace(
+                error @ (NamespaceError::DefaultBoundToXml | NamespaceError::DefaultBoundToXmlns),
+            )) => (Event::Start(BytesStart::new("")), Some(error.to_string())),
+            event => (event.map_err(|error| describe(&error))?, None),
+        };
+        Ok(match event {
             Event::Start(_) if self.depth == FILE_DEPTH_MAX => {
                 return Err(format!(
                     "elements are nested more than {FILE_DEPTH_MAX} deep"
@@ -167,7 +173,7 @@ impl Document {
             Event::Start(tag) => {
                 self.depth += 1;
                 self.has_root = true;
-                self.exceeded_limit = exceeded_limit(&tag);
+                self.exceeded_limit = reserved.or_else(|| exceeded_limit(&tag));
                 match &self.exceeded_limit {
                     Some(reason) if self.depth == 1 => return Err(reason.clone()),
                     None if !self.is_leaving => Token::Start(start(self.reader.resolver(), &tag)?),
@@ -194,6 +200,14 @@ impl Document {
                 Token::Text(String::new())
             }
         })
+    }
+}
+
+/// quick-xml's errors name only a category, such as "syntax error". Their causes have the details.
+fn describe(error: &dyn std::error::Error) -> String {
+    match error.source() {
+        Some(cause) => format!("{error}: {}", describe(cause)),
+        None => error.to_string(),
     }
 }
 
@@ -241,7 +255,7 @@ fn start(resolver: &NamespaceResolver, tag: &BytesStart<'_>) -> Result<Element, 
             continue;
         }
         let value = attribute.normalized_value(XmlVersion::Implicit1_0);
-        let value = value.map_err(|error| error.to_string())?;
+        let value = value.map_err(|error| describe(&error))?;
         let (namespace, name) = resolver.resolve_attribute(attribute.key);
         // `xml:lang` and the like keep their prefix as part of the name.
         match bound_namespace(namespace)?.filter(|namespace| &**namespace != ns::XML) {
@@ -257,7 +271,7 @@ fn bound_namespace(result: ResolveResult<'_>) -> Result<Option<Namespace>, Strin
         ResolveResult::Unbound => Ok(None),
         ResolveResult::Bound(name) if name.0 == OLD_PIE => Ok(Some(ns::PIE.into())),
         ResolveResult::Bound(name) => {
-            let name = quick_xml::escape::unescape(name.0).map_err(|error| error.to_string())?;
+            let name = quick_xml::escape::unescape(name.0).map_err(|error| describe(&error))?;
             Ok(Some(name.into_owned().into()))
         }
         // Tigase uses it without a declaration in its list of rooms.
@@ -269,7 +283,7 @@ fn bound_namespace(result: ResolveResult<'_>) -> Result<Option<Namespace>, Strin
 fn character(reference: &BytesRef<'_>) -> Result<char, String> {
     let numbered = reference
         .resolve_char_ref()
-        .map_err(|error| error.to_string())?;
+        .map_err(|error| describe(&error))?;
     match (numbered, &**reference) {
         (Some(character), _) => Ok(character),
         (_, "amp") => Ok('&'),

@@ -185,6 +185,7 @@ fn a_message_that_anybody_can_send_does_not_stop_the_import() {
             "x".repeat(5_000)
         ),
         format!("<message{}><body/></message>", many(300, "a")),
+        "<message><a xmlns='http://www.w3.org/XML/1998/namespace'><b/></a></message>".to_owned(),
         format!("<message{}/>", many(200, "xmlns:p")),
     ];
     let found = anna(&format!(
@@ -195,6 +196,7 @@ fn a_message_that_anybody_can_send_does_not_stop_the_import() {
     let expected = [
         "a.xml:2: a namespace is longer than 4096 bytes",
         "a.xml:2: an element has more than 256 attributes",
+        "a.xml:2: the default namespace cannot be bound to 'http://www.w3.org/XML/1998/namespace'",
     ];
     assert_eq!(skips, expected);
     assert_eq!(found.of(ANNA, Kind::Offline).len(), 1);
@@ -241,6 +243,7 @@ fn entities_deep_nesting_and_truncated_files_are_refused() {
             "entity definitions",
         ),
         (document("&b;"), "predefined entities"),
+        (document("<a></b>"), "expected `</a>`"),
         (document(&"<a>".repeat(1_000)), "nested more than 1000 deep"),
         (
             whole.replace("</server-data>", ""),

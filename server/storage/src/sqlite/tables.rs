@@ -1,6 +1,6 @@
 //! Reads, writes and counts the rows of whole SQLite tables, for copies and backups.
 
-use rusqlite::types::{ToSqlOutput, Value, ValueRef};
+use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, params, params_from_iter};
 
 use super::resend_keys::log_of;
@@ -34,13 +34,13 @@ fn value(cell: &Cell) -> Value {
     }
 }
 
-fn borrowed(cell: &Cell) -> ToSqlOutput<'_> {
-    ToSqlOutput::Borrowed(match cell {
+fn borrowed(cell: &Cell) -> ValueRef<'_> {
+    match cell {
         Cell::Null => ValueRef::Null,
         Cell::Integer(value) => ValueRef::Integer(*value),
         Cell::Text(value) => ValueRef::Text(value.as_bytes()),
         Cell::Bytes(value) => ValueRef::Blob(value.as_slice()),
-    })
+    }
 }
 
 fn placeholders(count: usize) -> String {

@@ -426,7 +426,7 @@ fn exit_after_disk_failure(failure: &rusqlite::Error) -> ! {
     std::process::exit(EXIT_DISK_FAILED)
 }
 
-type ReadJob = Box<dyn FnOnce(&Connection) + Send>;
+type ReadJob = Box<dyn FnOnce(&mut Connection) + Send>;
 
 pub(crate) struct Readers {
     threads: Threads<ReadJob>,
@@ -447,7 +447,7 @@ impl Readers {
         let busy = Arc::new(AtomicU32::new(0));
         let count = connections.len() as u32;
         let mut threads = Vec::new();
-        for connection in connections {
+        for mut connection in connections {
             let (receiver, waiting, busy) = (receiver.clone(), waiting.clone(), busy.clone());
             threads.push(spawn("sqlite-reader", move || {
                 loop {
@@ -455,8 +455,9 @@ impl Readers {
                     let Ok(job) = job else { return };
                     waiting.fetch_sub(1, Ordering::Relaxed);
                     busy.fetch_add(1, Ordering::Relaxed);
-                    let ran =
-                        std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| job(&connection)));
+                    let ran = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+                        job(&mut connection)
+                    }));
                     if ran.is_err() && !connection.is_autocommit() {
                         drop(connection.execute_batch("ROLLBACK"));
                     }
@@ -529,7 +530,7 @@ impl Readers {
 const STEPS_PER_CHECK: std::ffi::c_int = 100_000;
 
 fn interruptible(
-    connection: &Connection,
+    connection: &mut Connection,
     deadline: Duration,
     work: ReadWork,
 ) -> Result<Erased, Error> {

@@ -40,7 +40,7 @@ pub(super) fn parse(input: &str) -> Result<Repr, JidError> {
 
 /// Joins parts that are prepared.
 pub(super) fn join(localpart: Option<&str>, domain: &str, resource: Option<&str>) -> Repr {
-    let mut text: SmallVec<[u8; 128]> = SmallVec::new();
+    let mut text: SmallVec<u8, 128> = SmallVec::new();
     if let Some(localpart) = localpart {
         text.extend_from_slice(localpart.as_bytes());
         text.push(b'@');

@@ -99,11 +99,11 @@ pub struct Rewrite<'a> {
     stanza: &'a Stanza,
     edits: Edits<'a>,
     strip: Option<Strip<'a>>,
-    append: SmallVec<[&'a Fragment; 2]>,
+    append: SmallVec<&'a Fragment, 2>,
 }
 
 /// Changes to one start tag, at most one for each attribute.
-pub(super) type Edits<'a> = SmallVec<[Edit<'a>; 4]>;
+pub(super) type Edits<'a> = SmallVec<Edit<'a>, 4>;
 
 /// A change to the start tag.
 pub(super) struct Edit<'a> {
@@ -266,7 +266,7 @@ impl<'a> Rewrite<'a> {
 }
 
 /// For each child, whether it is removed. An empty list keeps all children.
-type Stripped = SmallVec<[bool; 8]>;
+type Stripped = SmallVec<bool, 8>;
 
 impl Inner {
     /// An edit that replaces the attribute in `slot` or, if it is absent, inserts it after the element's name.
@@ -363,7 +363,7 @@ impl Inner {
     }
 
     /// Copies the stanza's content without the `stripped` children, and returns the new positions of the others.
-    fn copy_children(&self, out: &mut Vec<u8>, stripped: &[bool]) -> SmallVec<[ChildAt; 4]> {
+    fn copy_children(&self, out: &mut Vec<u8>, stripped: &[bool]) -> SmallVec<ChildAt, 4> {
         let mut children = SmallVec::new();
         let mut copied = self.open_end as usize;
         for (at, child) in self.children.iter().enumerate() {

@@ -49,11 +49,11 @@ pub(crate) struct Scanner<'a> {
     reader: Reader<&'a [u8]>,
     elements: usize,
     depth: usize,
-    bindings: SmallVec<[Binding; 8]>,
+    bindings: SmallVec<Binding, 8>,
     /// The attributes of the last start tag.
-    pub attrs: SmallVec<[Attr; 8]>,
+    pub attrs: SmallVec<Attr, 8>,
     /// The prefix and the namespace of each declaration in the last start tag.
-    declared: SmallVec<[(Span, Span); 4]>,
+    declared: SmallVec<(Span, Span), 4>,
     /// The last start tag was self-closing, so the next token is its end.
     pending_end: bool,
     /// Whether the input may contain `&` and `]`. The checks for references and for `]]>` are skipped if it does not.

@@ -75,7 +75,7 @@ fn message(owner: AccountId) -> Message {
     let stanza = Stanza::parse_stored(Bytes::from_static(xml)).expect("well-formed");
     let [from, to] = ["b@h/1", "a@h"].map(|jid| Jid::parse(jid).expect("a JID"));
     Message {
-        rows: SmallVec::from_elem(row, 1),
+        rows: SmallVec::from([row]),
         ..Message::new(stanza, from, to)
     }
 }

@@ -112,7 +112,7 @@ pub struct Fingerprint {
     identity: Option<OriginIdentity>,
     /// Every exact digest that the original can have, each with the earliest time at which it can have been sent. There are
     /// several, because any of the `failed` sessions may have sent it, and it may have been retracted.
-    exact: SmallVec<[(Timestamp, Key); 3]>,
+    exact: SmallVec<(Timestamp, Key), 3>,
 }
 
 impl Fingerprint {
