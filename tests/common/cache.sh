@@ -3,9 +3,10 @@
 
 CACHE=${EIDER_TESTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/eider-tests}
 TOOLS=$CACHE/tools
-# $TOOLS/bin has the programs that replace the machine's own. The cache has a Go only if the machine's is too old. Debian leaves
-# /usr/sbin out of an ordinary user's path.
-export PATH=$TOOLS/bin:$TOOLS/go/bin:$PATH:$TOOLS/cargo-nextest/bin:$TOOLS/cargo-deny/bin:/usr/sbin:/sbin
+# $TOOLS/bin has the programs that replace the machine's own. The cache has a Go, a JDK or a Maven only if the machine's is too
+# old. Debian leaves /usr/sbin out of an ordinary user's path.
+PATH=$TOOLS/bin:$TOOLS/go/bin:$TOOLS/openjdk/lib/jvm/bin:$TOOLS/maven/bin:$PATH
+export PATH=$PATH:$TOOLS/cargo-nextest/bin:$TOOLS/cargo-deny/bin:/usr/sbin:/sbin
 
 # Points target/tools and target/clients, where the tests look for their programs, at the cache.
 link_cache() {

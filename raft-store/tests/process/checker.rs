@@ -16,7 +16,7 @@ pub enum Verdict {
     Undecided(String),
 }
 
-/// Builds the checker once per process, and returns its path. Needs Go 1.16 or later and the
+/// Builds the checker once per process, and returns its path. Needs Go 1.27 or later and the
 /// porcupine module, which `tests/run install` or a call from outside the test's namespaces fetches.
 pub fn build() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
@@ -28,7 +28,7 @@ pub fn build() -> &'static Path {
         let mut build = Command::new("go");
         build.args(["build", "-o"]).arg(&ours).arg(".");
         let output = build.current_dir(source).output();
-        let output = output.expect("the checker needs Go: apt-get install golang-go");
+        let output = output.expect("the checker needs Go: tests/install golang-go go");
         let printed = String::from_utf8_lossy(&output.stderr);
         assert!(
             output.status.success(),

@@ -1,6 +1,6 @@
 module backend
 
-go 1.26.0
+go 1.27.0
 
 require github.com/oapi-codegen/runtime v1.11.1
 

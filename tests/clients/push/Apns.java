@@ -2,16 +2,13 @@
 // A token that starts with 410 expires with its first request, and one that starts with 411 expired when the mock started.
 // For one that starts with 429 or 503, the first request gets that status.
 
+import module java.base;
+
 import com.eatthepath.json.JsonSerializer;
 import com.eatthepath.pushy.apns.auth.ApnsVerificationKey;
 import com.eatthepath.pushy.apns.server.*;
 import io.netty.buffer.ByteBuf;
 import io.netty.handler.codec.http2.Http2Headers;
-import java.io.*;
-import java.math.BigInteger;
-import java.nio.charset.StandardCharsets;
-import java.time.Instant;
-import java.util.*;
 
 public class Apns {
     static final String TOPIC = "org.example.chat";

@@ -4,6 +4,9 @@
   <groupId>eider</groupId>
   <artifactId>smack</artifactId>
   <version>1</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.igniterealtime.smack</groupId>
@@ -11,4 +14,12 @@
       <version>4.5.0-beta5</version>
     </dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <version>3.11.0</version>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -35,7 +35,7 @@ static int (*real_fdatasync)(int);
 static int (*real_ftruncate)(int, off64_t);
 static int (*real_close)(int);
 
-__attribute__((constructor)) static void resolve(void) {
+[[gnu::constructor]] static void resolve(void) {
     real_pwrite = dlsym(RTLD_NEXT, "pwrite64");
     real_write = dlsym(RTLD_NEXT, "write");
     real_fsync = dlsym(RTLD_NEXT, "fsync");

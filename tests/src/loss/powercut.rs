@@ -32,7 +32,8 @@ impl PowerCut {
         fs::write(&source, include_str!("powercut.c"))?;
         fs::create_dir_all(&journal)?;
         let compiled = Command::new("cc")
-            .args(["-O1", "-shared", "-fPIC", "-o"])
+            // C23, by the name that GCC 12 in the Debian 12 of the test workflow also knows.
+            .args(["-std=c2x", "-O1", "-shared", "-fPIC", "-o"])
             .arg(&library)
             .arg(&source)
             .args(["-ldl", "-lpthread"])

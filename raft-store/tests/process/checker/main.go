@@ -50,13 +50,6 @@ type state struct {
 	floor int64
 }
 
-func max(a, b int64) int64 {
-	if a > b {
-		return a
-	}
-	return b
-}
-
 func (s state) written(value string, revision int64) state {
 	return state{true, value, revision, max(s.floor, revision)}
 }
@@ -73,7 +66,7 @@ func (s state) holds(expected int64) bool {
 	return s.present && s.revision == expected
 }
 
-func step(from, in, out interface{}) (bool, interface{}) {
+func step(from, in, out any) (bool, any) {
 	s, i, o := from.(state), in.(input), out.(output)
 	conditioned := i.operation == "put-if" || i.operation == "delete-if"
 	writes := !conditioned || s.holds(i.expected)
@@ -107,14 +100,14 @@ func step(from, in, out interface{}) (bool, interface{}) {
 }
 
 var model = porcupine.Model{
-	Init: func() interface{} { return state{} },
+	Init: func() any { return state{} },
 	Step: step,
-	DescribeOperation: func(in, out interface{}) string {
+	DescribeOperation: func(in, out any) string {
 		return fmt.Sprintf("%+v -> %+v", in, out)
 	},
 }
 
-func fail(format string, arguments ...interface{}) {
+func fail(format string, arguments ...any) {
 	fmt.Printf("cannot tell: "+format+"\n", arguments...)
 	os.Exit(2)
 }
