@@ -15,14 +15,15 @@ again() {
     return 1
 }
 
-# venv NAME PACKAGE…: a Python environment with these packages
+# venv NAME PACKAGE…: a Python environment with these packages, of $VENV_PYTHON or else python3
 venv() {
-    local dir="$CACHE/$1"
+    local dir="$CACHE/$1" python=${VENV_PYTHON:-python3} wanted
     shift
-    if [ "$(cat "$dir/packages" 2>/dev/null)" != "$*" ]; then
+    wanted="$("$python" --version) $*" || return
+    if [ "$(cat "$dir/packages" 2>/dev/null)" != "$wanted" ]; then
         rm -rf "$dir"
-        /usr/bin/python3 -m venv "$dir" && again "$dir/bin/pip" install -q "$@" &&
-            echo "$*" >"$dir/packages"
+        "$python" -m venv "$dir" && again "$dir/bin/pip" install -q "$@" &&
+            echo "$wanted" >"$dir/packages"
     fi
 }
 

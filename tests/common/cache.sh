@@ -3,17 +3,15 @@
 
 CACHE=${EIDER_TESTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/eider-tests}
 TOOLS=$CACHE/tools
-# $TOOLS/bin has the programs that replace the machine's own. The cache has a Go, a JDK or a Maven only if the machine's is too
+# The first directories replace programs of the machine. The cache has a Go, a JDK or a Maven only if the machine's is too
 # old. Debian leaves /usr/sbin out of an ordinary user's path.
-PATH=$TOOLS/bin:$TOOLS/go/bin:$TOOLS/openjdk/lib/jvm/bin:$TOOLS/maven/bin:$PATH
+PATH=$TOOLS/python/bin:$TOOLS/bin:$TOOLS/go/bin:$TOOLS/openjdk/lib/jvm/bin:$TOOLS/maven/bin:$PATH
 export PATH=$PATH:$TOOLS/cargo-nextest/bin:$TOOLS/cargo-deny/bin:/usr/sbin:/sbin
 
 # Points target/tools and target/clients, where the tests look for their programs, at the cache.
 link_cache() {
     local name
     mkdir -p target/ "$CACHE"/{tools/bin,clients,locks} || return 1
-    # A version manager's Python could have packages that the system's lacks, and hide that a test needs them.
-    [ -L "$TOOLS/bin/python3" ] || ln --symbolic --force /usr/bin/python3 "$TOOLS/bin/" || return 1
     for name in tools clients; do
         [ "target/$name" -ef "$CACHE/$name" ] || { rm -rf "target/$name" && ln -s "$CACHE/$name" "target/$name"; } || return 1
     done
