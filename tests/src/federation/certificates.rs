@@ -131,6 +131,8 @@ impl Authority {
             Certificate::Client => vec![client],
             _ => vec![server],
         };
+        // RFC 5280 requires it, and Python checks that.
+        params.use_authority_key_identifier_extension = true;
         if kind == Certificate::Expired {
             params.not_after = date_time_ymd(2025, 1, 1);
         }

@@ -32,7 +32,7 @@ pub fn prepare(server: &Server) -> Result<()> {
 /// Writes `ca.pem`, and `host.crt` and `host.key` for `localhost`.
 pub fn openssl(directory: &Path) -> Result<()> {
     let script = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 \
-        -subj /CN=authority -keyout ca.key -out ca.pem && \
+        -subj /CN=authority -addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.pem && \
         openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
         -keyout host.key -out host.csr && \
         echo subjectAltName=DNS:localhost > san && \
