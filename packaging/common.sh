@@ -59,7 +59,8 @@ require_cargo() { command -v cargo >/dev/null || fail "cargo is not installed; g
 # Checks for the tools of packaging/notices and docker/pack-image.
 require_packing_tools() {
     require_cargo
-    python3 -c 'import tomllib' 2>/dev/null || fail "packing needs Python 3.11 or newer as python3"
+    # The build containers have Debian 13's Python.
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 13))' 2>/dev/null || fail "packing needs Python 3.13 or newer as python3"
 }
 
 # require_static_libc COMPILER: linking is the last step of a long build, so it is tried first with an empty program.

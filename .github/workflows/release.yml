@@ -54,6 +54,9 @@ jobs:
       # Artifacts lose their file modes.
       - run: chmod +x target/static/*/eider
       - run: .github/install-rust
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version-file: .python-version
       - run: tests/install rpm
       - run: packaging/release target/upload amd64=target/static/amd64/eider arm64=target/static/arm64/eider
       - run: PYTHONPATH=tests/common python3 tests/packages/contents.py target/upload target/static/amd64/eider

@@ -4,7 +4,6 @@ Its addresses count as public, so Eider needs neither `calls.public_addresses` n
 """
 
 import contextlib
-import ctypes
 import itertools
 import os
 import socket
@@ -17,23 +16,15 @@ from steps import run
 
 BRIDGE = "internet"
 GATEWAY, GATEWAY6 = "11.0.0.1", "2e00::1"
-CLONE_NEWNET = 0x40000000
-
-LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-def ip(*commands: str, inside: "Machine | None" = None) -> None:
+def ip(*commands: str, inside: Machine | None = None) -> None:
     run("ip", *(["-netns", inside.name] if inside else []), "-batch", "-", said="\n".join(commands) + "\n")
 
 
 def add_address(address: str, device: str) -> str:
     """The command for `ip`. An IPv6 address is usable at once, without duplicate address detection."""
     return f"address add {address} dev {device}" + (" nodad" if ":" in address else "")
-
-
-def join_network(namespace: int) -> None:
-    if LIBC.setns(namespace, CLONE_NEWNET):
-        raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
 
 
 class Machine:
@@ -55,11 +46,11 @@ class Machine:
     def entered(self) -> Iterator[None]:
         """Sockets that this thread creates meanwhile belong to the machine."""
         with open("/proc/thread-self/ns/net") as own, open(f"/run/netns/{self.name}") as other:
-            join_network(other.fileno())
+            os.setns(other, os.CLONE_NEWNET)
             try:
                 yield
             finally:
-                join_network(own.fileno())
+                os.setns(own, os.CLONE_NEWNET)
 
 
 class Internet:

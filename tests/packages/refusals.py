@@ -44,7 +44,7 @@ with tempfile.TemporaryDirectory() as directory:
 
     with step("the release command refuses an unusable Python before it builds anything"):
         error = run("env", f"PATH={checkout}/broken:{os.environ['PATH']}", *release, fails=True)
-        assert "needs Python 3.11" in error and not output.parent.exists(), error
+        assert "needs Python 3.13" in error and not output.parent.exists(), error
     with step("the packaged chart has the licence, and no hidden files"):
         (checkout / "helm/templates/.DS_Store").write_bytes(b"\0")
         run("env", *release)

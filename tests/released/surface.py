@@ -15,7 +15,6 @@ root or unprivileged user namespaces.
 
 import argparse
 import contextlib
-import ctypes
 import fcntl
 import json
 import os
@@ -82,9 +81,7 @@ ROUTES = [
 # For one command or request, and for the server to start or stop. Generous, because the machine may be busy.
 TIMEOUT_SECONDS = 120
 
-# From <linux/sched.h>, <linux/sockios.h> and <linux/if.h>.
-CLONE_NEWUSER = 0x10000000
-CLONE_NEWNET = 0x40000000
+# From <linux/sockios.h> and <linux/if.h>.
 SIOCSIFFLAGS = 0x8914
 IFF_UP = 1
 
@@ -92,9 +89,10 @@ IFF_UP = 1
 def enter_network_namespace() -> None:
     """Moves this process into a new network namespace that has only a loopback interface."""
     user, group = os.geteuid(), os.getegid()
-    flags = CLONE_NEWNET if user == 0 else CLONE_NEWNET | CLONE_NEWUSER
-    if ctypes.CDLL(None, use_errno=True).unshare(flags) != 0:
-        sys.exit(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}. Run this script as root.")
+    try:
+        os.unshare(os.CLONE_NEWNET if user == 0 else os.CLONE_NEWNET | os.CLONE_NEWUSER)
+    except OSError as error:
+        sys.exit(f"cannot create a network namespace: {error.strerror}. Run this script as root.")
     if user != 0:
         Path("/proc/self/setgroups").write_text("deny")
         Path("/proc/self/uid_map").write_text(f"{user} {user} 1")

@@ -16,7 +16,6 @@ from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 from secrets import token_hex
-from typing import TypeVar
 from urllib.request import Request
 
 from deployment import Deployment, LeftOut, Options, Refused, Settings
@@ -24,12 +23,10 @@ from services import Backend, Ldap, OldServer
 from steps import step, until
 from user import Browser, Chat
 
-Result = TypeVar("Result")
-
 GUEST_PASSWORD = "the password of a guest"
 
 
-def retry(action: Callable[[], Result], seconds: float = 120) -> Result:
+def retry[Result](action: Callable[[], Result], seconds: float = 120) -> Result:
     """Repeats an action that fails while a certificate is ordered or a server starts, and raises its last error."""
     deadline = time.monotonic() + seconds
     while True:

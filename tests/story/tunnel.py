@@ -1,15 +1,13 @@
 """Takes the place of `ssh -L` and similar tunnels to a machine's internal listener."""
 
 import contextlib
-import ctypes
+import os
 import select
 import socket
 import socketserver
 import threading
 from collections.abc import Iterator
 from pathlib import Path
-
-CLONE_NEWNET = 0x40000000
 
 
 @contextlib.contextmanager
@@ -21,7 +19,7 @@ def tunnel(network: Path) -> Iterator[str]:
         def handle(self) -> None:
             # This moves only the connection's own thread.
             with open(network) as namespace:
-                assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
+                os.setns(namespace, os.CLONE_NEWNET)
             with socket.create_connection(address) as remote, contextlib.suppress(ConnectionError):
                 peers = {remote: self.request, self.request: remote}
                 while data := (source := select.select(list(peers), [], [])[0][0]).recv(65536):
