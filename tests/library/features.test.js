@@ -792,10 +792,9 @@ describe("the API", { concurrency: 3 }, () => {
     const anna = await deviceOf(t, { server, address }, { autoJoin: "anybody" });
     const group = await stranger.chat.groups.create({ name: "Offer", members: [address] });
     await equals(() => joins(anna, group).length, 1);
-    assert.throws(
-      () => library.createChat({ url: anna.proxy.url, address, WebSocket, autoJoin: true }),
-      { code: "invalid" },
-    );
+    assert.throws(() => library.createChat({ url: anna.proxy.url, address, autoJoin: true }), {
+      code: "invalid",
+    });
   });
 
   test("the list shows that a member who has left was added again, and that another was removed while offline", async (t) => {
@@ -1173,7 +1172,7 @@ describe("the API", { concurrency: 3 }, () => {
   test("registration", async (t) => {
     const url = `ws://127.0.0.1:${server.port}/ws`;
     const register = (address, solveCaptcha) =>
-      library.register({ url, address, password: PASSWORD, solveCaptcha, WebSocket });
+      library.register({ url, address, password: PASSWORD, solveCaptcha });
     await assert.rejects(register(await server.addUser("taken")), { code: "conflict" });
     await assert.rejects(register("new@closed.localhost"), { code: "service-unavailable" });
     await assert.rejects(register("new@captcha.localhost"), { code: "unsupported" });

@@ -26,7 +26,7 @@ const archive = await inProject("npm", [
 await inProject("npm", ["install", "--offline", "--no-audit", `./${archive.trim()}`]);
 assert.ok(!existsSync(`${cwd}/node_modules/react`), "React is optional");
 mkdirSync(`${cwd}/node_modules/@types`);
-for (const name of ["ws", "react", "react-dom", "@types/react", "jest-environment-jsdom"]) {
+for (const name of ["react", "react-dom", "@types/react", "jest-environment-jsdom"]) {
   symlinkSync(`${tools}/library/node_modules/${name}`, `${cwd}/node_modules/${name}`);
 }
 const readme = readFileSync(`${cwd}/node_modules/eider-client/README.md`, "utf8");
@@ -87,7 +87,6 @@ test("the CommonJS entry points work together, and have the same exports as the 
     url: `ws://127.0.0.1:${server.port}/ws`,
     address: await server.addUser("commonjs"),
     password: PASSWORD,
-    WebSocket: require("ws"),
     store: require("eider-client/node").fileStore(scratch()),
     encryption,
   });
@@ -121,7 +120,7 @@ test("it chats under Jest, in Node.js and in jsdom", async () => {
       `/** @jest-environment ${environment} */
       const { createChat } = require("eider-client");
       test("sends", async () => {
-        const chat = createChat({ ...${options}, WebSocket: globalThis.WebSocket ?? require("ws") });
+        const chat = createChat(${options});
         await chat.conversation("${address}").send({ text: "${environment} 🎉" }, { waitUntilStored: true });
         await chat.close();
       }, 120000);`,

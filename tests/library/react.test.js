@@ -139,8 +139,7 @@ test("a wrong option reaches the error boundary", async (t) => {
     static getDerivedStateFromError = (error) => ({ error });
     render = () => this.state.error?.message ?? this.props.children;
   }
-  const Screen = () =>
-    void useChat({ url: "https://localhost", address: "a@localhost", WebSocket });
+  const Screen = () => void useChat({ url: "https://localhost", address: "a@localhost" });
   const container = window.document.createElement("div");
   const root = createRoot(container, { onCaughtError() {} });
   t.after(() => root.unmount());

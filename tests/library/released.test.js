@@ -13,15 +13,7 @@ import { describe, test } from "node:test";
 import { fileStore } from "../../web/client/src/stores/file.js";
 import * as last from "./released/last.js";
 import { launchChromium, serveLibrary } from "./support/chromium.js";
-import {
-  archivedTexts,
-  deviceOf,
-  equals,
-  library,
-  people,
-  REPOSITORY,
-  WebSocket,
-} from "./support/devices.js";
+import { archivedTexts, deviceOf, equals, library, people, REPOSITORY } from "./support/devices.js";
 import { omemo, sendAs } from "./support/encrypted.js";
 import { Proxy } from "./support/proxy.js";
 import { Eider, eventually, PASSWORD, run, scratch } from "./support/servers.js";
@@ -92,8 +84,7 @@ async function readEncrypted({ createChat, omemo }, options) {
 }
 
 const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
-const inNode = (store) => (work, options) =>
-  work({ ...library, omemo }, { ...options, WebSocket, store });
+const inNode = (store) => (work, options) => work({ ...library, omemo }, { ...options, store });
 
 async function storeWith(texts) {
   const store = library.memoryStore();

@@ -7,6 +7,7 @@ import { Proxy } from "./proxy.js";
 import { eventually, PASSWORD } from "./servers.js";
 
 export const REPOSITORY = fileURLToPath(new URL("../../..", import.meta.url));
+/** Unlike Node's own class, it can end a connection without a handshake, as a failing network does. */
 export const WebSocket = createRequire(`${REPOSITORY}/target/tools/library/`)("ws");
 export const LIBRARY = process.env.LIBRARY ?? `${REPOSITORY}/web/client`;
 export const library = await import(`${LIBRARY}/index.js`);

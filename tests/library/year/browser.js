@@ -1,6 +1,6 @@
 // A browser with the library under test.
 import assert from "node:assert/strict";
-import { library, WebSocket } from "../support/devices.js";
+import { library } from "../support/devices.js";
 import { omemo } from "../support/encrypted.js";
 import { eventually, PASSWORD } from "../support/servers.js";
 import { idsOf, withIdsBelow } from "./counters.js";

@@ -40,7 +40,7 @@ export interface Options {
     device?: { software: string; name?: string };
     /** Changes the URL to which a file is uploaded, or from which the library downloads it, for example to that of a proxy. */
     rewriteUploadUrl?(url: string): string;
-    /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
+    /** Replaces the platform's WebSocket class, for example with that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
 }
 

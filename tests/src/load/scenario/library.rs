@@ -173,7 +173,6 @@ fn start_clients(run: &Run<'_>, server: &Server) -> Result<Child> {
         "groups": run.options.library.library_groups,
     });
     Command::from(isolated("node"))
-        .args(["--experimental-websocket", "--no-warnings"])
         .arg(repository().join("tests/library/traffic.js"))
         .arg(setup.to_string())
         .env("NODE_EXTRA_CA_CERTS", server.directory().join("ca.pem"))
@@ -181,5 +180,5 @@ fn start_clients(run: &Run<'_>, server: &Server) -> Result<Child> {
         .stdout(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
-        .context("this scenario needs Node.js 20.10 or newer")
+        .context("this scenario needs Node.js 26 or newer")
 }
