@@ -106,7 +106,7 @@ if (members) {
     CHAT_JWT_SECRET: env.EIDER_PASSWORD.repeat(2),
   });
 }
-const app = spawn("node", ["--import", "tsx", "start.ts"], {
+const app = spawn("node", ["start.ts"], {
   cwd: directory,
   env: variables,
   stdio: ["ignore", "pipe", 2],

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import WebSocket from "ws"; // Puppeteer installs it.
 import { checkWindows, click, env, screenshot, shows, step, storedData } from "./browser.js";
 import { lists, open, press, say, texts } from "./components.js";
 
@@ -66,7 +65,6 @@ async function logInColleague(directory, app) {
     url: `${app.replace("http", "ws")}/ws`,
     address: (await logIn("colleague 1")).address,
     password: async () => (await logIn("colleague 1")).token,
-    WebSocket,
   });
   return { chat, conversation: chat.conversation((await logIn("anna")).address) };
 }
