@@ -166,9 +166,8 @@ const commands = {
         : {};
       const headers = { cookie: [...cookies.values()].join("; ") };
       const response = await fetch(url, { ...form, headers, redirect: "manual" });
-      // Debian 12's Node.js has no getSetCookie().
-      const lines = response.headers.get("set-cookie")?.split(/, (?=[\w.]+=)/) ?? [];
-      for (const line of lines) cookies.set(line.split("=")[0], line.split(";")[0]);
+      for (const line of response.headers.getSetCookie())
+        cookies.set(line.split("=")[0], line.split(";")[0]);
       if (!response.headers.has("location")) throw new Error(await response.text());
       url = new URL(response.headers.get("location"), url).href;
     }

@@ -1,7 +1,7 @@
 // What the browser scenarios share: Chromium, the reporting of steps, and checks of any page.
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import puppeteer, { Connection, KnownDevices } from "puppeteer-core";
+import puppeteer, { KnownDevices } from "puppeteer-core";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
@@ -12,14 +12,6 @@ const otherSites = new Set();
 export const complaints = new Set();
 let passed = 0;
 let failed = 0;
-
-// Chromium refuses a command for a tab that has just closed, without naming the tab. Puppeteer 24.0 numbers each tab's commands
-// separately, and would fail the browser's command with the same number.
-const { onMessage } = Connection.prototype;
-Connection.prototype.onMessage = async function (message) {
-  if (!message.includes('"message":"Session with given id not found."'))
-    await onMessage.call(this, message);
-};
 
 /**
  * @param {import("puppeteer-core").LaunchOptions} [options]
