@@ -2,7 +2,7 @@
 #
 #   docker build --file docker/Dockerfile --tag eider:0.7.0 .
 
-FROM docker.io/library/rust:1.95-trixie AS build
+FROM docker.io/library/rust:1.100-trixie AS build
 # The cargo profile. `dist` adds link-time optimisation, and needs more memory to compile; see docs/develop/building.md.
 ARG EIDER_PROFILE=release
 # The commit that `eider --version` shows.

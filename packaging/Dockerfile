@@ -1,5 +1,5 @@
 # The tools for packaging/release; release-in-container builds and runs this. The server's own image is in docker/.
-FROM docker.io/library/rust:1.95-trixie
+FROM docker.io/library/rust:1.100-trixie
 RUN case $(dpkg --print-architecture) in \
         amd64) cross="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;; \
         *) cross="gcc-x86-64-linux-gnu libc6-dev-amd64-cross" ;; \

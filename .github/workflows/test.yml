@@ -43,7 +43,7 @@ jobs:
     timeout-minutes: 300
     # The suites need Debian's packages, and root for namespaces and mounts. Their overlay mounts need volumes beneath them.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The kubelet and the memory tests need cgroup controllers, which only the host's root cgroup can pass to a new one.
       # PostgreSQL and Chromium use /dev/shm, where Docker's default is 64 MiB.
       options: >-
@@ -76,11 +76,12 @@ jobs:
       - name: Reuse the compiled dependencies
         uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
+          # Cargo has a directory for each package. Eider's own hold the large test binaries, and are compiled again anyway.
           path: |
             /usr/local/cargo/registry
-            target/debug/.fingerprint
-            target/debug/build
-            target/debug/deps/lib*
+            target/debug/build/*
+            !target/debug/build/eider*
+            !target/debug/build/raft-store
           key: dependencies-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.github/workflows/test.yml') }}
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - if: env.IS_LONG == 'true'
