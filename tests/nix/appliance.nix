@@ -34,7 +34,8 @@ in
   checks = {
     "the template declares the inputs that it uses, and shares them with Eider" =
       attrNames (builtins.functionArgs flake.outputs) == attrNames flake.inputs
-      && attrNames flake.inputs.eider.inputs == attrNames (import ../../flake.nix).inputs;
+      # Eider's own lock selects the compiler.
+      && attrNames flake.inputs.eider.inputs == attrNames (removeAttrs (import ../../flake.nix).inputs [ "rust-overlay" ]);
     "the guide points it to this repository" = flake.inputs.eider.url == "git+file://${toString ../..}";
     "its state version is its release" = findAll "nixos-(.*)" flake.inputs.nixpkgs.url == [ system.system.stateVersion ];
     "the module accepts its settings" = all (one: one.assertion) service.assertions && service.warnings == [ ];

@@ -82,7 +82,7 @@ in
   "the overlay adds the flake's package" = (pkgs.extend inputs.eider.overlays.default).eider.drvPath == package.drvPath;
   "the package does not depend on the commit" =
     let
-      at = shortRev: (import ../../flake.nix).outputs { inherit (inputs) disko nixpkgs; self = { inherit shortRev; }; };
+      at = shortRev: (import ../../flake.nix).outputs { inherit (inputs) disko nixpkgs rust-overlay; self = { inherit shortRev; }; };
     in
     (at "1111111").packages.x86_64-linux.eider.drvPath == (at "2222222").packages.x86_64-linux.eider.drvPath;
   "the firewall is open, also for calls, unless that is switched off" =

@@ -8,10 +8,14 @@ let
     in
     self;
   nixpkgs = load (builtins.getEnv "NIXPKGS") { };
+  rust-overlay = load (builtins.getEnv "RUST_OVERLAY") { inherit nixpkgs; };
   disko = load (builtins.getEnv "DISKO") { inherit nixpkgs; };
-  inputs = { inherit disko nixpkgs; eider = load ../.. { inherit disko nixpkgs; }; };
+  inputs = { inherit disko nixpkgs rust-overlay; eider = load ../.. { inherit disko nixpkgs rust-overlay; }; };
 
-  checks = import ./nixos-module.nix { inherit inputs; } // import ./nixos-appliance.nix { inherit inputs; };
+  checks =
+    import ./nixos-package.nix { inherit inputs; }
+    // import ./nixos-module.nix { inherit inputs; }
+    // import ./nixos-appliance.nix { inherit inputs; };
   line = name: holds: "${if holds then "ok    " else "FAILED"}  ${name}";
 in
 nixpkgs.lib.concatLines (nixpkgs.lib.mapAttrsToList line checks)
