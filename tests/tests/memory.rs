@@ -101,7 +101,7 @@ async fn overfill(server: &Server, users: &[String], clients: &mut Vec<Client>) 
 
 /// Every second session sends a message to its neighbour.
 async fn chat(clients: &mut [Client]) -> Result<()> {
-    let exchange = async |pair: &mut [Client]| {
+    let exchange = async |pair: &mut [Client; 2]| {
         let message = format!(
             "<message type='chat' to='{}'><body>hi</body></message>",
             pair[1].jid
@@ -112,7 +112,7 @@ async fn chat(clients: &mut [Client]) -> Result<()> {
             .await
     };
     for batch in clients.chunks_mut(200) {
-        try_join_all(batch.chunks_exact_mut(2).map(&exchange)).await?;
+        try_join_all(batch.as_chunks_mut::<2>().0.iter_mut().map(&exchange)).await?;
     }
     Ok(())
 }

@@ -167,7 +167,7 @@ impl Occupant {
     ) -> Stanza {
         let mut codes: SmallVec<u16, 8> = SmallVec::new();
         codes.push(110);
-        codes.extend_from_slice(details.codes);
+        codes.extend_from_slice_copy(details.codes);
         self.with_room_elements(presence, Some(real.as_str()), &codes, details)
     }
 

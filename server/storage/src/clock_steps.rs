@@ -28,7 +28,7 @@ impl ClockSteps {
         let Some((times, [])) = times.filter(|(times, _)| times.len() % 2 == 0) else {
             return Err(codec::corrupt("invalid record of clock adjustments"));
         };
-        let pairs = times.chunks_exact(2);
+        let pairs = times.as_chunks::<2>().0.iter();
         let steps = pairs.map(|pair| (i64::from_be_bytes(pair[0]), i64::from_be_bytes(pair[1])));
         Ok(ClockSteps(steps.collect()))
     }

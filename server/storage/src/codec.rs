@@ -105,7 +105,7 @@ pub(crate) fn decode_watermark(acked_up_to: i64, ranges: &[u8]) -> Result<Waterm
         if *version != RANGES_VERSION || !odd.is_empty() || chunks.len() % 2 != 0 {
             return Err(corrupt("invalid watermark ranges"));
         }
-        for pair in chunks.chunks_exact(2) {
+        for pair in chunks.as_chunks::<2>().0 {
             acked_above.push(PosRange {
                 first: Position(i64::from_be_bytes(pair[0])),
                 last: Position(i64::from_be_bytes(pair[1])),

@@ -42,14 +42,14 @@ pub(super) fn parse(input: &str) -> Result<Repr, JidError> {
 pub(super) fn join(localpart: Option<&str>, domain: &str, resource: Option<&str>) -> Repr {
     let mut text: SmallVec<u8, 128> = SmallVec::new();
     if let Some(localpart) = localpart {
-        text.extend_from_slice(localpart.as_bytes());
+        text.extend_from_slice_copy(localpart.as_bytes());
         text.push(b'@');
     }
-    text.extend_from_slice(domain.as_bytes());
+    text.extend_from_slice_copy(domain.as_bytes());
     let bare = text.len();
     if let Some(resource) = resource {
         text.push(b'/');
-        text.extend_from_slice(resource.as_bytes());
+        text.extend_from_slice_copy(resource.as_bytes());
     }
     let text = std::str::from_utf8(&text).expect("joined from strings");
     Repr {

@@ -194,12 +194,11 @@ impl Reader {
 /// Unmasks a part of a payload that starts at `offset` (RFC 6455 §5.3).
 fn unmask(payload: &mut [u8], mut mask: [u8; 4], offset: u64) {
     mask.rotate_left((offset % 4) as usize);
-    let mut words = payload.chunks_exact_mut(4);
-    for word in &mut words {
-        let plain = u32::from_ne_bytes((*word).try_into().expect("four bytes"));
-        word.copy_from_slice(&(plain ^ u32::from_ne_bytes(mask)).to_ne_bytes());
+    let (words, rest) = payload.as_chunks_mut::<4>();
+    for word in words {
+        *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
     }
-    for (byte, mask) in words.into_remainder().iter_mut().zip(mask) {
+    for (byte, mask) in rest.iter_mut().zip(mask) {
         *byte ^= mask;
     }
 }
