@@ -30,7 +30,9 @@ use crate::sqlite::{
     ConnectionPurpose, connect, migrate as sqlite_migrate, tables as sqlite_tables,
 };
 use crate::tables::{Cell, TABLES, Table, row_digest};
-use crate::{Config, Error, Progress, SqliteConfig, Synchronous, TableCount, schema_version};
+use crate::{
+    Config, Error, Progress, SqliteConfig, Synchronous, TableCount, UNRECORDED, schema_version,
+};
 use left_out::LeftOut;
 
 pub(crate) use bulk_load::sort_on_disk;
@@ -57,6 +59,17 @@ const RESTORE_ADVANCE: i64 = 1 << 32;
 const DELETE_COPIES_OF_CLOSED_REPORTS: &str = "DELETE FROM reported_message
      WHERE report IN (SELECT id FROM abuse_report WHERE closed_at IS NOT NULL)";
 
+/// The schema whose migration writes [`UNRECORDED`]. It finds no accounts in the empty target of a copy.
+const FIRST_RECORDING_SCHEMA: i64 = 49;
+
+/// The current time in microseconds, in the SQL of a database's engine.
+fn now_in(database: &Config) -> &'static str {
+    match database {
+        Config::Sqlite(_) => "(unixepoch() * 1000000)",
+        Config::Postgres(_) => NOW_US,
+    }
+}
+
 /// Copies a database into another, which must be empty or hold an unfinished copy of the same source. No server may use either.
 /// Compares the row count and checksum of every table, and returns them with the rows that the target rejected.
 pub async fn copy(
@@ -76,13 +89,23 @@ async fn copy_and_finish(
 ) -> Result<Vec<TableCount>, Error> {
     let mut source = Side::source(from).await?;
     let mut target = Side::target(to).await?;
+    let mut final_statements = final_statements.to_vec();
+    if source.schema().await? < FIRST_RECORDING_SCHEMA {
+        // SQLite's time is rounded down to a second.
+        final_statements.push(format!(
+            "INSERT INTO revocation (subject, at) SELECT '{UNRECORDED}', last_login FROM account
+             WHERE last_login <= {} + 1000000 ORDER BY last_login DESC LIMIT 1",
+            now_in(to)
+        ));
+    }
+
     let source_name = name(from);
     let result = run(&mut source, &mut target, &source_name, progress).await;
     if let Side::Postgres(mut pooled, _) = source {
         pooled.end(Ok(())).await?;
     }
     let counts = result?;
-    target.finish_copy(final_statements).await?;
+    target.finish_copy(&final_statements).await?;
     Ok(counts)
 }
 
@@ -96,10 +119,7 @@ pub async fn restore(
         return Err(Error::Other(format!("{}: no such file", backup.display())));
     }
     backup_file::check_complete(backup)?;
-    let now = match to {
-        Config::Sqlite(_) => "(unixepoch() * 1000000)",
-        Config::Postgres(_) => NOW_US,
-    };
+    let now = now_in(to);
     // A client whose roster version is below `roster_floor` gets the whole roster.
     let mut advance_counters = vec![format!(
         "UPDATE account SET roster_version = roster_version + {RESTORE_ADVANCE}, roster_floor = roster_version + {RESTORE_ADVANCE}"
@@ -287,6 +307,13 @@ impl Side {
                 postgres_migrate::run(&mut pooled).await?;
                 Ok(Side::Postgres(pooled, MovedRows::default()))
             }
+        }
+    }
+
+    async fn schema(&mut self) -> Result<i64, Error> {
+        match self {
+            Side::Sqlite(side) => blocking(side, sqlite_migrate::version).await,
+            Side::Postgres(pooled, _) => postgres_migrate::version(pooled).await,
         }
     }
 

@@ -378,7 +378,7 @@ async fn a_restored_older_backup_allows_a_rollback_and_a_new_backup() {
 
 /// Version 0.3 closed a report without deleting its copies of the reported messages.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_open_reports_keep_their_copies_after_an_upgrade_or_a_restore() {
+async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
     let directory = Directory::new();
     let old = directory.file("old");
     let file = rusqlite::Connection::open(&old).expect("makes a file");
@@ -390,6 +390,7 @@ async fn only_open_reports_keep_their_copies_after_an_upgrade_or_a_restore() {
         file.execute_batch(&sql).expect("migrates");
     }
     let rows = "PRAGMA user_version = 47;
+        INSERT INTO account (id, host, localpart, credentials, created_at, last_login) VALUES (7, 'h', 'a', x'00000000', 1, 2);
         INSERT INTO abuse_report (id, host, at, reporter, reported, reason, content, messages, closed_at)
         VALUES ('open', 'h', 1, 'a@h', 'b@h', '', '', '', NULL), ('closed', 'h', 1, 'a@h', 'b@h', '', '', '', 2);
         INSERT INTO reported_message SELECT id, 'm', 'h', 'b@h', 1, 0, '<message/>' FROM abuse_report";
@@ -399,8 +400,16 @@ async fn only_open_reports_keep_their_copies_after_an_upgrade_or_a_restore() {
     let restored = Config::Sqlite(SqliteConfig::new(directory.file("restored")));
     let restoring = eider_storage::restore(&old, &restored, &|_, _| {}).await;
     restoring.expect("restores");
-    for config in [restored, Config::Sqlite(SqliteConfig::new(&old))] {
+    let old = Config::Sqlite(SqliteConfig::new(&old));
+    let postgres = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let url = postgres.database("eider").expect("a database can be made");
+    let copied = Config::Postgres(PostgresConfig::new(url));
+    let copying = eider_storage::copy(&old, &copied, &|_, _| {}).await;
+    copying.expect("copies");
+    for config in [restored, copied, old] {
         let s = eider_storage::open(&config).await.expect("opens");
+        let named_by = s.account_named_by(&[AccountId(7)]).await.unwrap();
+        assert_eq!(named_by[&AccountId(7)], eider_storage::NamedBy::Unknown);
         assert_eq!(s.report_copies("open").await.unwrap().len(), 1);
         assert!(s.report_copies("closed").await.unwrap().is_empty());
         s.close().await;
