@@ -30,6 +30,7 @@ use eider_config::{Config, ConfigWatch, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::automatic;
 use eider_core::automatic::{Pace, PaceWatch};
+use eider_core::peers::Peers;
 use eider_storage::{AccountId, Cause, Error, IndexSize, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -129,11 +130,7 @@ pub fn run(
                 forget_words_if_due(&*storage, &mut next_words_run).await;
                 let is_full_run = next_full_run <= Instant::now();
                 empty_deleted_chats(&*storage, &current, is_full_run).await;
-                let peers = &changes.sessions.peers;
-                let applied = old_retractions::apply(&*storage, &current, peers).await;
-                rows_or_warn("applying earlier retractions", applied.map(|()| 0));
-                let withdrawn = old_listings::withdraw(&*storage, &current, peers).await;
-                rows_or_warn("withdrawing earlier listings in the user search", withdrawn);
+                correct_old_data(&*storage, &current, &changes.sessions.peers).await;
                 if !is_full_run {
                     return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }
@@ -222,6 +219,16 @@ async fn forget_words_if_due(storage: &dyn Storage, due: &mut Instant) {
         *due = Instant::now() + WORDS_INTERVAL / 12;
         rows_or_warn("rebuilding the search index", Err(error));
     }
+}
+
+/// Corrects what releases before 0.7.0 have stored.
+async fn correct_old_data(storage: &dyn Storage, config: &Config, peers: &Peers) {
+    let withdrawn = old_listings::withdraw(storage, config, peers).await;
+    if withdrawn.is_ok() {
+        let applied = old_retractions::apply(storage, config, peers).await;
+        rows_or_warn("applying earlier retractions", applied.map(|()| 0));
+    }
+    rows_or_warn("withdrawing earlier listings in the user search", withdrawn);
 }
 
 /// Removes the messages of deleted chats. Only a full run looks for deletions that are not recorded yet.

@@ -35,6 +35,11 @@ fn parse(stored: &[u8]) -> Option<Progress> {
     ))
 }
 
+/// True for a database that no earlier release has used, and otherwise only after all members have been upgraded.
+pub(super) async fn is_done(storage: &dyn Storage) -> Result<bool, Error> {
+    Ok(storage.meta_get(PROGRESS_KEY).await?.as_deref() == Some(DONE))
+}
+
 /// Continues the work for one round, unless it is done. It waits while a member may run a release that stores more of them.
 pub(super) async fn apply(
     storage: &dyn Storage,

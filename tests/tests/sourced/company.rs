@@ -150,18 +150,24 @@ async fn turning_list_users_off_unlists_everybody() -> Result<()> {
         until_answer(&mut anna, "set", "localhost", search, user).await?;
     }
 
-    // This is how 0.6.0 has listed them. The upgrade and a login leave that as it is.
-    server.terminate()?;
-    database()?.execute_batch(
-        "UPDATE search_entry SET is_listed = 1; DELETE FROM meta WHERE key = 'old_listings'",
-    )?;
-    server.run()?;
-    online(&server, "anna").await?;
     let count = |rows: &str| {
         let sql = format!("SELECT count(*) FROM {rows}");
         database()?.query_row(&sql, [], |row| row.get::<_, i64>(0))
     };
     let pending = "meta WHERE key = 'old_listings' AND length(value) > 0";
+
+    // A new installation has only its users' own agreements, so none is due to be withdrawn.
+    let checked = "meta WHERE key = 'old_listings'";
+    until("the first maintenance", async || Ok(count(checked)? == 1)).await?;
+    assert_eq!(count(pending)?, 0);
+
+    // This is how 0.6.0 has listed them. The upgrade and a login leave that as it is.
+    server.terminate()?;
+    database()?.execute_batch(
+        "UPDATE search_entry SET is_listed = 1; DELETE FROM meta WHERE key IN ('old_listings', 'old_retractions')",
+    )?;
+    server.run()?;
+    online(&server, "anna").await?;
     until("the upgrade", async || Ok(count(pending)? == 1)).await?;
     assert_eq!(count("search_entry WHERE is_listed = 0")?, 0);
 
