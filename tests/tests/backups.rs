@@ -285,6 +285,28 @@ async fn with_backup() -> Result<(Server, PathBuf, String)> {
     Ok((server, directory, options))
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interrupted_first_copy_is_continued_unless_no_backup_can_begin() -> Result<()> {
+    let (server, directory, _) = with_backup().await?;
+    let browser = Browser::new(&server, None)?;
+    let mut anna = log_in(&server, "anna").await?;
+    share(&browser, &mut anna, b"unmistakable").await?;
+    ensure!(back_up(&server).await? == 1);
+
+    // That backup began long ago, and no backup was ever finished.
+    let interrupting = "cd destination; rm *.backup; cd */
+                        mv $(ls *.files | tail -n 1) list; rm -f *.files; mv list 2020-01-01T030000Z.files";
+    shell(&server, None, interrupting)?;
+    ensure!(back_up(&server).await? == 0);
+
+    // The next one cannot write its list, as in a full destination.
+    shell(&server, None, interrupting)?;
+    fs::create_dir(server.directory.join("data/eider-backup.tmp-file"))?;
+    refused(&server, "backup", "cannot copy the uploads").await?;
+    ensure!(!has(&directory, "unmistakable")?);
+    Ok(())
+}
+
 async fn names(server: &Server) -> Result<String> {
     let lines = run(server, "user list --names", "").await?;
     Ok(lines.replace("@localhost\n", " "))

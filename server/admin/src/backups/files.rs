@@ -145,11 +145,20 @@ fn parse_list(path: PathBuf, key: &str) -> io::Result<Ids> {
         .collect()
 }
 
+/// What a sweep does with the newest list if its backup was given up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unfinished {
+    /// The list stays with its uploads, so that the next backup need not copy them again.
+    Keep,
+    Discard,
+}
+
 /// Deletes the uploads of `database` that no backup needs, and the lists of backups that are gone or were never finished.
 pub(super) async fn sweep(
     destination: &Store,
     database: &str,
     backups: &[catalog::Entry],
+    unfinished: Unfinished,
     temporary: &Path,
 ) -> io::Result<()> {
     let uploads = Uploads::backed_up(destination, database);
@@ -158,13 +167,18 @@ pub(super) async fn sweep(
     let under_way_since = clock::timestamp().minus_seconds(TEMPORARY_MAX_AGE.as_secs());
     let under_way_since = catalog::time_text(under_way_since);
     let directory = format!("{database}/");
-    for file in destination.list(&directory).await? {
-        let Some(time) = file.name.strip_suffix(LIST_ENDING) else {
-            continue;
-        };
+    let found = destination.list(&directory).await?;
+    let times = Vec::from_iter(
+        found
+            .iter()
+            .filter_map(|file| file.name.strip_suffix(LIST_ENDING)),
+    );
+    let newest = times.iter().max().copied();
+    for time in times {
         let key = list_key(database, time);
         let has_backup = backups.iter().any(|backup| backup.time == time);
-        if !has_backup && *time < *under_way_since {
+        let is_continued = unfinished == Unfinished::Keep && Some(time) == newest;
+        if !has_backup && !is_continued && *time < *under_way_since {
             destination.remove(&key).await?;
         } else if !unneeded.is_empty() {
             let needed = read_list(destination, &key, temporary).await?;

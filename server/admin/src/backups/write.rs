@@ -11,7 +11,7 @@ use eider_uploads::store::{Files, new_id};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
-use super::files::{self, Ids, Uploads};
+use super::files::{self, Ids, Unfinished, Uploads};
 use super::rotation::{DAMAGED, NO_ACCOUNTS, Rotation};
 use super::store::{Scratch, Store};
 use super::{TEMPORARY_PREFIX, blocking, cannot, catalog, hash_of, holder, records};
@@ -30,6 +30,18 @@ pub struct Source<'a> {
     pub files: Option<&'a Files>,
     /// The sources of a running server's configuration, which may have newer keys for the bucket.
     pub sources: Option<&'a Sources>,
+}
+
+impl Source<'_> {
+    /// The upload store, if backups include its files.
+    fn included_files(&self) -> Option<&Files> {
+        let backup = &self.config.backup;
+        if backup.uploads && backup.has_destination() {
+            self.files
+        } else {
+            None
+        }
+    }
 }
 
 /// A backup that was written to the destination.
@@ -204,17 +216,19 @@ async fn write(source: &Source<'_>, progress: Progress<'_>) -> Result<BackupWrit
     if !rotation.is_doubtful() {
         // A full destination needs the room first. The sweep after the backup reports any failure.
         rotation.prune(keep).await?;
-        let _ = sweep(source, &destination, database).await;
-        holder::renew(source, &destination).await?;
+        let unfinished = match source.included_files() {
+            Some(_) => Unfinished::Keep,
+            None => Unfinished::Discard,
+        };
+        let _ = sweep(source, &destination, database, unfinished).await;
     }
 
-    let (file, tables) = write_temporary(source, &destination, progress).await?;
-    let draft = Draft {
-        destination: &destination,
-        database,
-        name: rotation.name_for(&tables),
-        file,
-    };
+    let begun = Draft::begin(source, &destination, database, &mut rotation, progress).await;
+    if begun.is_err() && !rotation.is_doubtful() {
+        // Without a newer list, the uploads of an unfinished backup could keep the destination full for ever.
+        let _ = sweep(source, &destination, database, Unfinished::Discard).await;
+    }
+    let (draft, tables) = begun?;
     let copied_uploads = draft.copy_uploads(source, &mut warnings).await?;
     draft.publish().await?;
 
@@ -298,29 +312,59 @@ struct Draft<'a> {
     database: &'a str,
     name: String,
     file: Scratch,
+    /// The uploads that it needs.
+    wanted: Ids,
 }
 
-impl Draft<'_> {
+impl<'a> Draft<'a> {
+    /// Writes the database's backup under a temporary name, and the list of its uploads.
+    async fn begin(
+        source: &Source<'_>,
+        destination: &'a Store,
+        database: &'a str,
+        rotation: &mut Rotation,
+        progress: Progress<'_>,
+    ) -> Result<(Draft<'a>, Tables), Failure> {
+        if !rotation.is_doubtful() {
+            holder::renew(source, destination).await?;
+        }
+        let (file, tables) = write_temporary(source, destination, progress).await?;
+        let name = rotation.name_for(&tables);
+
+        let mut wanted = Ids::new();
+        if source.included_files().is_some() {
+            let failed = || cannot(format!("copy the uploads to {destination}"));
+            wanted = listed_uploads(file.0.clone()).await.map_err(failed())?;
+            let time = catalog::parse(&name).map_or("", |(_, time)| time);
+            let (list, temporary) = (
+                files::list_key(database, time),
+                &source.config.data_directory,
+            );
+            let written = files::write_list(destination, &list, &wanted, temporary).await;
+            written.map_err(failed())?;
+        }
+        let draft = Draft {
+            destination,
+            database,
+            name,
+            file,
+            wanted,
+        };
+        Ok((draft, tables))
+    }
+
     /// Copies the uploads that the backup lists and the destination lacks. Returns their number, or `None` if backups have none.
     async fn copy_uploads(
         &self,
         source: &Source<'_>,
         warnings: &mut Vec<String>,
     ) -> Result<Option<u64>, Failure> {
-        let (config, destination) = (source.config, self.destination);
-        let is_wanted = config.backup.uploads && config.backup.has_destination();
-        let (true, Some(files)) = (is_wanted, source.files) else {
+        let Some(files) = source.included_files() else {
             return Ok(None);
         };
+        let (destination, temporary) = (self.destination, &source.config.data_directory);
         let failed = || cannot(format!("copy the uploads to {destination}"));
-        let wanted = listed_uploads(self.file.0.clone()).await;
-        let wanted = wanted.map_err(failed())?;
-
-        let time = catalog::parse(&self.name).map_or("", |(_, time)| time);
-        let (list, temporary) = (files::list_key(self.database, time), &config.data_directory);
-        let written = files::write_list(destination, &list, &wanted, temporary).await;
-        written.map_err(failed())?;
-        if wanted.is_empty() {
+        if self.wanted.is_empty() {
             return Ok(Some(0));
         }
 
@@ -330,7 +374,9 @@ impl Draft<'_> {
         let store = store.map_err(|error| failed()(io::Error::other(error.to_string())))?;
         let store = Store::of_live(store);
         let to = Uploads::backed_up(destination, self.database);
-        let filled = to.fill(&Uploads::live(&store), &wanted, temporary).await;
+        let filled = to
+            .fill(&Uploads::live(&store), &self.wanted, temporary)
+            .await;
         let filled = filled.map_err(failed())?;
         if filled.missing > 0 {
             warnings.push(format!(
@@ -377,14 +423,20 @@ impl Draft<'_> {
         keep: usize,
     ) -> Result<(), Failure> {
         rotation.finish(keep).await?;
-        sweep(source, self.destination, self.database).await?;
+        sweep(source, self.destination, self.database, Unfinished::Discard).await?;
         records::send_all(source).await
     }
 }
 
-async fn sweep(source: &Source<'_>, destination: &Store, database: &str) -> Result<(), Failure> {
+async fn sweep(
+    source: &Source<'_>,
+    destination: &Store,
+    database: &str,
+    unfinished: Unfinished,
+) -> Result<(), Failure> {
     let left = catalog::list(destination).await?;
-    let swept = files::sweep(destination, database, &left, &source.config.data_directory).await;
+    let temporary = &source.config.data_directory;
+    let swept = files::sweep(destination, database, &left, unfinished, temporary).await;
     swept.map_err(cannot(format_args!("delete old uploads in {destination}")))
 }
 
