@@ -441,9 +441,19 @@ async fn a_retraction_in_a_room_finds_distant_versions() -> Result<()> {
     let correction = say(&[("e", edit("b"))]).await?;
     assert_eq!(copies(&server, "secret")?, 5);
 
-    for (named, left) in [(original, 2), (correction, 0)] {
+    // The room goes on during the search, and a correction that it stores meanwhile is retracted too.
+    for (named, corrected, left) in [(original, "d", 2), (correction, "e", 0)] {
+        let head = format!("<message type='groupchat' to='{ROOM}'");
         let retract = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{named}'/>");
-        say(&[("r", retract)]).await?;
+        let late = edit(corrected);
+        let both = format!("{head} id='r'>{retract}</message>{head} id='late'>{late}</message>");
+        anna.send(both.as_bytes()).await?;
+        for expected in ["late", "r"] {
+            let echo = anna
+                .until(|node| node.attr("type") == Some("groupchat"))
+                .await?;
+            assert_eq!(echo.attr("id"), Some(expected));
+        }
         assert_eq!(copies(&server, "secret")?, left);
     }
     assert_eq!(copies(&server, "stays")?, 2_100);

@@ -169,6 +169,7 @@ impl Task {
             Work::Missed(visitors) => self.remove_federated_users(&visitors),
             Work::Event(_)
             | Work::MaybeResent(..)
+            | Work::Retract(_)
             | Work::RetractPage(_)
             | Work::RetryLoad
             | Work::Reload

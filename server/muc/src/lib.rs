@@ -25,6 +25,7 @@ mod contact_policies;
 mod creating;
 mod database_turns;
 mod delivery;
+mod distant_versions;
 mod duplicates;
 mod effects;
 mod erasure;

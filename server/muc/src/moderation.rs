@@ -4,12 +4,13 @@
 //! `Room` has the room's state and does no I/O, so it only turns a request into a `Retraction`. The room's `Task` then looks the
 //! message up, checks the sender's right to retract it, and builds a `Redaction`: the tombstones for the message and its
 //! corrections. It commits them together with the announcement for the occupants, and updates the history once they are stored.
+//! If the versions may be far apart, `distant_versions.rs` searches for them first.
 
 use eider_base::errors::storage_error;
 use eider_base::{clock, tasks};
 use eider_core::messages::file_use;
 use eider_core::messages::recent::RecentMessages;
-use eider_core::messages::versions::{self, Version};
+use eider_core::messages::versions::{self, Reach, Search, Version};
 use eider_core::messages::writer::Stored;
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp, Tombstone,
@@ -32,7 +33,7 @@ const PAGE_BYTES_MAX: u64 = 1 << 20;
 
 /// A request to retract a message.
 pub struct Retraction {
-    input: Incoming,
+    pub(crate) input: Incoming,
     /// The stanza-id of any version of the message. Its sender may also give its `id` or origin-id.
     id: String,
     /// The announcement for the occupants.
@@ -45,6 +46,15 @@ pub struct Retraction {
     to_archive: bool,
     /// Such a retraction must delete something, or a muted user could fill the room with them.
     pub(crate) is_from_muted: bool,
+    /// Set when the request returns from the search for distant versions.
+    pub(crate) search: Option<Search>,
+}
+
+/// The outcome of a retraction's checks.
+enum Lookup {
+    Found(Redaction),
+    /// The room, and the row of a message whose other versions may be too far away for the room's task to search.
+    Distant(AccountId, ArchivedRow),
 }
 
 fn refuse(condition: StanzaCondition, text: &str) -> StanzaError {
@@ -196,6 +206,7 @@ impl Room {
             is_moderated: false,
             to_archive: self.may_archive(),
             is_from_muted: false,
+            search: None,
         })
     }
 
@@ -258,6 +269,7 @@ impl Room {
             is_moderated: true,
             to_archive: self.may_archive(),
             is_from_muted: false,
+            search: None,
         };
         out.0.push(Effect::Retract(Box::new(retraction)));
         Ok(())
@@ -270,16 +282,23 @@ impl Task {
     /// refused.
     pub(crate) async fn retract(
         &mut self,
-        retraction: Retraction,
+        mut retraction: Retraction,
         done: &mut Option<oneshot::Sender<Stored>>,
     ) -> Effects {
         let mut out = Effects::default();
-        let mut redaction = match self.redaction_for(&retraction).await {
-            Ok(redaction) if retraction.is_from_muted && redaction.ids.is_empty() => {
+        let search = retraction.search.take();
+        let mut redaction = match self.look_up(&retraction, search).await {
+            Ok(Lookup::Distant(room, row)) => {
+                self.search_distant_versions(retraction, room, row, done.take());
+                return out;
+            }
+            Ok(Lookup::Found(redaction))
+                if retraction.is_from_muted && redaction.ids.is_empty() =>
+            {
                 out.refuse(&retraction.input, &mutes::refusal());
                 return out;
             }
-            Ok(redaction) => redaction,
+            Ok(Lookup::Found(redaction)) => redaction,
             Err(error) => {
                 out.refuse(&retraction.input, &error);
                 return out;
@@ -339,30 +358,31 @@ impl Task {
     }
 
     /// Checks a retraction and builds its tombstones. There are none if the message no longer exists.
-    async fn redaction_for(&self, retraction: &Retraction) -> Result<Redaction, StanzaError> {
+    async fn look_up(
+        &self,
+        retraction: &Retraction,
+        search: Option<Search>,
+    ) -> Result<Lookup, StanzaError> {
         let RoomState::Room(room) = &self.state else {
-            return Ok(Redaction::default());
+            return Ok(Lookup::Found(Redaction::default()));
         };
+        // The room was destroyed and created again during the search.
+        if search
+            .as_ref()
+            .is_some_and(|search| search.owner() != room.id())
+        {
+            return Err(StanzaError::new(StanzaCondition::ItemNotFound));
+        }
         let (ids, storage) = (&self.shared.ids.messages, &*self.shared.storage);
         let found = ids
             .find(storage, room.id(), std::slice::from_ref(&retraction.id))
             .await;
         let found = found.map_err(|error| storage_error(&error))?;
         let Some(position) = found.get(&retraction.id).copied() else {
-            if retraction.is_moderated {
-                return Err(StanzaError::new(StanzaCondition::ItemNotFound));
-            }
-
-            // Converse names the message's own id. The retraction is broadcast even if the archive has no such message,
-            // because clients may still have it.
-            let sender = retraction.input.from.bare.as_str();
-            let recent = RecentMessages::archived(storage, room.id(), sender, false);
-            let found = versions::by_sender_id(recent, &retraction.id).await;
-            let found = found.map_err(|error| storage_error(&error))??;
-            let Some(named) = found.first().map(|one| (one.position, one.stanza.clone())) else {
-                return Ok(Redaction::default());
-            };
-            return Ok(room.requested_redaction(retraction, &named, &unretracted(found)));
+            return self
+                .redaction_by_sender_id(room, retraction)
+                .await
+                .map(Lookup::Found);
         };
 
         let row = self.shared.storage.archive_row(room.id(), position).await;
@@ -373,7 +393,7 @@ impl Task {
         // The history may still contain a message that was deleted from the archive.
         let message = stored.or_else(|| room.history.find(&room.jid, &retraction.id).cloned());
         let Some(message) = message else {
-            return Ok(Redaction::default());
+            return Ok(Lookup::Found(Redaction::default()));
         };
         let account = &retraction.input.from.bare;
         let own = room.occupant_id(account);
@@ -392,24 +412,55 @@ impl Task {
         }
 
         let versions = match &row {
-            Some(row) => self.versions_to_retract(room.id(), row).await?,
+            Some(row) => {
+                let search = match search {
+                    Some(search) => search.updated(storage).await,
+                    None => Search::run(storage, room.id(), row, Reach::Near).await,
+                };
+                let search = search.map_err(|error| storage_error(&error))?;
+                if !search.is_complete() {
+                    return Ok(Lookup::Distant(room.id(), row.clone()));
+                }
+                unretracted(search.into_versions())
+            }
             None if message.has("retracted", ns::RETRACTION) => Vec::new(),
             None => vec![(position, message.clone())],
         };
         let redaction = room.requested_redaction(retraction, &(position, message), &versions);
-        Ok(match row {
+        Ok(Lookup::Found(match row {
             Some(row) if retraction.is_moderated => redaction.with_files(&row.peer, &versions),
             _ => redaction,
-        })
+        }))
     }
 
+    /// Converse names the message's own id. The retraction is broadcast even if the archive has no such message, because clients
+    /// may still have it.
+    async fn redaction_by_sender_id(
+        &self,
+        room: &Room,
+        retraction: &Retraction,
+    ) -> Result<Redaction, StanzaError> {
+        if retraction.is_moderated {
+            return Err(StanzaError::new(StanzaCondition::ItemNotFound));
+        }
+
+        let sender = retraction.input.from.bare.as_str();
+        let recent = RecentMessages::archived(&*self.shared.storage, room.id(), sender, false);
+        let found = versions::by_sender_id(recent, &retraction.id).await;
+        let found = found.map_err(|error| storage_error(&error))??;
+        let Some(named) = found.first().map(|one| (one.position, one.stanza.clone())) else {
+            return Ok(Redaction::default());
+        };
+        Ok(room.requested_redaction(retraction, &named, &unretracted(found)))
+    }
+
+    /// The room waits for this search however long it takes, so it is only for administrators' commands.
     pub(crate) async fn versions_to_retract(
         &self,
         room: AccountId,
         row: &ArchivedRow,
     ) -> Result<Vec<(Position, Stanza)>, StanzaError> {
-        let found =
-            versions::of_row(&*self.shared.storage, room, row, versions::Reach::Whole).await;
+        let found = versions::of_row(&*self.shared.storage, room, row, Reach::Whole).await;
         found
             .map(unretracted)
             .map_err(|error| storage_error(&error))

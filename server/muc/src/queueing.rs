@@ -80,9 +80,12 @@ impl Shared {
         }
 
         // The room has closed since the stanza was routed. Its sender would wait forever for the answer to a request or a join.
-        if let Work::Event(Event::Received(input, _)) = &job.work
-            && (input.stanza.kind() == Kind::Iq || input.stanza.has("x", ns::MUC))
-        {
+        let input = match &job.work {
+            Work::Event(Event::Received(input, _)) => input,
+            Work::Retract(retraction) => &retraction.input,
+            _ => return,
+        };
+        if input.stanza.kind() == Kind::Iq || input.stanza.has("x", ns::MUC) {
             let error = StanzaError::new(StanzaCondition::ResourceConstraint)
                 .kind(ErrorType::Wait)
                 .text("the room is moving or restarting; try again");

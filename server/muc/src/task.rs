@@ -40,13 +40,13 @@ use crate::database_turns::Turn;
 use crate::delivery;
 use crate::duplicates::{ArchivedDigests, SenderKey};
 use crate::federated_users::FederatedUsers;
-use crate::moderation::Redaction;
+use crate::moderation::{Redaction, Retraction};
 use crate::nick_lookups::Query;
 use crate::notifications::Post;
 use crate::presence_batches::Gathered;
 use crate::read_position::ReadPosition;
 use crate::rejoin::SeatReport;
-use crate::room::{Effects, Event, Incoming, Room};
+use crate::room::{Effect, Effects, Event, Incoming, Room};
 use crate::service::Shared;
 use crate::stored_occupants::StoredList;
 use crate::subscriptions::followers::{FollowerJob, Followers};
@@ -84,6 +84,8 @@ pub enum Work {
     Absent,
     /// Stanzas for these federated users may have been lost.
     Missed(FederatedUsers),
+    /// A retraction returns from its search for distant versions.
+    Retract(Box<Retraction>),
     /// An administrator retracts one sender's messages.
     RetractPage(Box<RetractJob>),
     /// An import has changed the stored room.
@@ -408,6 +410,10 @@ impl Task {
                     }
                 }
             }
+            Work::Retract(retraction) => {
+                let out = Effects(vec![Effect::Retract(retraction)]);
+                return self.run_effects(out, done).await;
+            }
             Work::RetractPage(order) => {
                 Box::pin(self.retract_page(*order)).await;
                 return self.run_effects(Effects::default(), done).await;
@@ -489,6 +495,7 @@ impl Task {
                 Work::Event(Event::Received(input, _) | Event::Posted(input)) => {
                     out.refuse(&input, &error)
                 }
+                Work::Retract(retraction) => out.refuse(&retraction.input, &error),
                 // Its first transmission may be in the archive, so the error must not claim that the message was not stored.
                 Work::MaybeResent(input, ..) => out.refuse(&input, &unconfirmed()),
                 // The client may have missed something that no other job would make the room send, so this is retried.

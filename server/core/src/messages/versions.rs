@@ -27,6 +27,8 @@ const CONTENT_BYTES_MAX: usize = 16 << 20;
 const NEAR_ROWS: usize = 1_000;
 /// With more ids than this, parsing a row is cheaper than looking for each of them.
 const SCREENED_IDS_MAX: usize = 16;
+/// The most positions in one query.
+const POSITIONS_PER_QUERY: usize = 500;
 
 /// How far from one version the others are searched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -242,48 +244,140 @@ pub async fn of_row(
     row: &ArchivedRow,
     reach: Reach,
 ) -> Result<Vec<Version>, Error> {
-    let Some(named) = Version::parse(row) else {
-        return Ok(Vec::new());
-    };
-    if !named.can_be_linked() {
-        return Ok(vec![named]);
-    }
+    Search::run(storage, owner, row, reach)
+        .await
+        .map(Search::into_versions)
+}
 
-    let is_whole = reach == Reach::Whole && !named.is_retracted();
-    let sender = named.stanza.from().cloned();
-    let mut recent = RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing);
-    if is_whole {
-        recent = recent.unlimited();
-    }
-    let (mut chain, after) = start_of(recent.before(row.pos), named).await?;
+/// The search of [`of_row`], for a caller that must not wait for a long one, and has it run elsewhere.
+pub struct Search {
+    owner: AccountId,
+    /// The row of the version at which it began.
+    row: ArchivedRow,
+    chain: Chain,
+    read_up_to: Position,
+    /// The size of the corrections in `chain`.
+    bytes: usize,
+    is_complete: bool,
+}
 
-    let filter = ArchiveFilter {
-        with: Some((row.peer.clone(), None)),
-        after: Some(after),
-        ..ArchiveFilter::default()
-    };
-    let (mut later_rows, mut bytes) = (0, 0);
-    let visit = |next: ArchivedRow| {
-        if next.flags.outgoing == row.flags.outgoing
-            && chain.may_be_named_in(&next.bytes)
-            && let Some(message) = Version::parse(&next).filter(Version::can_be_linked)
-            && let Some(version) = chain.add(message)
-        {
-            bytes += next.bytes.len();
-            if bytes > CONTENT_BYTES_MAX {
-                version.stanza = without_content(&version.stanza);
-            }
+impl Search {
+    /// Begins at the row of one version in the archive of `owner`.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn run(
+        storage: &dyn Storage,
+        owner: AccountId,
+        row: &ArchivedRow,
+        reach: Reach,
+    ) -> Result<Search, Error> {
+        let mut search = Search {
+            owner,
+            row: row.clone(),
+            chain: Chain::default(),
+            read_up_to: row.pos,
+            bytes: 0,
+            is_complete: true,
+        };
+        let Some(named) = Version::parse(row) else {
+            return Ok(search);
+        };
+        if !named.can_be_linked() {
+            search.chain.versions.push(named);
+            return Ok(search);
         }
-        later_rows += usize::from(next.pos > row.pos);
-        is_whole || later_rows < NEAR_ROWS
-    };
-    selection::scan(storage, owner, &filter, visit).await?;
 
-    let mut found = chain.versions;
-    if found.first().is_some_and(Version::is_marked_private) {
-        found.retain(|version| version.stanza.from() == sender.as_ref());
+        let is_tombstone = named.is_retracted();
+        let is_whole = reach == Reach::Whole && !is_tombstone;
+        let mut earlier =
+            RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing).before(row.pos);
+        if is_whole {
+            earlier = earlier.unlimited();
+        }
+        let start = start_of(earlier, named).await?;
+        (search.chain, search.read_up_to) = (start.chain, start.after);
+
+        let rows_max = if is_whole { usize::MAX } else { NEAR_ROWS };
+        let has_end = search.read_on(storage, rows_max).await?;
+        search.is_complete = is_whole || is_tombstone || (start.is_final && has_end);
+        Ok(search)
     }
-    Ok(found)
+
+    pub fn owner(&self) -> AccountId {
+        self.owner
+    }
+
+    /// Whether [`Reach::Whole`] would find no more.
+    pub fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+
+    /// Adds the corrections that have been stored since the search, and drops the versions that are tombstones by now.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn updated(mut self, storage: &dyn Storage) -> Result<Search, Error> {
+        let positions = Vec::from_iter(self.chain.versions.iter().map(|one| one.position));
+        let mut retracted = HashSet::new();
+        for page in positions.chunks(POSITIONS_PER_QUERY) {
+            let filter = ArchiveFilter {
+                ids: Some(page.to_vec()),
+                ..ArchiveFilter::default()
+            };
+            let visit = |row: ArchivedRow| {
+                if Version::parse(&row).is_some_and(|one| one.is_retracted()) {
+                    retracted.insert(row.pos.0);
+                }
+                true
+            };
+            selection::scan(storage, self.owner, &filter, visit).await?;
+        }
+        self.chain
+            .versions
+            .retain(|one| !retracted.contains(&one.position.0));
+
+        self.read_on(storage, usize::MAX).await?;
+        Ok(self)
+    }
+
+    /// All versions, oldest first.
+    pub fn into_versions(self) -> Vec<Version> {
+        let mut found = self.chain.versions;
+        if found.first().is_some_and(Version::is_marked_private)
+            && let Some(named) = Version::parse(&self.row)
+        {
+            found.retain(|version| version.stanza.from() == named.stanza.from());
+        }
+        found
+    }
+
+    /// Takes in the sender's next rows, but only `rows_max` after the named one. Returns false if it has stopped at that limit.
+    async fn read_on(&mut self, storage: &dyn Storage, rows_max: usize) -> Result<bool, Error> {
+        let filter = ArchiveFilter {
+            with: Some((self.row.peer.clone(), None)),
+            after: Some(self.read_up_to),
+            ..ArchiveFilter::default()
+        };
+        let (owner, mut later_rows) = (self.owner, 0);
+        let visit = |next: ArchivedRow| {
+            if next.flags.outgoing == self.row.flags.outgoing
+                && self.chain.may_be_named_in(&next.bytes)
+                && let Some(message) = Version::parse(&next).filter(Version::can_be_linked)
+                && let Some(version) = self.chain.add(message)
+            {
+                self.bytes += next.bytes.len();
+                if self.bytes > CONTENT_BYTES_MAX {
+                    version.stanza = without_content(&version.stanza);
+                }
+            }
+            self.read_up_to = next.pos;
+            later_rows += usize::from(next.pos > self.row.pos);
+            later_rows < rows_max
+        };
+        selection::scan(storage, owner, &filter, visit).await?;
+        Ok(later_rows < rows_max)
+    }
 }
 
 /// One page of the stanzas that a client needs to update the messages with these ids: their corrections, retractions,
@@ -329,14 +423,30 @@ fn may_have_id(xml: &[u8], id: &str) -> bool {
     xml.contains(id) || xml.contains("&#") || id.contains(['&', '<', '>', '"', '\'', ' '])
 }
 
-/// Goes back from a version to the original. Returns the start of the chain, and the position after which its corrections follow.
-async fn start_of(
-    mut earlier: RecentMessages<'_>,
-    named: Version,
-) -> Result<(Chain, Position), Error> {
+/// The beginning of a chain.
+struct Start {
+    chain: Chain,
+    /// The corrections follow after this position.
+    after: Position,
+    /// Whether no older row can change it.
+    is_final: bool,
+}
+
+impl Start {
+    fn at(original: Version, is_final: bool) -> Start {
+        Start {
+            after: original.position,
+            chain: Chain::of(original),
+            is_final,
+        }
+    }
+}
+
+/// Goes back from a version to the original.
+async fn start_of(mut earlier: RecentMessages<'_>, named: Version) -> Result<Start, Error> {
     let mut oldest = named.position;
     let Some(mut wanted) = corrected_id(&named.stanza) else {
-        return Ok((Chain::of(named), oldest));
+        return Ok(Start::at(named, true));
     };
     let mut empty = None;
     loop {
@@ -345,8 +455,7 @@ async fn start_of(
             break;
         };
         if message.can_be_linked() && message.is_original_of(&mut wanted) {
-            let position = message.position;
-            return Ok((Chain::of(message), position));
+            return Ok(Start::at(message, true));
         }
         if corrected_id(&message.stanza).as_ref() == Some(&wanted) {
             oldest = message.position;
@@ -357,11 +466,15 @@ async fn start_of(
         }
     }
 
+    let is_final = earlier.is_complete();
     if let Some(original) = empty {
-        let position = original.position;
-        return Ok((Chain::of(original), position));
+        return Ok(Start::at(original, is_final));
     }
-    Ok((Chain::without_original(wanted), Position(oldest.0 - 1)))
+    Ok(Start {
+        chain: Chain::without_original(wanted),
+        after: Position(oldest.0 - 1),
+        is_final,
+    })
 }
 
 /// Goes back from the version `wanted` to the original, and returns that with its corrections. `later` is newest first.
@@ -394,6 +507,7 @@ fn with_corrections(original: Version, later: Vec<Version>) -> Vec<Version> {
 }
 
 /// Collects the direct and indirect corrections of a message.
+#[derive(Default)]
 struct Chain {
     /// The ids by which the next correction can name a version.
     ids: HashSet<String>,
