@@ -1,16 +1,7 @@
 """A network that does not exist. Juliet is there and repeats what she is told; told to, she shows what her friend writes to her
 from that network's own app."""
 
-from slidge import BaseGateway, BaseSession, LegacyContact, LegacyRoster
-
-
-class Gateway(BaseGateway):
-    COMPONENT_NAME = "Made up"
-    COMPONENT_TYPE = "madeup"
-    REGISTRATION_FIELDS = []
-
-    async def validate(self, user_jid, registration_form):
-        return {"name": user_jid.local}
+from slidge import BaseGateway, BaseSession, LegacyBookmarks, LegacyContact, LegacyRoster
 
 
 class Contact(LegacyContact):
@@ -35,16 +26,25 @@ class Contact(LegacyContact):
         return xmpp_id
 
 
-class Roster(LegacyRoster):
+class Roster(LegacyRoster[Contact]):
     async def fill(self):
         juliet = await self.by_legacy_id("juliet")
         await juliet.add_to_roster()
         yield juliet
 
 
-class Session(BaseSession):
+class Session(BaseSession[Roster, LegacyBookmarks]):
     async def login(self):
         return "connected"
 
     async def logout(self):
         pass
+
+
+class Gateway(BaseGateway[Session]):
+    COMPONENT_NAME = "Made up"
+    COMPONENT_TYPE = "madeup"
+    REGISTRATION_FIELDS = []
+
+    async def validate(self, user_jid, registration_form):
+        return {"name": user_jid.local}
