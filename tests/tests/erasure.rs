@@ -208,6 +208,7 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
             xml: format!(
                 "<message xmlns='jabber:client' from='{ROOM}/{nick}'><body>{text}</body></message>"
             ),
+            is_anonymous: false,
         })
     };
     let [nick, resource, text] = TRACES;
@@ -238,6 +239,35 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
     let (ids, all) = history(&mut bert, ROOM, "").await?;
     ensure!(ids.len() == 4 && ids[..2] == ["hers", "his"], "{all}");
     ensure!(all.contains("an answer"), "{all}");
+
+    // A fully anonymous room's senders are not stored, but those who were erased are left out, and retractions still apply.
+    let unnamed = |id: &str, sender: &str, payload: &str| {
+        Record::Archived(Message {
+            id: Some(id.to_owned()),
+            at: 1_600_000_000_000_000,
+            peer: Some(sender.to_owned()),
+            is_anonymous: true,
+            xml: format!("<message xmlns='jabber:client' from='{ROOM}/x'>{payload}</message>"),
+        })
+    };
+    let retract = "<retract xmlns='urn:xmpp:message-retract:1' id='b'/>";
+    let records = [
+        Record::Room(Room::default()),
+        unnamed("a", "anna@localhost", "<body>erased</body>"),
+        unnamed("b", "carl@far.example", "<body>blunder</body>"),
+        unnamed("c", "carl@far.example", retract),
+        unnamed("d", "carl@far.example", "<body>a tip</body>"),
+    ];
+    ensure!(import(&server, ROOM, 3, &records).await?.stored == [2, 3, 4]);
+    run(
+        &server,
+        &format!("room set {ROOM} --owner bert@localhost"),
+        "",
+    )
+    .await?;
+    let (_, all) = history(&mut bert, ROOM, "").await?;
+    ensure!(all.contains("a tip") && !all.contains("blunder"), "{all}");
+    ensure!(!all.contains("far.example"), "{all}");
     server.terminate()?;
     has_no_traces(&server.directory.join("data/eider.sqlite"))
 }

@@ -282,6 +282,9 @@ pub struct Message {
     pub at: i64,
     /// In an account's archive, the other party. In a room's, the sender's real JID, if it is known.
     pub peer: Option<String>,
+    /// Whether its room hid the sender even from moderators. `peer` then only serves to leave out erased accounts, and is not stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_anonymous: bool,
     /// The `message`. In a room's archive, its `from` is the occupant's address in the room.
     pub xml: String,
 }

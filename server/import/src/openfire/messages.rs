@@ -17,6 +17,7 @@ impl Reader<'_> {
             at: sent_at(row, "creationdate")?,
             peer: stanza.attr("from").map(str::to_owned),
             xml: standalone(&stanza),
+            is_anonymous: false,
         };
         self.emit(&owner, Record::Offline(message))
     }
@@ -55,6 +56,7 @@ impl Reader<'_> {
                 at: sent_at(row, "sentdate")?,
                 peer: Some(peer),
                 xml: standalone(&stanza),
+                is_anonymous: false,
             };
             self.emit(&owner, Record::Archived(message))?;
         }
@@ -164,6 +166,7 @@ fn room_message(mut stanza: Element, room: &Owner, nick: &str, at: i64) -> Messa
         at,
         peer: None,
         xml: standalone(&stanza),
+        is_anonymous: false,
     }
 }
 

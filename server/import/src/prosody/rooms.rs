@@ -125,6 +125,7 @@ impl Reader<'_> {
             at: entry.at,
             peer: (self.senders.get(&owner)).and_then(|senders| senders.of(&entry.element)),
             xml: stanzas::xml(&entry.element),
+            is_anonymous: false,
         };
         (self.sink).record(at.place, &owner, Record::Archived(message))
     }

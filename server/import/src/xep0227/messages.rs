@@ -14,9 +14,15 @@ use crate::record::{Kind, Message, Owner, Record};
 use crate::sink::Error;
 
 impl Reader<'_> {
-    pub(super) fn archive(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
+    /// `is_anonymous` is for a room that hides addresses even from its moderators.
+    pub(super) fn archive(
+        &mut self,
+        document: &mut Document,
+        owner: &Owner,
+        is_anonymous: bool,
+    ) -> Result<(), Error> {
         self.each(document, owner, Kind::Archived, &|result| {
-            archived(&result, owner)
+            archived(&result, owner, is_anonymous)
         })
     }
 
@@ -53,7 +59,7 @@ impl Repeats {
 }
 
 /// Converts a `result` of an archive. For rooms, Eider and Tigase put the real sender into its attribute `sender`.
-fn archived(result: &Element, owner: &Owner) -> Result<Record, String> {
+fn archived(result: &Element, owner: &Owner, is_anonymous: bool) -> Result<Record, String> {
     let forwarded = result.child("forwarded", ns::FORWARD);
     let forwarded = forwarded.ok_or("it is not a result with a forwarded message")?;
     let delay = forwarded.child("delay", ns::DELAY);
@@ -70,6 +76,7 @@ fn archived(result: &Element, owner: &Owner) -> Result<Record, String> {
         at,
         peer,
         xml: xml(&message),
+        is_anonymous,
     }))
 }
 
@@ -95,6 +102,7 @@ fn offline(message: Element, owner: &Owner) -> Result<Message, String> {
         at: time(delay.as_ref().and_then(|delay| delay.attr("stamp"))).unwrap_or_default(),
         peer: optional(&message, "from"),
         xml: xml(&message),
+        is_anonymous: false,
     })
 }
 

@@ -7,6 +7,8 @@ use super::{Reader, fields, optional, required, time, user};
 use crate::record::{Affiliation, Fields, Kind, Owner, PrivatePast, Record, Room, Subject};
 use crate::sink::{Error, Place};
 
+const WHOIS: &str = "muc#roomconfig_whois";
+
 impl Reader<'_> {
     pub(super) fn room(
         &mut self,
@@ -31,6 +33,7 @@ impl Reader<'_> {
             },
             ..Room::default()
         };
+        let mut has_named_senders = false;
         while let Some(child) = document.child()? {
             match child.name() {
                 "config" => {
@@ -46,7 +49,11 @@ impl Reader<'_> {
                 "setting" => {
                     self.convert(document, child, &owner, Kind::Setting, &user::setting)?
                 }
-                "archive" => self.archive(document, &owner)?,
+                "archive" => {
+                    let is_anonymous = is_fully_anonymous(&room.config);
+                    has_named_senders |= !is_anonymous;
+                    self.archive(document, &owner, is_anonymous)?;
+                }
                 _ => self.skip_unknown(document, service, &child)?,
             }
             document.leave(depth)?;
@@ -55,6 +62,10 @@ impl Reader<'_> {
         if room.config.is_empty() {
             // The defaults might open a private room.
             return (self.sink).skip(place, service, Kind::Room, "it has no configuration");
+        }
+        if has_named_senders && is_fully_anonymous(&room.config) {
+            let reason = "it is fully anonymous, but its archive precedes its configuration";
+            return (self.sink).skip(place, service, Kind::Room, reason);
         }
         for change in keep_restrictions(&mut room.config) {
             (self.sink).warn(place, &format!("in the room {name}, {change}"))?;
@@ -76,29 +87,35 @@ impl Reader<'_> {
     }
 }
 
+fn has(config: &Fields, field: &str, value: &str) -> bool {
+    let values = config.get(field);
+    values.is_some_and(|values| values.iter().any(|one| one == value))
+}
+
+/// Whether the standard field has the value `whois`, or, if it is missing, Tigase's own has the value `anonymity`.
+fn has_anonymity(config: &Fields, whois: &str, anonymity: &str) -> bool {
+    if config.contains_key(WHOIS) {
+        has(config, WHOIS, whois)
+    } else {
+        has(config, "muc#roomconfig_anonymity", anonymity)
+    }
+}
+
+fn is_fully_anonymous(config: &Fields) -> bool {
+    has_anonymity(config, "none", "fullanonymous")
+}
+
 /// Translates Tigase's own fields, which Eider would ignore. Returns what differs from the old room.
 fn keep_restrictions(config: &mut Fields) -> Vec<&'static str> {
-    const WHOIS: &str = "muc#roomconfig_whois";
-    const ANONYMITY: &str = "muc#roomconfig_anonymity";
-    let has = |field: &str, value: &str| {
-        let values = config.get(field);
-        values.is_some_and(|values| values.iter().any(|one| one == value))
-    };
-    let (shows_jids, is_fully_anonymous) = if config.contains_key(WHOIS) {
-        (has(WHOIS, "anyone"), has(WHOIS, "none"))
-    } else {
-        (
-            has(ANONYMITY, "nonanonymous"),
-            has(ANONYMITY, "fullanonymous"),
-        )
-    };
-    let filters_presence = has("tigase#presence_filtering", "1");
+    let shows_jids = has_anonymity(config, "anyone", "nonanonymous");
+    let was_fully_anonymous = is_fully_anonymous(config);
+    let filters_presence = has(config, "tigase#presence_filtering", "1");
 
     let mut changes = Vec::new();
     let whois = if shows_jids { "anyone" } else { "moderators" };
     config.insert(WHOIS.to_owned(), vec![whois.to_owned()]);
-    if is_fully_anonymous {
-        changes.push("moderators now see the addresses of occupants");
+    if was_fully_anonymous {
+        changes.push("moderators now see the addresses of occupants, but not who wrote the imported messages");
     }
     let moderators = vec!["moderator".to_owned()];
     if filters_presence {

@@ -75,7 +75,7 @@ impl Reader<'_> {
                 return self.each(document, owner, Kind::Blocked, &blocked);
             }
             (ns::PIE, "offline-messages") => return self.offline_messages(document, owner),
-            (ns::PIE_MAM, "archive") => return self.archive(document, owner),
+            (ns::PIE_MAM, "archive") => return self.archive(document, owner, false),
             (ns::PRIVACY, "query") => return self.privacy_lists(document, tag, owner),
             (ns::PUBSUB_OWNER, "pubsub") => return self.nodes(document, owner),
             (ns::PUBSUB, "pubsub") => return self.items(document, owner),

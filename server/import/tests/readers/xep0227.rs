@@ -116,6 +116,18 @@ fn tigase() {
     assert_eq!(found.of(room, Kind::Affiliation).len(), 2);
     let said = messages(&found, room, Kind::Archived);
     assert_eq!(said[0].peer.as_deref(), Some("anna@example.org/phone"));
+    assert!(!said[0].is_anonymous);
+}
+
+#[test]
+fn the_messages_of_a_fully_anonymous_room_are_marked() {
+    let (_, room) = include_str!("../data/tigase/muc.example.org/team.xml")
+        .split_once('\n')
+        .unwrap();
+    let room = room.replace("semianonymous", "fullanonymous");
+    let rooms = format!("<muc xmlns='tigase:xep-0227:muc:0'>{room}</muc>");
+    let found = parse(document(&rooms)).unwrap();
+    assert!(messages(&found, "team@muc.example.org", Kind::Archived)[0].is_anonymous);
 }
 
 #[test]
@@ -153,6 +165,7 @@ fn stanzas_get_their_namespace_and_offline_messages_their_time() {
         at: 2_000_000,
         peer: Some("b@x".into()),
         xml: "<message xmlns='jabber:client' from='b@x' xml:lang='de'><body>a&amp;&lt;</body></message>".into(),
+is_anonymous: false,
     };
     assert_eq!(messages(&found, ANNA, Kind::Offline), [&expected]);
 }

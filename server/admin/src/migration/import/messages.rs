@@ -119,7 +119,10 @@ fn add(
     let stanza = convert::stanza(&message.xml, Kind::Message, &owner.config.limits)?;
     let (stanza, peer, outgoing) = match occupant_ids {
         Some(occupant_ids) => {
-            let sender = message.peer.as_deref().and_then(|peer| address(peer).ok());
+            let sender = match &message.peer {
+                Some(peer) if !message.is_anonymous => address(peer).ok(),
+                _ => None,
+            };
             let (stanza, sender) = occupant_ids.reflected(&stanza, sender)?;
             (stanza, sender, false)
         }

@@ -26,6 +26,8 @@ struct Retraction {
     sender: Option<String>,
     /// Whether it may retract anybody's message.
     is_moderation: bool,
+    /// Whether the room's messages are stored without their senders.
+    is_anonymous: bool,
 }
 
 /// The target of a moderation in version 0.2 of XEP-0425.
@@ -59,6 +61,7 @@ impl Retraction {
             at: convert::time(Some(message.at)),
             sender,
             is_moderation,
+            is_anonymous: message.is_anonymous,
         })
     }
 
@@ -66,7 +69,10 @@ impl Retraction {
     fn tombstone(&self, owner: &Owner<'_>, row: ArchivedRow) -> Option<Tombstone> {
         let original = Stanza::parse_stored(row.bytes).ok()?;
         // In a room's archive, `peer` is the sender. Equal occupant ids (XEP-0421) also identify one sender, without a real JID.
+        // A fully anonymous room may have neither, which leaves the nickname.
+        let has_only_nick = self.is_anonymous && occupant_id(&original).is_none();
         let is_own = self.sender.as_ref() == Some(&row.peer)
+            || (has_only_nick && original.from() == self.stanza.from())
             || occupant_id(&original).is_some_and(|id| Some(id) == occupant_id(&self.stanza));
         if !is_own && !self.is_moderation {
             return None;
