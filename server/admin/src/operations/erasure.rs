@@ -17,7 +17,7 @@ const DELETED_DATA: [&str; 4] = [
     "its room memberships and pubsub subscriptions, and the rooms and nodes that only it could use",
 ];
 /// The report's list of the data that an erasure never deletes.
-const REMAINING_DATA: [&str; 12] = [
+const REMAINING_DATA: [&str; 13] = [
     "its messages in other people's archives, and its address in their rosters, block lists and settings",
     "what other people have written to it or about it, such as quotations and mentions",
     "subjects, settings and ban reasons that it has set in rooms, and its posts and settings in pubsub nodes that others use",
@@ -29,6 +29,7 @@ const REMAINING_DATA: [&str; 12] = [
     "messages, notifications and hook events that still wait to be sent",
     "copies on other servers and on users' devices",
     "backups and the database's own logs; Eider erases the account again if a backup is restored",
+    "the old SQLite databases that `eider restore --replace` has moved into directories named replaced-TIME, until you delete them",
     "a salted hash of its address, in the list of erased accounts",
 ];
 
