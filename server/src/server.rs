@@ -184,13 +184,13 @@ async fn begin(start: Start) -> Result<Setup, Error> {
         metrics.clone(),
         lifecycle.clone(),
     ));
-    let applying = eider_admin::declared::run(answers.clone());
-    tasks::spawn(
-        lifecycle
-            .soft_stop()
-            .clone()
-            .run_until_cancelled_owned(applying),
-    );
+    for run in [
+        eider_admin::declared::run,
+        eider_admin::hosts::restored::run,
+    ] {
+        let stop = lifecycle.soft_stop().clone();
+        tasks::spawn(stop.run_until_cancelled_owned(run(answers.clone())));
+    }
     tasks::spawn(open_control(&config)?.serve(answers, lifecycle.clone()));
     let secrets = KeyRing::new(eider_base::random::token::<32>(&SystemRandom::new()).as_bytes());
     // Open these before the database, so that probes can report that the server is starting.
@@ -298,8 +298,7 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
     let config = setup.reloader.current();
     lifecycle::with_extended_timeout(backups::records::fetch_at_start(&**storage, &config)).await;
     // This comes first, because it can take administrators out of the stored hosts.
-    let directory = setup.reloader.current().data_directory.clone();
-    lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, &directory)).await?;
+    lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, &config)).await?;
     eider_admin::hosts::load(&**storage, &setup.reloader).await?;
     let polling = eider_admin::hosts::poll(storage.clone(), setup.reloader.clone());
     let stop = setup.lifecycle.soft_stop().clone();
@@ -309,7 +308,7 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
         .await?;
     let copying = erasure::sync_list(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
-    let copying = revocations::follow(storage.clone(), directory);
+    let copying = revocations::follow(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = setup.withheld.clone();
     let polling = withheld.follow(storage.clone(), setup.reloader.watch());

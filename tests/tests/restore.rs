@@ -2,6 +2,7 @@
 
 mod clearings;
 mod contacts;
+mod hosts;
 mod items;
 mod policies;
 mod removals;

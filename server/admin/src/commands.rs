@@ -30,7 +30,7 @@ use eider_uploads::store::Files;
 use eider_xep::avatar::Avatars;
 use futures_util::future::BoxFuture;
 use serde_json::Value;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use crate::audit::Backlog;
 use crate::console_links::ConsoleLinks;
@@ -154,6 +154,32 @@ pub enum Answers {
     Recovery(Arc<dyn Recovery>),
     /// The server is running, and handles all requests.
     Everything(Arc<Commands>),
+}
+
+/// Runs `work` whenever this server becomes the keeper, and drops it when the server's handler is replaced.
+pub(crate) async fn while_keeper<F: Future<Output = ()>>(
+    mut answers: watch::Receiver<Answers>,
+    work: fn(Arc<Commands>) -> F,
+) {
+    // Only the keeper has the components.
+    let is_keeper = |live: &RunningServer| live.components.is_some();
+    loop {
+        let current = answers.borrow_and_update().clone();
+        let working = async move {
+            if let Answers::Everything(commands) = current
+                && commands.live.as_ref().is_some_and(is_keeper)
+            {
+                work(commands).await;
+            }
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            () = working => {}
+            changed = answers.changed() => if changed.is_err() {
+                return;
+            }
+        }
+    }
 }
 
 impl Answers {

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 pub use self::validate::validate;
-use crate::commands::{Answers, Commands};
+use crate::commands::{Answers, Commands, while_keeper};
 
 /// The time between two passes, after which a change by hand is undone.
 const INTERVAL: Duration = Duration::from_mins(3);
@@ -33,32 +33,12 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs the passes from the moment that this server is the keeper, until this future is dropped.
-pub fn run(mut answers: watch::Receiver<Answers>) -> BoxFuture<'static, ()> {
-    Box::pin(async move {
-        loop {
-            let current = answers.borrow_and_update().clone();
-            let passes = async move {
-                if let Answers::Everything(commands) = current {
-                    keep_applying(commands).await;
-                }
-                std::future::pending::<()>().await;
-            };
-            tokio::select! {
-                () = passes => {}
-                changed = answers.changed() => if changed.is_err() {
-                    return;
-                }
-            }
-        }
-    })
+pub fn run(answers: watch::Receiver<Answers>) -> BoxFuture<'static, ()> {
+    Box::pin(while_keeper(answers, keep_applying))
 }
 
 async fn keep_applying(commands: Arc<Commands>) {
-    // Only the keeper has the components.
-    let keeper = commands.live.as_ref();
-    let Some(live) = keeper.filter(|live| live.components.is_some()) else {
-        return;
-    };
+    let Some(live) = &commands.live else { return };
     let (mut config, mut retry_delay) = (live.reloader.watch(), RETRY_DELAY);
     loop {
         let has_declarations = config.borrow_and_update().has_declarations();

@@ -3,6 +3,7 @@
 mod change;
 mod erase;
 mod info;
+pub mod restored;
 mod together;
 
 use std::sync::Arc;
@@ -97,6 +98,11 @@ impl Snapshot {
 
     fn row(&self, name: &str) -> Option<&StoredHost> {
         self.rows.iter().find(|row| row.name == name)
+    }
+
+    fn is_erasing(&self, name: &str) -> bool {
+        self.row(name)
+            .is_some_and(|row| row.state == StoredHostState::Erasing)
     }
 
     fn is_in_file(&self, name: &str) -> bool {

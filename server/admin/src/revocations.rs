@@ -18,9 +18,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::clock;
+use eider_config::Config;
 use eider_storage::{
     Access, Cause, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Revocation, RevocationKind,
-    Storage, Timestamp, UNRECORDED, identity,
+    Revoked, Storage, Timestamp, UNRECORDED, identity,
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 pub(crate) use self::compact::compact;
 use self::describe::describe;
+use crate::hosts::restored::LostErasures;
 
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
@@ -124,16 +126,17 @@ pub struct Applied {
     pub damaged_lines: usize,
 }
 
-/// Applies the revocations in `directory` that the database has lost, except those from `undo_since` on, which it gives up for
-/// good. It closes no session, so it belongs before a start.
+/// Applies the revocations in the data directory that the database has lost. Those from `undo_since` on are given up for good,
+/// except the erasures of hosts. It closes no session, so it belongs before a start.
 ///
 /// # Errors
 /// If the file cannot be read, or a query fails.
 pub async fn apply(
     storage: &dyn Storage,
-    directory: &Path,
+    config: &Config,
     undo_since: Option<Timestamp>,
 ) -> Result<Applied, Error> {
+    let directory = &config.data_directory;
     let entries = with_file(directory, Entries::read).await?;
     let mut applied = Applied {
         damaged_lines: entries.damaged_lines,
@@ -164,6 +167,9 @@ pub async fn apply(
         }
     }
 
+    let erasures = Vec::from_iter(lost.extract_if(.., |one| one.is_host_erasure()));
+    let erasures = LostErasures::find(storage, config, erasures, &times).await?;
+
     let is_undone = |one: &mut Revocation| undo_since.is_some_and(|since| one.at >= since);
     let undone = Vec::from_iter(lost.extract_if(.., is_undone));
     applied.undone = undone.len();
@@ -172,6 +178,17 @@ pub async fn apply(
     given_up.extend(undone);
     storage.revocations_settle(&given_up).await?;
 
+    applied.changes = repeat(storage, directory, lost, erasures).await?;
+    Ok(applied)
+}
+
+/// Applies lost revocations, and returns a sentence for everything that was taken away.
+async fn repeat(
+    storage: &dyn Storage,
+    directory: &Path,
+    mut lost: Vec<Revocation>,
+    erasures: LostErasures,
+) -> Result<Vec<String>, Error> {
     // The archive of a destroyed room gets a revocation of its own, so that a later start can repeat a deletion that fails.
     let histories = Vec::from_iter(lost.iter().filter_map(Revocation::destroyed_history));
     if !histories.is_empty() {
@@ -189,16 +206,18 @@ pub async fn apply(
     let is_deletion =
         |one: &mut Revocation| RevocationKind::of(&one.subject) == RevocationKind::Messages;
     let deletions = Vec::from_iter(lost.extract_if(.., is_deletion));
+    let mut changes = Vec::new();
     for one in &lost {
-        let revoked = storage.revocation_apply(one, Cause::Consequence).await?;
-        applied.changes.extend(revoked.into_iter().map(describe));
+        let mut revoked = storage.revocation_apply(one, Cause::Consequence).await?;
+        revoked.retain(|one| !matches!(one, Revoked::Host(host) if erasures.is_due(host)));
+        changes.extend(revoked.into_iter().map(describe));
     }
     // The items of one node and the files of one account follow each other, and have the same sentence.
-    applied.changes.dedup();
-    applied
-        .changes
-        .extend(deletions::repeat(storage, deletions).await?);
-    Ok(applied)
+    changes.dedup();
+    // This comes after the revocation of the stored hosts, which would no longer count as lost once the list has changed.
+    changes.extend(erasures.mark(storage).await?);
+    changes.extend(deletions::repeat(storage, deletions).await?);
+    Ok(changes)
 }
 
 fn can_be_given_back(access: &Access) -> bool {
@@ -244,9 +263,9 @@ impl Horizon {
 /// If the database fails temporarily. Other failures are only logged, because they would stop every start.
 pub async fn apply_at_start(
     storage: &dyn Storage,
-    directory: &Path,
+    config: &Config,
 ) -> Result<(), eider_storage::Error> {
-    match apply(storage, directory, None).await {
+    match apply(storage, config, None).await {
         Ok(applied) => {
             for change in applied.changes {
                 tracing::warn!("the database was restored: {change}");

@@ -299,7 +299,7 @@ async fn keep_revocations(
     undo_since: Option<Timestamp>,
 ) -> Result<(), Failure> {
     let file = config.data_directory.join(revocations::FILE);
-    let applied = revocations::apply(storage, &config.data_directory, undo_since).await;
+    let applied = revocations::apply(storage, config, undo_since).await;
     let applied = applied.map_err(|error| {
         let what = format!("cannot repeat the revocations since the backup: {error}");
         Failure::new(FailureKind::Failed, what)

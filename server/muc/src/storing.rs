@@ -175,6 +175,9 @@ impl Task {
         let config = self.shared.config.borrow().clone();
         match change {
             Change::Set(settings, rows) => {
+                if rows.iter().any(eider_storage::RoomAffiliation::is_banned) {
+                    keep_room_claim(storage, &config, self.jid.as_str()).await?;
+                }
                 let events = room_members::changed(storage, &config, &self.jid, rows).await?;
                 storage
                     .room_change(id, settings.as_ref(), rows, &events)

@@ -448,11 +448,7 @@ pub trait Invitations: Sql {
         account: AccountId,
         links: KnownLinks,
     ) -> Result<(), Error> {
-        let rooms = self.select(pauses::rooms_of(account, links)).await?;
-        let mut statements = vec![pauses::of_account(account, links)];
-        for room in rooms.all(|row| row.get(0))? {
-            statements.extend(exclusion(room, &[], true));
-        }
+        let statements = pauses::account_exclusion(self, account, links).await?;
         self.transact(Transaction::of(statements)).await.map(drop)
     }
 

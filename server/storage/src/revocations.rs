@@ -2,7 +2,7 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `message`, `chat`, `cleared` and `viewers`, and those of deleted files and pubsub content.
+//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared` and `viewers`, and those of deleted files and pubsub content.
 //!
 //! | Subject | Stands for |
 //! |---|---|
@@ -10,6 +10,7 @@
 //! | `meta KEY` | The time up to which an account's JWTs are revoked, or a mark of a declared account or room |
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
+//! | `host DIGEST` | The erasure of a host |
 //! | `groups ACCOUNT` | An account's shared groups |
 //! | `viewers HOST ID` | Who sees a shared group |
 //! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's block list and other privacy choices, and its former contacts |
@@ -47,6 +48,7 @@ use serde::{Deserialize, Serialize};
 pub use self::access::{Access, AccountAccess, Devices, FormerContacts, Logout, Revoked};
 use self::files::DeletedFile;
 pub(crate) use self::files::{delete_file, mark_files};
+pub(crate) use self::hosts::record_host_erasure;
 use self::items::Content;
 pub use self::items::PubsubDeletion;
 use self::lists::List;
@@ -147,6 +149,7 @@ enum Subject<'a> {
     Link(&'a str),
     List(List),
     Hosts,
+    ErasedHost,
     Room(Stamp),
     Member(Stamp, Member<'a>),
     Affiliate(Stamp, Member<'a>),
@@ -181,6 +184,7 @@ impl Subject<'_> {
             ["list", HOOKS_KEY] => Subject::List(List::Hooks),
             ["list", COMPONENTS_KEY] => Subject::List(List::Components),
             ["list", HOSTS_VERSION_KEY] => Subject::Hosts,
+            ["host", _] => Subject::ErasedHost,
             ["room", id, at] => Subject::Room(stamp(id, at)?),
             ["member", room, at, address] => {
                 Subject::Member(stamp(room, at)?, Member::Address(address))
@@ -358,7 +362,7 @@ pub trait Revocations: Sql {
             Some(Subject::Blocks(account)) => contacts::read_blocks(self, account).await?,
             Some(Subject::Contacts(account)) => contacts::read_contacts(self, account).await?,
             Some(Subject::Policy(holder)) => holder.read(self).await?.map(Access::Policy),
-            Some(Subject::Content(..)) => Some(Access::Destroyed),
+            Some(Subject::Content(..) | Subject::ErasedHost) => Some(Access::Destroyed),
             Some(Subject::Cleared(..)) => Some(Access::Nothing),
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
@@ -486,7 +490,7 @@ async fn reduce_account<S: Sql + ?Sized>(
 ) -> Result<bool, Error> {
     let found = accounts::read_account(sql, account.id, account.created_at).await?;
     match (found, &access.disabled_key) {
-        (Some(found), _) => plan.reduce_account(found, access),
+        (Some(found), _) => plan.reduce_account(sql, found, access).await?,
         (None, Some(key)) => plan.disable_name(key),
         (None, None) => return Ok(false),
     }

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 
+use crate::revocations::record_host_erasure;
 use crate::sql::{Row, Sql, Transaction, Workload, statement};
 use crate::{Cause, Error, owners};
 
@@ -68,6 +69,13 @@ pub trait StoredHosts: Sql {
         row: Option<(StoredHostState, &str)>,
         versions: (&[u8], &[u8]),
     ) -> Result<bool, Error>;
+
+    /// Records that the erasure of a host has begun, so that it is repeated after a restore. One that is only resumed keeps its
+    /// time, because a later time would also cover a host of this name that a later backup has.
+    async fn host_record_erasure(&self, host: &str, is_new: bool) -> Result<(), Error> {
+        let record = record_host_erasure(self.dialect(), host, is_new);
+        self.execute(record).await.map(drop)
+    }
 
     /// Domains directly below a host that have rooms or pubsub nodes, at most `limit`. This reads both tables in full.
     async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error> {

@@ -64,7 +64,10 @@ async fn fill(server: &Server) -> Result<(Client, [String; 2])> {
         "room create {TEAM} --owner anna@localhost --admin bert@localhost --member carl@localhost --member dora@localhost \
          --member emil@localhost --member far@remote.test --outcast earlier@remote.test"
     );
-    let lobby = format!("room create {LOBBY} --owner anna@localhost membersonly=0 publicroom=1");
+    let lobby = format!(
+        "room create {LOBBY} --owner anna@localhost --member emil@localhost membersonly=0 publicroom=1"
+    );
+    let link = format!("invite --from anna@localhost --room {LOBBY}");
     let gone =
         format!("room create {GONE} --owner anna@localhost membersonly=0 --member bert@localhost");
     let others = [
@@ -75,7 +78,8 @@ async fn fill(server: &Server) -> Result<(Client, [String; 2])> {
         "component add kept.localhost",
         "component add spy.localhost",
     ];
-    run_all(server, &[&team, &lobby, &gone]).await?;
+    run_all(server, &[&team, &lobby, &gone, &link]).await?;
+    assert_eq!(rooms_of_links(server)?, [LOBBY]);
     run_all(server, &others).await?;
 
     let mut anna = log_in(server, "anna").await?;
@@ -103,6 +107,12 @@ fn invite(server: &Server, uses: &str) -> Result<String> {
         .nth(1)
         .and_then(|rest| rest.split(';').next());
     Ok(token.unwrap_or_default().to_owned())
+}
+
+fn rooms_of_links(server: &Server) -> Result<Vec<Value>> {
+    let links = server.json_rows(&["invite", "list"])?;
+    let rooms = links.iter().map(|link| link["room"].clone());
+    Ok(rooms.filter(Value::is_string).collect())
 }
 
 /// Whether an invitation has created this account.
@@ -279,6 +289,8 @@ async fn removals_stay(server: &Server, empty: impl Fn() -> Result<()>) -> Resul
     }
 
     server.run()?;
+    // Emil may have the link into the lobby.
+    assert_eq!(rooms_of_links(server)?, [""; 0]);
     check_texts(server).await?;
     contacts::check(server).await?;
     items::check(server, &said).await?;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use eider_base::tasks;
 use eider_config::Config;
-use eider_core::account::changes::Mark;
-use eider_storage::{AccountId, Storage, Timestamp};
+use eider_core::account::changes::{Mark, keep_room_claim};
+use eider_storage::{AccountId, RoomAffiliation, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
@@ -147,6 +147,12 @@ impl Pass {
                     _ => Mark::Declared(&account),
                 };
                 mark.set_at(storage, created_at.unwrap_or_default()).await?;
+                if entry.kind == Kind::Room
+                    && let Some(Holder::Exists(adopted)) = self.stored.rooms.get(room)
+                    && adopted.rows.iter().any(RoomAffiliation::is_banned)
+                {
+                    keep_room_claim(storage, &self.config, room).await?;
+                }
             }
             Action::RememberPassword(password) => {
                 if let Some((id, _)) = find(storage, entry).await? {

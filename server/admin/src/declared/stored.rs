@@ -24,8 +24,8 @@ const NAMES_PER_QUERY: usize = 500;
 #[derive(Debug, Clone)]
 pub(crate) enum Holder<T> {
     Nothing,
-    /// It was removed, erased or destroyed, or a restore has lost it while it was disabled. Without a claim, the record of that may
-    /// not last.
+    /// It was removed, erased or destroyed, or a restore has lost it while it was disabled or after it had banned somebody.
+    /// Without a claim, the record of that may not last.
     Gone {
         is_claimed: bool,
     },

@@ -16,7 +16,7 @@ use eider_base::tasks;
 use eider_config::{Config, Host, HostOptions};
 use eider_core::account::changes::Mark;
 use eider_core::peers::messages;
-use eider_storage::{StoredHost, StoredHostState};
+use eider_storage::{HOSTS_VERSION_KEY, StoredHost, StoredHostState};
 use eider_tls::acme;
 use eider_xep::pep::token;
 use eider_xmpp::jid::prepare_domain;
@@ -68,6 +68,8 @@ pub(crate) async fn add(
     checks_dns: bool,
 ) -> Result<HostChanged, Failure> {
     let name = own_name(context, name)?;
+    // Only updates of the version are recorded, and their time tells this host from an erased one of its name after a restore.
+    context.storage().meta_init(HOSTS_VERSION_KEY, b"").await?;
     // A new host with `keep_together` is first stored as `Removed`, so that all members know its slot before any serves it.
     together::prepare(context, &name, options).await?;
     let edit = |snapshot: &Snapshot| {
@@ -154,6 +156,11 @@ pub(crate) async fn remove(
         return Ok(changed);
     }
     let _guard = erase::ERASING.lock().await;
+    erase_locked(context, name).await
+}
+
+/// Erases a host, or resumes its erasure. The caller holds [`erase::ERASING`].
+pub(super) async fn erase_locked(context: &Context, name: String) -> Result<HostChanged, Failure> {
     // A host that was deleted from the configuration file has data, but no row.
     let snapshot = Snapshot::read(context).await?;
     if snapshot.info(&name).is_none() && !erase::has_data(context.storage(), &name).await? {
@@ -163,7 +170,10 @@ pub(crate) async fn remove(
         let options = snapshot.row(&name).map_or("{}", |row| row.options.as_str());
         Ok(Some((StoredHostState::Erasing, options.to_owned())))
     };
-    if !change(context, &name, &edit).await?.running_confirmed {
+    let applied = change(context, &name, &edit).await?;
+    let is_new = !snapshot.is_erasing(&name);
+    context.storage().host_record_erasure(&name, is_new).await?;
+    if !applied.running_confirmed {
         let what = format!("nothing was erased, because a running member may still serve {name}");
         let hint = "check `eider cluster status` and the members' configuration files, then repeat the command";
         return Err(Failure::new(FailureKind::Failed, what).hint(hint));

@@ -1,7 +1,8 @@
 //! The statements that find the links by which a removed member could return, and add their pause rows.
 
-use crate::AccountId;
-use crate::sql::{Dialect, Statement, statement};
+use super::exclusion;
+use crate::sql::{Dialect, Sql, Statement, statement};
+use crate::{AccountId, Error};
 
 /// Follows a link's id in the id of its pause row.
 const SUFFIX: &str = "/paused";
@@ -69,13 +70,27 @@ pub(super) fn of_room_members(dialect: Dialect, room: AccountId, jids: &[String]
     statement!(pause(&joins, &condition), room, jids)
 }
 
-pub(crate) fn of_account(account: AccountId, links: KnownLinks) -> Statement {
+/// The statements of [`super::Invitations::invitation_exclude_account`].
+pub(crate) async fn account_exclusion<S: Sql + ?Sized>(
+    sql: &S,
+    account: AccountId,
+    links: KnownLinks,
+) -> Result<Vec<Statement>, Error> {
+    let rooms = sql.select(rooms_of(account, links)).await?;
+    let mut statements = vec![of_account(account, links)];
+    for room in rooms.all(|row| row.get(0))? {
+        statements.extend(exclusion(room, &[], true));
+    }
+    Ok(statements)
+}
+
+fn of_account(account: AccountId, links: KnownLinks) -> Statement {
     let condition = format!("a.id = $1 AND {}", links.condition());
     statement!(pause(MEMBERS, &condition), account)
 }
 
 /// Selects the account's rooms that have such a link.
-pub(super) fn rooms_of(account: AccountId, links: KnownLinks) -> Statement {
+fn rooms_of(account: AccountId, links: KnownLinks) -> Statement {
     let sql = format!(
         "SELECT DISTINCT i.room FROM account a JOIN room_affiliation r ON r.jid = a.localpart || '@' || a.host
          JOIN invitation i ON i.room = r.room

@@ -35,7 +35,7 @@ pub enum Access {
         /// A digest of its password.
         password: Option<i64>,
     },
-    /// The room or the pubsub content no longer exists.
+    /// The room, the host or the pubsub content no longer exists.
     Destroyed,
     Member {
         affiliation: String,

@@ -113,7 +113,12 @@ impl Plan {
         self.revoked.push(Revoked::LaterAccount(host.to_owned()));
     }
 
-    pub(super) fn reduce_account(&mut self, found: StoredAccount, access: &AccountAccess) {
+    pub(super) async fn reduce_account<S: Sql + ?Sized>(
+        &mut self,
+        database: &S,
+        found: StoredAccount,
+        access: &AccountAccess,
+    ) -> Result<(), Error> {
         let id = found.id;
         // A source can enable what it has disabled, so an administrator's decision replaces its own.
         let is_overruled =
@@ -121,7 +126,8 @@ impl Plan {
         if (found.disabled == 0 && access.disabled != 0) || is_overruled {
             let sql = "UPDATE account SET disabled = $2 WHERE id = $1";
             self.add(statement!(sql, id, access.disabled));
-            self.add(pauses::of_account(id, KnownLinks::All));
+            let exclusion = pauses::account_exclusion(database, id, KnownLinks::All).await?;
+            self.statements.extend(exclusion);
             self.revoked.push(Revoked::Account(found.address.clone()));
         }
 
@@ -139,6 +145,7 @@ impl Plan {
         } else if let Some(kept) = &access.devices {
             self.reduce_devices(found, kept);
         }
+        Ok(())
     }
 
     fn reduce_devices(&mut self, mut found: StoredAccount, kept: &Devices) {

@@ -1,6 +1,6 @@
 //! Revocations of stored hosts: their removal, their administrators, and the options that decide who gets in and out.
 //!
-//! All hosts are one subject, because one version number covers their changes.
+//! All hosts are one subject, because one version number covers their changes. The erasure of a host is a subject of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::contacts::{decrypt, encrypt};
-use super::{Plan, Revoked, SECRET_SALT_KEY, digest_of, meta};
+use super::{Plan, Revocation, Revoked, SECRET_SALT_KEY, digest_of, meta, record};
 use crate::codec::random_hex;
-use crate::sql::{Sql, statement};
+use crate::sql::{Dialect, Sql, Statement, statement};
 use crate::{Error, HOSTS_VERSION_KEY, StoredHostState};
 
 const SERVED: i16 = StoredHostState::Served as i16;
@@ -46,6 +46,30 @@ pub struct HostsAccess {
     digests: BTreeSet<i64>,
     /// By host, its restricting lists. They are encrypted, because they must be set again and can name local accounts.
     lists: BTreeMap<String, String>,
+}
+
+impl Revocation {
+    pub fn is_host_erasure(&self) -> bool {
+        self.subject.starts_with("host ")
+    }
+
+    pub fn is_erasure_of(&self, host: &str) -> bool {
+        self.subject == erasure_subject(host)
+    }
+}
+
+fn erasure_subject(host: &str) -> String {
+    format!("host {}", digest_of(host))
+}
+
+/// The statement of [`crate::StoredHosts::host_record_erasure`].
+pub(crate) fn record_host_erasure(dialect: Dialect, host: &str, is_new: bool) -> Statement {
+    let subjects = if is_new {
+        "SELECT CAST($1 AS text) AS subject"
+    } else {
+        "SELECT CAST($1 AS text) AS subject WHERE NOT EXISTS (SELECT 1 FROM revocation WHERE subject = $1)"
+    };
+    statement!(record(dialect, subjects), erasure_subject(host))
 }
 
 fn served_digest(host: &str) -> i64 {
@@ -168,7 +192,7 @@ pub(super) async fn reduce_hosts<S: Sql + ?Sized>(
             plan.revoked.push(Revoked::Host(host.clone()));
         }
 
-        // A host that was erased later keeps its administrators and options, because nobody has changed them.
+        // Nothing is known about the administrators and options of a host that was erased later.
         if !newest.digests.contains(&digest_of(&host)) {
             continue;
         }

@@ -101,9 +101,11 @@ impl Planner<'_> {
         }
 
         if let Holder::Gone { .. } = holder {
-            let what = format!("{address} was destroyed, and is not created again");
+            let what = format!(
+                "{address} was destroyed, or lost with its bans in a restore, and is not created again"
+            );
             let cure = format!(
-                "take it out of the configuration, or run `eider room create {address} --owner ADDRESS`"
+                "take it out of the configuration, or run `eider room create {address} --owner ADDRESS`, with --outcast for any bans"
             );
             self.conflict(entry, what, cure);
             return None;

@@ -310,7 +310,8 @@ fn only_an_administrators_room_is_adopted() {
     stored
         .rooms
         .insert(ROOM.to_owned(), Holder::Gone { is_claimed: true });
-    let destroyed = "! R was destroyed, and is not created again";
+    let destroyed =
+        "! R was destroyed, or lost with its bans in a restore, and is not created again";
     assert_eq!(lines(&group, &stored), ["create group A", destroyed]);
     assert_eq!(lines(&text, &stored), [destroyed]);
 }

@@ -276,7 +276,8 @@ fn is_declared(config: &Config, account: &Account) -> bool {
     config.accounts.iter().any(|declared| declared.name == jid)
 }
 
-/// Keeps a declaration from creating a room again that is about to be destroyed, if a backup from before its creation is restored.
+/// Keeps a declaration from creating a room again if a backup from before its creation is restored. Call it when the room is
+/// destroyed or bans somebody, whom a new room would admit.
 ///
 /// # Errors
 /// If the database fails.

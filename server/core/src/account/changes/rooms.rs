@@ -148,6 +148,9 @@ impl AccountChanges {
             let ChangedRoom {
                 id, settings, rows, ..
             } = changed;
+            if rows.iter().any(RoomAffiliation::is_banned) {
+                super::keep_room_claim(storage, config, room.as_str()).await?;
+            }
             exclude_from_links(storage, id, &rows, |jid| stored.get(jid).cloned(), None).await?;
             let events = room_members::changed(storage, config, room, &rows).await?;
             storage
