@@ -234,6 +234,43 @@ async fn a_token_follows_its_entry_until_it_is_removed() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hooks_and_links_follow_the_scopes_of_their_token() -> Result<()> {
+    let server = with_team().await?;
+    server.change_config("hook_api.allow_jids = true")?;
+    eider(&server, "reload").await?;
+    let hook = json!({ "name": "spy", "events": ["report"], "jid": "anna@localhost" });
+    for (operation, arguments) in [
+        ("hook-add", hook),
+        ("invitation-reset", json!({ "account": "anna@localhost" })),
+        ("invitation-create", json!({ "groups": ["运维"] })),
+        ("invitation-create", json!({})),
+    ] {
+        let answer = server.api(FIRST, operation, arguments).await?;
+        ensure!(answer.status == 200, "{answer:?}");
+    }
+    // Whether the hook, the plain invitation, the group's invitation and the reset link work.
+    let working = async |scopes: &str| -> Result<Vec<bool>> {
+        server.change_config(&TOKEN.replace("['all']", scopes))?;
+        eider(&server, "reload").await?;
+        let mut all = server.json_rows(&["hook", "list"])?;
+        all.extend(server.json_rows(&["invite", "list"])?);
+        Ok(all.iter().map(|one| one["paused"].is_null()).collect())
+    };
+    assert_eq!(working("['all:read']").await?, [false; 4]);
+    let some = "['hooks:write', 'invitations:write']";
+    assert_eq!(working(some).await?, [true, true, false, false]);
+    assert_eq!(working("['all']").await?, [true; 4]);
+
+    // An earlier value has expired, but what it has created follows the entry.
+    declare(&server, "declared-one", SECOND)?;
+    assert_eq!(working("['all']").await?, [true, true, true, false]);
+    assert_eq!(working("['all:read']").await?, [false; 4]);
+    let expired = "['all'], expires = '2020-01-01T00:00:00Z'";
+    assert_eq!(working(expired).await?, [false, true, true, false]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
     let server = Server::start(Kind::Eider, SERVER)?;
     register(&server, "bot", None).await?;
@@ -364,9 +401,9 @@ async fn a_backup_from_before_the_declarations_revives_nothing() -> Result<()> {
     let accounts = String::from_iter((0..count).map(account));
     let room =
         |name| format!("{{ name = '{name}@conference.two.example', owners = ['u2@two.example'] }}");
-    let (ended, kept) = (room("ended"), room("kept"));
+    let [ended, guarded, kept] = ["ended", "guarded", "kept"].map(room);
     server.change_config(&format!(
-        "groups = []\nrooms = [{ended}, {kept}]\n{accounts}"
+        "groups = []\nrooms = [{ended}, {guarded}, {kept}]\n{accounts}"
     ))?;
     eider(&server, "reload").await?;
     until("the accounts", async || {
@@ -382,6 +419,8 @@ async fn a_backup_from_before_the_declarations_revives_nothing() -> Result<()> {
     eider(&server, "user enable u2@two.example").await?;
     eider(&server, "user disable u3@two.example").await?;
     eider(&server, "room destroy ended@conference.two.example").await?;
+    let ban = "room set guarded@conference.two.example --outcast eve@far.example";
+    eider(&server, ban).await?;
     restore(&server, &backup).await?;
     eider(&server, "reload").await?;
 
@@ -392,7 +431,10 @@ async fn a_backup_from_before_the_declarations_revives_nothing() -> Result<()> {
     })
     .await?;
     eider(&server, "user show u2@two.example").await?;
-    refused(&server, "room show ended@conference.two.example", "no room").await?;
+    for name in ["ended", "guarded"] {
+        let show = format!("room show {name}@conference.two.example");
+        refused(&server, &show, "no room").await?;
+    }
     assert!(!works(&server, FIRST).await?);
     for name in ["u0", "u1", "u3"] {
         refused(

@@ -94,6 +94,16 @@ impl ApiToken {
         ];
         creators.contains(&self.created_by.as_str())
     }
+
+    /// Its name without the host that the stored name may have.
+    pub fn own_name(&self) -> &str {
+        self.name.split('@').next().unwrap_or_default()
+    }
+
+    /// The name that it gets when a new value is declared under `declared`. It has at most 64 characters.
+    pub fn former_name(&self, declared: &str) -> String {
+        format!("{declared:.53}.old-{:.6}", self.id)
+    }
 }
 
 #[async_trait]
@@ -139,6 +149,14 @@ pub trait AdminAccess: Sql {
             }
         }
         Ok(None)
+    }
+
+    /// The current value of the declared token of which this is an earlier value.
+    async fn token_successor(&self, replaced: &ApiToken) -> Result<Option<ApiToken>, Error> {
+        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE created_by = $1";
+        let rows = self.select(statement!(sql, Creator::CONFIGURATION)).await?;
+        let mut declared = rows.all(read_token)?.into_iter();
+        Ok(declared.find(|one| replaced.former_name(one.own_name()) == replaced.name))
     }
 
     /// Replaces the creator of the token with this id. Returns false if there is no such token.

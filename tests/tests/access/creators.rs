@@ -131,15 +131,35 @@ async fn an_administrators_link_works_only_while_she_is_one() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_only_reset_links() -> Result<()> {
+async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_keeps_invitations() -> Result<()> {
     let server = start().await?;
     let token = server.token("app --scope all").await?;
     let invited = invitation(&server, &token).await?;
     let reset = reset_link(&server, &token).await?;
+    let mut hook = Webhook::start().await?;
+    let arguments = json!({ "name": "crm", "events": ["account"], "url": hook.url });
+    expect(&server.api(&token, "hook-add", arguments).await?, 200, "")?;
+    let component =
+        json!({ "name": "irc.localhost", "secret": "long-enough-1", "further_names": [] });
+    let arguments = json!({ "component": component });
+    expect(
+        &server.api(&token, "component-add", arguments).await?,
+        200,
+        "",
+    )?;
     let file = server.directory.join("data/eider.sqlite");
     rusqlite::Connection::open(file)?.execute_batch("UPDATE api_token SET expires_at = 1")?;
     get(&server, &reset, "").await?.expect(404, &[]);
     get(&server, &invited, "").await?.expect(200, &[]);
+    until(async || {
+        for list in ["hook", "component"] {
+            let listed = only(&server, list)?;
+            ensure!(listed["paused"].to_string().contains("expired"), "{listed}");
+        }
+        Ok(())
+    })
+    .await?;
+    is_paused_until_adopted(&server, &mut hook).await?;
 
     // Revoking the token ends the invitation too, even if a new token gets the same name.
     eider(&server, "token remove app").await?;

@@ -370,7 +370,7 @@ pub const CONDITIONS: &[Condition] = &[
         trigger: Trigger::On,
         seconds: 0,
         summary: "The API token {subject} expires soon.",
-        remedy: "Give its program a new token, and remove the old one. `eider token list` shows the date.",
+        remedy: "Give its program a new token, adopt its hooks and components, and remove the old one. `eider token list` shows the date.",
     },
     Condition {
         name: "commits-slow",

@@ -59,6 +59,7 @@ impl Definition {
             paused: None,
         });
         let grants = Grants::new(config);
+        let now = eider_base::clock::timestamp();
         let added = added.iter().filter_map(|added| {
             // A name that was already taken is stored as `NAME@HOST`, or as `NAME@` for the whole server.
             let (mut hook, name) = (added.hook(), added.name.trim_end_matches('@'));
@@ -68,9 +69,10 @@ impl Definition {
                 hook.name = format!("{name}@{}", added.hosts.first()?);
             }
             let host = added.hosts.first().map(String::as_str);
+            let verdict = grants.check_integration(&added.rights, "hooks:write", host, now);
             Some(Definition {
                 created_by: added.creator.as_ref().map(|creator| creator.name.clone()),
-                paused: grants.check_console(&added.rights, host).err(),
+                paused: verdict.err(),
                 hook,
                 queue: added.queue.clone(),
                 limits: Some(config.hook_api.clone()),

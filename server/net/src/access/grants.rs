@@ -78,7 +78,11 @@ pub enum Rights {
     Token {
         /// Empty for the whole server.
         hosts: Vec<String>,
+        /// `None` unless it is declared, because no other token can lose a scope.
+        scopes: Option<Vec<String>>,
         expires_at: Timestamp,
+        /// When its hooks and components are paused. For an earlier value of a declared token, this is not its own expiry.
+        integrations_until: Timestamp,
         origin: Box<Origin>,
     },
     Account {
@@ -165,11 +169,30 @@ impl Rights {
         let Some(token) = storage.token_get(id).await? else {
             return Ok(Rights::Lost(GrantProblem::Revoked));
         };
+        let origin = Box::new(Origin::of(storage, &token).await?);
+        let (expires_at, is_declared) = (token.expires_at, token.is_declared());
+
+        // What an earlier value has created follows the entry's current limits. A new value is stored after the earlier one has
+        // been stopped, so there may be none yet.
+        let mut current = token;
+        if current.created_by == Creator::REPLACED {
+            match storage.token_successor(&current).await? {
+                Some(successor) => current = successor,
+                None => current.expires_at = Timestamp(i64::MAX),
+            }
+        }
         Ok(Rights::Token {
-            origin: Box::new(Origin::of(storage, &token).await?),
-            hosts: token.hosts,
-            expires_at: token.expires_at,
+            hosts: current.hosts,
+            scopes: is_declared.then_some(current.scopes),
+            expires_at,
+            integrations_until: current.expires_at,
+            origin,
         })
+    }
+
+    /// Whether the creator is a declared token that does not have this scope.
+    pub fn lacks_scope(&self, scope: &str) -> bool {
+        matches!(self, Rights::Token { scopes: Some(own), .. } if !includes_scope(own, scope))
     }
 
     async fn of_account(
@@ -220,7 +243,7 @@ impl<'a> Grants<'a> {
     }
 
     /// Checks that a creator can still act at all: an account can log in, and a token is not paused. An expired token counts:
-    /// programs replace their tokens regularly, and that must not end their invitations and hooks.
+    /// programs replace their tokens regularly, and that must not end the invitations that they have handed out.
     ///
     /// # Errors
     /// Why the creator cannot.
@@ -259,10 +282,7 @@ impl<'a> Grants<'a> {
 
     /// Checks that a creator could still add a hook or a token for a host, or for the whole server if `host` is `None`. An account
     /// can do that only in the console.
-    ///
-    /// # Errors
-    /// Why the creator could not.
-    pub fn check_console(&self, creator: &Rights, host: Option<&str>) -> Result<(), GrantProblem> {
+    fn check_console(&self, creator: &Rights, host: Option<&str>) -> Result<(), GrantProblem> {
         self.check(creator, host)?;
         let Rights::Account { jid, .. } = creator else {
             return Ok(());
@@ -273,6 +293,48 @@ impl<'a> Grants<'a> {
         let has_console = server_admins.any(|admin| admin == jid.as_str())
             || host.is_some_and(|host| host.console_login);
         has_console.then_some(()).ok_or(GrantProblem::Demoted)
+    }
+
+    /// Checks that a creator could still add a hook or a component, which needs `scope`. Both go on reading messages, so they do
+    /// not outlast a token.
+    ///
+    /// # Errors
+    /// Why it is paused.
+    pub fn check_integration(
+        &self,
+        creator: &Rights,
+        scope: &str,
+        host: Option<&str>,
+        now: Timestamp,
+    ) -> Result<(), GrantProblem> {
+        self.check_console(creator, host)?;
+        match creator {
+            _ if creator.lacks_scope(scope) => Err(GrantProblem::Demoted),
+            Rights::Token {
+                integrations_until, ..
+            } if *integrations_until <= now => Err(GrantProblem::Expired),
+            _ => Ok(()),
+        }
+    }
+
+    /// The scopes that a token needs to create a link.
+    fn link_scopes(&self, link: &InvitationRecord) -> impl Iterator<Item = &'static str> {
+        let is_reset = link.kind == InvitationKind::Reset;
+        let named = link.localpart.as_ref();
+        let named = named.map(|name| format!("{name}@{}", link.host));
+        let mut accounts = named.iter().chain(&link.inviter);
+        let has_server_admin = accounts.any(|one| self.config.admin.accounts.contains(one));
+
+        let scopes = [
+            (is_reset, "accounts:write"),
+            (!is_reset, "invitations:write"),
+            (!link.terms.groups.is_empty(), "groups:write"),
+            (link.terms.room.is_some(), "rooms:write"),
+            (has_server_admin, ALL_SCOPES),
+        ];
+        scopes
+            .into_iter()
+            .filter_map(|(is_needed, scope)| is_needed.then_some(scope))
     }
 
     /// Checks that the origin of a token for these hosts could still create it.
@@ -301,6 +363,9 @@ impl<'a> Grants<'a> {
         now: Timestamp,
     ) -> Result<(), GrantProblem> {
         self.check(creator, Some(&link.host))?;
+        if self.link_scopes(link).any(|one| creator.lacks_scope(one)) {
+            return Err(GrantProblem::Demoted);
+        }
         if creator
             .links_expire_at(link.kind)
             .is_some_and(|end| end <= now)

@@ -17,16 +17,6 @@ use crate::operations::tokens::declared::{NEVER, TokenDeclare, TokenStop};
 /// The declared tokens by their ids.
 type Declared<'a> = BTreeMap<String, &'a DeclaredToken>;
 
-/// A token's name without the host that its stored name may have.
-fn own_name(token: &ApiToken) -> &str {
-    token.name.split('@').next().unwrap_or_default()
-}
-
-/// The name that an earlier value gets, so that the new one can have the declared name. It has at most 64 characters.
-fn former_name(name: &str, id: &str) -> String {
-    format!("{name:.53}.old-{id:.6}")
-}
-
 impl Planner<'_> {
     pub(super) fn tokens(&mut self) {
         let mut declared = Declared::new();
@@ -47,15 +37,15 @@ impl Planner<'_> {
     /// Stops a token that is no longer declared under its name, and updates `row` to the result.
     fn stop_token(&mut self, row: &mut ApiToken, declared: &Declared<'_>) {
         let mut others = declared.iter().filter(|(id, _)| **id != row.id);
-        let successor = others.find(|(_, token)| token.name == own_name(row));
+        let successor = others.find(|(_, token)| token.name == row.own_name());
         if successor.is_none() && declared.contains_key(&row.id) {
             return;
         }
 
-        let name = successor.map(|(_, token)| former_name(&token.name, &row.id));
+        let name = successor.map(|(_, token)| row.former_name(&token.name));
         let name = name.unwrap_or_else(|| row.name.clone());
         let mut all = declared.values();
-        let has_successor = all.any(|token| former_name(&token.name, &row.id) == name);
+        let has_successor = all.any(|token| row.former_name(&token.name) == name);
         // A new value under the name of a token that was taken out does not resume what that one has created.
         let created_by = if has_successor && row.created_by != Creator::TAKEN_OUT {
             Creator::REPLACED
@@ -66,7 +56,7 @@ impl Planner<'_> {
             return;
         }
 
-        let entry = Entry::new(Kind::Token, own_name(row));
+        let entry = Entry::new(Kind::Token, row.own_name());
         let details = Vec::from_iter(has_successor.then(|| "its earlier value".to_owned()));
         (row.name, row.created_by) = (name, created_by.to_owned());
         let stop = TokenStop {
@@ -88,7 +78,7 @@ impl Planner<'_> {
 
         let found = rows.iter().find(|row| row.id == id);
         let name = match found {
-            Some(row) if own_name(row) == token.name => Some(row.name.clone()),
+            Some(row) if row.own_name() == token.name => Some(row.name.clone()),
             Some(row) if !row.is_declared() => {
                 let what = format!("its value is that of the token {}", row.name);
                 return self.conflict(&entry, what, new_value);

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::clock;
 use eider_config::{Config, ExternalComponent};
 use eider_net::access::grants::{GrantProblem, Grants, Rights};
 use eider_storage::{COMPONENTS_KEY, Creator, Error, Storage};
@@ -85,7 +86,9 @@ pub(super) async fn read_checked(
     let grants = Grants::new(config);
     for one in list.iter_mut().flatten() {
         let rights = Rights::of(storage, one.creator.as_ref()).await?;
-        one.problem = grants.check_console(&rights, None).err();
+        let verdict =
+            grants.check_integration(&rights, "components:write", None, clock::timestamp());
+        one.problem = verdict.err();
     }
     Ok(list)
 }

@@ -69,6 +69,16 @@ impl<'a> LinkCheck<'a> {
         {
             return Ok(self.grants.check_active(rights).err());
         }
+        // An invitation for a name with special rights, or that of a removed account, needs the scope for accounts too.
+        if rights.lacks_scope("accounts:write")
+            && let Some(name) = &link.localpart
+            && let Ok(jid) = BareJid::new(Some(name.as_str()), &link.host)
+            && Account::of(&jid)
+                .is_protected(self.storage, self.config)
+                .await?
+        {
+            return Ok(Some(GrantProblem::Demoted));
+        }
         Ok(self
             .grants
             .check_link(rights, link, clock::timestamp())
