@@ -231,7 +231,7 @@ impl Queue {
         inner.read_up_to = inner.read_up_to.max(next - 1);
         // `push` may have left another message in the outbox during the read.
         let is_all = complete && inner.stored_last < next;
-        inner.stored_from = Some(next).filter(|_| !is_all);
+        inner.stored_from = (!is_all).then_some(next);
         let bytes = read.iter().map(QueuedStanza::bytes).sum();
         self.add_usage(&mut inner, read.len(), bytes);
         inner.waiting.extend(read);

@@ -519,7 +519,7 @@ impl Stream {
         let failure = match &exit {
             Exit::Ended(end) => {
                 log_end(end, &domains);
-                Some(Failure::from(end)).filter(|_| self.login.is_none())
+                self.login.is_none().then(|| Failure::from(end))
             }
             Exit::Closing(_) => None,
         };

@@ -103,7 +103,7 @@ impl Peer {
         let terms = rules::terms(&config, ours, theirs, direction)?;
         let is_old =
             terms.min_version == TlsVersion::V1_3 && self.version != ProtocolVersion::TLSv1_3;
-        Some(terms).filter(|_| !is_old)
+        (!is_old).then_some(terms)
     }
 
     /// The terms if the current rules allow stanzas in this direction with this proof. Dialback counts as unproven for outgoing

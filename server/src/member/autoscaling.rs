@@ -130,7 +130,7 @@ pub(super) async fn extend_launch_hook(
     is_waiting: impl Fn() -> bool,
 ) -> Infallible {
     if config.cloud_provider != Some(Cloud::Aws) {
-        return std::future::pending().await;
+        std::future::pending::<()>().await;
     }
     let name = config.autoscaling_group.as_deref().unwrap_or_default();
     loop {

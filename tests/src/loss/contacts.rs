@@ -147,7 +147,7 @@ async fn send_to_each(
 /// The first session of each account stays for the whole run.
 async fn start_sessions(shared: Arc<Shared>, first: u32, random: Seeded) {
     let mut sessions = JoinSet::new();
-    for number in 0.. {
+    for number in 0..=u32::MAX {
         let stay = match number % 3 {
             0 => LONG_STAY,
             _ => Duration::from_millis(1_000 + random.below(4_000)),

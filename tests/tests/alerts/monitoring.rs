@@ -67,8 +67,7 @@ struct Stage {
 /// Keeps a user online and, if it has a partner, chatting. After a disconnect, it tries the next member.
 async fn chat(members: Vec<Arc<Server>>, user: &str, partner: Option<&str>, inbox: Inbox) {
     let mut ids = BTreeSet::new();
-    for attempt in 0.. {
-        let server = &members[attempt % members.len()];
+    for server in members.iter().cycle() {
         let session = async {
             let mut client = online(server, user).await?;
             loop {

@@ -321,7 +321,8 @@ impl Router {
         // `mark_accepted` tells the other member that the reply will follow, so that its queue for this slot stops waiting. It
         // returns a guard that keeps the addressee's slot on this member. A change holds the guard until it is complete. A read
         // drops it at once, so that a slow client cannot keep the slot from moving.
-        let slot_guard = Some(receipt.mark_accepted()).filter(|_| !is_read);
+        let accepted = receipt.mark_accepted();
+        let slot_guard = (!is_read).then_some(accepted);
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
         // A request to a full JID is only forwarded, so it changes nothing on the server.
         let is_change = !is_read && to.resource().is_none();

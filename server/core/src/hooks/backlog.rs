@@ -19,7 +19,7 @@ const STEP_EVENTS: u64 = 1_000;
 
 /// Counts and trims the backlogs periodically, until the future is dropped.
 pub(super) async fn watch(shared: &Shared) {
-    for round in 1_u64.. {
+    for round in 1..=u64::MAX {
         tokio::time::sleep(COUNT_INTERVAL).await;
         let is_due = !shared.running.read().is_empty() || round.is_multiple_of(IDLE_ROUNDS);
         let backlogs = if is_due && shared.is_keeper() {

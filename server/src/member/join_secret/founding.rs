@@ -46,7 +46,7 @@ impl FoundingSecret {
                 port.accept_secrets(secrets);
             }
             if config.changed().await.is_err() {
-                return std::future::pending().await;
+                std::future::pending::<()>().await;
             }
         }
     }
