@@ -217,7 +217,8 @@ await step(
     await page.keyboard.press("Enter");
     await romeo.hears("Hi 👋🏽");
     await pick("Bye ");
-    await page.click(".composer [aria-label=Send]");
+    // The picker's backdrop covers the button, and must pass the click on.
+    await page.click(".composer [aria-label=Send]", { checkCoverage: false });
     await romeo.hears("Bye 👋🏽");
     await pick("Oh ");
     await page.keyboard.type(" you");
