@@ -135,7 +135,7 @@ async fn a_bucket_that_refuses_is_named_with_its_reason() -> Result<()> {
     server.trust(&bucket.trusted);
     for (wrong, reason) in [
         ("secret_key = 'of another'", "SignatureDoesNotMatch"),
-        ("access_key = 'nobody'", "access key ID"),
+        ("access_key = 'nobody'", "InvalidAccessKeyId"),
         ("name = 'absent'", "NoSuchBucket"),
     ] {
         server.change_config(&format!("[uploads.bucket]\n{wrong}"))?;
