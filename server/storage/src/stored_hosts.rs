@@ -61,6 +61,13 @@ pub trait StoredHosts: Sql {
         })
     }
 
+    /// Stores the empty version if there is none. A revocation records only updates of the version, so it would miss the first.
+    async fn host_list_init(&self) -> Result<(), Error> {
+        let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+        let insert = statement!(sql, HOSTS_VERSION_KEY, Vec::<u8>::new());
+        self.execute(insert).await.map(drop)
+    }
+
     /// Replaces a host's state and options, or deletes its row, and changes the list's version from the first of `versions` to
     /// the second. Returns false, and changes nothing, if the list has another version.
     async fn host_put(

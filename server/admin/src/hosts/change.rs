@@ -16,7 +16,7 @@ use eider_base::tasks;
 use eider_config::{Config, Host, HostOptions};
 use eider_core::account::changes::Mark;
 use eider_core::peers::messages;
-use eider_storage::{HOSTS_VERSION_KEY, StoredHost, StoredHostState};
+use eider_storage::{StoredHost, StoredHostState};
 use eider_tls::acme;
 use eider_xep::pep::token;
 use eider_xmpp::jid::prepare_domain;
@@ -68,8 +68,8 @@ pub(crate) async fn add(
     checks_dns: bool,
 ) -> Result<HostChanged, Failure> {
     let name = own_name(context, name)?;
-    // Only updates of the version are recorded, and their time tells this host from an erased one of its name after a restore.
-    context.storage().meta_init(HOSTS_VERSION_KEY, b"").await?;
+    // After a restore, the time of the list's last change tells this host from an erased one of its name.
+    context.storage().host_list_init().await?;
     // A new host with `keep_together` is first stored as `Removed`, so that all members know its slot before any serves it.
     together::prepare(context, &name, options).await?;
     let edit = |snapshot: &Snapshot| {

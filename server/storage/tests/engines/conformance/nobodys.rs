@@ -80,6 +80,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("host_put", "administrators only"),
     ("host_services", "administrators only"),
     ("host_erase_step", "administrators only"),
+    ("host_list_init", "administrators only"),
     ("host_record_erasure", "administrators only"),
     ("host_revoke", "administrators only"),
     ("upload_host_bytes", "administrators only"),
