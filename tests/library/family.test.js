@@ -416,6 +416,19 @@ describe("a family", { concurrency: 4 }, () => {
     await anna.with(bert).retract(sent);
     await anna.drained();
     assert.deepEqual([await status(sent), await status(copy)], [404, 200]);
+
+    // A deletion that fails temporarily is repeated, also on another connection, and later messages do not wait for it.
+    const error = "<error type='wait'><resource-constraint/></error>";
+    bert.intercept = (frame) =>
+      frame.includes("<delete ") &&
+      `<iq type='error' ${frame.match(/ id="[^"]+"/)[0]}>${error}</iq>`;
+    await bert.with(carla).retract(await bert.sees(carla, "cat"));
+    await bert.say(carla, "later");
+    await eventually(() => bert.sent.filter((frame) => frame.includes("<delete ")).length > 2);
+    assert.equal(await status(copy), 200);
+    bert.proxy.cut();
+    bert.intercept = () => undefined;
+    await equals(() => status(copy), 404);
   });
 
   test("a subscribed group's new name is listed at once", async (t) => {

@@ -141,6 +141,8 @@ export class AccountStorage {
             `${account}/flags`,
             /** @type {import('./list/pending.js').FlagChange[]} */ ([]),
         );
+        /** The URLs of files whose deletion must be requested again. */
+        this.deletions = new Stored(store, `${account}/deletions`, /** @type {string[]} */ ([]));
         this.#values = [
             this.device,
             this.outbox,
@@ -149,6 +151,7 @@ export class AccountStorage {
             this.refusals,
             this.marks,
             this.flags,
+            this.deletions,
         ];
         /** Each tab follows the server's list by itself, so these are read only once. */
         this.list = Array.from(

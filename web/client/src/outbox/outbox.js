@@ -7,6 +7,7 @@ import { keyOf } from '../messages/fold.js';
 import { OWN, readPayload } from '../messages/record.js';
 import { randomId } from '../platform.js';
 import { compose } from './compose.js';
+import { Deletions } from './deletions.js';
 import { Sender } from './sender.js';
 import { nextMessage, nextUpload } from './turns.js';
 
@@ -90,6 +91,7 @@ export class Outbox {
     constructor(parts) {
         this.#parts = parts;
         this.#storage = parts.session.storage;
+        this.deletions = new Deletions(parts.session);
         this.entries = this.#storage.outbox;
         this.entries.subscribe(() => {
             this.changed.emit();

@@ -21,7 +21,7 @@ import { OWN } from '../messages/record.js';
 import { randomId } from '../platform.js';
 import * as ns from '../protocol/ns.js';
 import { backoff, Job } from '../tasks.js';
-import { deleteFiles, upload } from './upload.js';
+import { upload } from './upload.js';
 
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Attempt, Entry, Outbox } from './outbox.js' */
@@ -298,11 +298,7 @@ export class Sender {
         // The archive disproves a temporary error, unless that can have come from a remote server.
         if (!feed.isRemote(entry.to)) this.#forgetErrors(entry);
         if (!isInFeed) feed.add({ record });
-        if (entry.deletes) {
-            await deleteFiles(session, connection, entry.deletes);
-            // The next connection finds the retraction in the archive, and asks again.
-            if (connection.error && record.ids.stanza) throw connection.error;
-        }
+        if (entry.deletes) await this.#outbox.deletions.start(connection, entry.deletes);
         await this.#outbox.remove(({ id }) => id === entry.id);
     }
 

@@ -2,7 +2,7 @@
 
 import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
-import { ChatError, logUnexpected } from '../errors.js';
+import { ChatError, isPermanent, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
 import { photoWithoutLocation } from '../metadata/photos.js';
 import { isVideo, videoWithoutMetadata } from '../metadata/videos.js';
@@ -196,14 +196,21 @@ async function giveBack(session, connection, failed) {
  * @param {Session} session
  * @param {Connection} connection
  * @param {string[]} urls
+ * @returns {Promise<string[]>} The URLs for which the request has failed temporarily.
  */
 export async function deleteFiles({ services }, connection, urls) {
+    /** @type {string[]} */
+    const left = [];
     for (const link of services?.uploads ? urls : []) {
         const url = webUrlOf(link);
         await connection
             .request('set', xml('delete', { xmlns: ns.EIDER_UPLOAD, url }), services?.uploads)
-            .catch(logUnexpected);
+            .catch((error) => {
+                logUnexpected(error);
+                if (error === connection.error || !isPermanent(error)) left.push(url);
+            });
     }
+    return left;
 }
 
 /** @param {Session} session @param {Connection} connection @param {Entry} entry */
