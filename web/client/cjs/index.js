@@ -19,20 +19,20 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_2F3SHQQW.ChatError,
-  createChat: () => import_chunk_6YD6KVLE.createChat,
+  createChat: () => import_chunk_KPFXQL6A.createChat,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_6YD6KVLE.memoryStore,
+  memoryStore: () => import_chunk_KPFXQL6A.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_6YD6KVLE = require("./chunk-6YD6KVLE.js");
+var import_chunk_KPFXQL6A = require("./chunk-KPFXQL6A.js");
 var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
 var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
 var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
 var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_6YD6KVLE.Connection((0, import_chunk_6YD6KVLE.checkOptions)(options));
+  const connection = new import_chunk_KPFXQL6A.Connection((0, import_chunk_KPFXQL6A.checkOptions)(options));
   const host = (0, import_chunk_S323OLRF.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.REGISTER }, content), host);
   try {

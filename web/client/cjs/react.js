@@ -25,7 +25,7 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_6YD6KVLE = require("./chunk-6YD6KVLE.js");
+var import_chunk_KPFXQL6A = require("./chunk-KPFXQL6A.js");
 var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
 var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
 var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_6YD6KVLE.createChat)(
+      chat = (0, import_chunk_KPFXQL6A.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_6YD6KVLE_exports = {};
-__export(chunk_6YD6KVLE_exports, {
+var chunk_KPFXQL6A_exports = {};
+__export(chunk_KPFXQL6A_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_6YD6KVLE_exports);
+module.exports = __toCommonJS(chunk_KPFXQL6A_exports);
 var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
 var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
 var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
@@ -2613,6 +2613,12 @@ var AccountStorage = class {
       /** @type {import('./list/pending.js').FlagChange[]} */
       []
     );
+    this.deletions = new Stored(
+      store,
+      `${account}/deletions`,
+      /** @type {string[]} */
+      []
+    );
     this.#values = [
       this.device,
       this.outbox,
@@ -2620,7 +2626,8 @@ var AccountStorage = class {
       this.invitations,
       this.refusals,
       this.marks,
-      this.flags
+      this.flags,
+      this.deletions
     ];
     this.list = Array.from(
       { length: LIST_PARTS },
@@ -4907,10 +4914,15 @@ async function giveBack(session, connection, failed) {
   }
 }
 async function deleteFiles({ services }, connection, urls) {
+  const left = [];
   for (const link of services?.uploads ? urls : []) {
     const url = (0, import_chunk_S323OLRF.webUrlOf)(link);
-    await connection.request("set", (0, import_chunk_S323OLRF.export_xml)("delete", { xmlns: import_chunk_2F3SHQQW.EIDER_UPLOAD, url }), services?.uploads).catch(import_chunk_2F3SHQQW.logUnexpected);
+    await connection.request("set", (0, import_chunk_S323OLRF.export_xml)("delete", { xmlns: import_chunk_2F3SHQQW.EIDER_UPLOAD, url }), services?.uploads).catch((error) => {
+      (0, import_chunk_2F3SHQQW.logUnexpected)(error);
+      if (error === connection.error || !(0, import_chunk_2F3SHQQW.isPermanent)(error)) left.push(url);
+    });
   }
+  return left;
 }
 async function copyOf(session, connection, { uri = "", isEncrypted: isEncrypted2 }) {
   const url = (0, import_chunk_S323OLRF.webUrlOf)(uri);
@@ -5008,6 +5020,37 @@ async function putWithFetch({ url, headers, body, signal, onProgress }) {
   await response.body?.cancel();
   return response.status;
 }
+var WAITING_MAX = 1e3;
+var Deletions = class {
+  #session;
+  #waiting;
+  #job;
+  /** @param {import('../session.js').Session} session */
+  constructor(session) {
+    this.#session = session;
+    this.#waiting = session.storage.deletions;
+    this.#job = new import_chunk_2F3SHQQW.Job(session, (connection) => this.#repeat(connection));
+    session.online.on(() => {
+      if (this.#waiting.get().length > 0) this.#job.schedule();
+    });
+  }
+  /** Makes the first attempt. @param {Connection} connection @param {string[]} urls */
+  async start(connection, urls) {
+    const left = await deleteFiles(this.#session, connection, urls);
+    if (left.length === 0) return;
+    await this.#waiting.update((all) => [...all, ...left].slice(-WAITING_MAX));
+    this.#job.schedule((0, import_chunk_2F3SHQQW.backoff)(0));
+  }
+  /** @param {Connection} connection */
+  async #repeat(connection) {
+    const urls = await this.#waiting.load();
+    const left = await deleteFiles(this.#session, connection, urls);
+    await this.#waiting.update(
+      (all) => all.filter((url) => left.includes(url) || !urls.includes(url))
+    );
+    if (left.length > 0) throw (0, import_chunk_2F3SHQQW.offline)();
+  }
+};
 var TAKEOVER_MS = 15e3;
 var ANCHOR_REUSE_MS = 6e4;
 var UNANCHORED_MS = 36e5;
@@ -5237,10 +5280,7 @@ var Sender = class {
     this.#anchor = record.ids.stanza ? { id: record.ids.stanza, time } : void 0;
     if (!feed.isRemote(entry.to)) this.#forgetErrors(entry);
     if (!isInFeed) feed.add({ record });
-    if (entry.deletes) {
-      await deleteFiles(session, connection, entry.deletes);
-      if (connection.error && record.ids.stanza) throw connection.error;
-    }
+    if (entry.deletes) await this.#outbox.deletions.start(connection, entry.deletes);
     await this.#outbox.remove(({ id }) => id === entry.id);
   }
   /** @param {Entry} entry */
@@ -5307,6 +5347,7 @@ var Outbox = class {
   constructor(parts) {
     this.#parts = parts;
     this.#storage = parts.session.storage;
+    this.deletions = new Deletions(parts.session);
     this.entries = this.#storage.outbox;
     this.entries.subscribe(() => {
       this.changed.emit();
