@@ -530,15 +530,22 @@ pub(crate) fn exclusion(room: AccountId, removed: &[&str], closes: bool) -> Vec<
         statements.push(statement!(end_pending, room, jid));
     }
     if closes {
-        let add_closing_rows =
-            "INSERT INTO invitation (id, kind, host, created_at, expires_at, state, room)
-            SELECT id || $2, kind, host, created_at, expires_at, 3, room FROM invitation
-            WHERE room = $1 AND state <> 3 AND id NOT LIKE '%/%' ON CONFLICT DO NOTHING";
-        let drop_room = "UPDATE invitation SET room = NULL WHERE room = $1 AND state <> 3";
-        statements.push(statement!(add_closing_rows, room, CLOSING_SUFFIX));
-        statements.push(statement!(drop_room, room));
+        statements.extend(closing(room, Timestamp(i64::MAX)));
     }
     statements
+}
+
+/// Closes the links into a room that were created up to a time. A use row has the time of its link.
+fn closing(room: AccountId, up_to: Timestamp) -> [Statement; 2] {
+    let add_closing_rows = "INSERT INTO invitation (id, kind, host, created_at, expires_at, state, room)
+        SELECT id || $2, kind, host, created_at, expires_at, 3, room FROM invitation
+        WHERE room = $1 AND state <> 3 AND created_at <= $3 AND id NOT LIKE '%/%' ON CONFLICT DO NOTHING";
+    let drop_room =
+        "UPDATE invitation SET room = NULL WHERE room = $1 AND state <> 3 AND created_at <= $2";
+    [
+        statement!(add_closing_rows, room, CLOSING_SUFFIX, up_to),
+        statement!(drop_room, room, up_to),
+    ]
 }
 
 const SELECT: &str = "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,

@@ -161,6 +161,45 @@ async fn the_absence_of_an_inactive_user_without_an_id_is_recorded() -> Result<(
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removing_a_suspended_account_closes_the_links_from_before_its_suspension() -> Result<()> {
+    const ROOM: &str = "team@conference.other.localhost";
+    let (service, config) = start().await?;
+    // Only a host without a source has invitations.
+    let config = format!("{config}\n[[hosts]]\nname = 'other.localhost'");
+    let server = Server::start(Kind::Eider, &config)?;
+    let _stays = online(&server, "stays").await?;
+    run(&server, "user add mia@localhost --from-source", "").await?;
+    run(
+        &server,
+        "user add olga@other.localhost",
+        "long-enough-password\n",
+    )
+    .await?;
+    let create = format!("room create {ROOM} --owner olga@other.localhost --member mia@localhost");
+    run(&server, &create, "").await?;
+    let invite = format!("invite --from olga@other.localhost --room {ROOM}");
+    run(&server, &invite, "").await?;
+    service.lock().gone = vec!["mia"];
+    until("mia is suspended", async || {
+        is_disabled(&server, "mia").await
+    })
+    .await?;
+    run(&server, &invite, "").await?;
+
+    // The newest link is listed first.
+    let have_room = || {
+        let listed = server.json_rows(&["invite", "list"])?;
+        anyhow::Ok(Vec::from_iter(
+            listed.iter().map(|link| link["room"] == ROOM),
+        ))
+    };
+    assert_eq!(have_room()?, [true, true]);
+    run(&server, "user remove mia@localhost", "").await?;
+    assert_eq!(have_room()?, [true, false]);
+    Ok(())
+}
+
 /// Nothing else would end the token of somebody who has left.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_lookups_only_the_password_renews_a_token() -> Result<()> {

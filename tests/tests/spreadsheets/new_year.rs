@@ -251,11 +251,24 @@ async fn a_name_alone_gives_nobody_the_account_of_a_leaver() -> Result<()> {
 #[tokio::test]
 async fn a_new_year_pauses_only_the_links_that_are_older_than_a_leaver() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
-    let invite =
-        |note| server.json_rows(&["invite", "--group", "5a", "--uses", "9", "--note", note]);
+    let room = "club@conference.localhost";
+    let invite = |note| {
+        server.json_rows(&["invite", "--group", "5a", "--uses", "9", "--note", note])?;
+        server.json_rows(&[
+            "invite",
+            "--from",
+            "a@localhost",
+            "--room",
+            room,
+            "--note",
+            note,
+        ])
+    };
     import(&server, "User", "5a: a b c", "").await?;
+    server.json_rows(&["room", "create", room, "--owner", "a@localhost"])?;
     invite("old")?;
     import(&server, "User", "5a: a b c d", "").await?;
+    server.json_rows(&["room", "set", room, "--member", "d@localhost"])?;
     invite("fresh")?;
 
     import(&server, "User", "5a: a b c", ALL).await?;
@@ -264,9 +277,13 @@ async fn a_new_year_pauses_only_the_links_that_are_older_than_a_leaver() -> Resu
         Some(3)
     );
     let listed = server.json_rows(&["invite", "list"])?;
-    assert_eq!(listed.len(), 2);
-    for link in listed {
-        assert_eq!(link["paused"].is_string(), link["note"] == "old", "{link}");
-    }
+    assert_eq!(listed.len(), 4);
+    let paused = listed.iter().filter(|link| link["paused"].is_string());
+    assert_eq!(Vec::from_iter(paused.map(|link| &link["note"])), ["old"]);
+    let with_room = listed.iter().filter(|link| link["room"] == room);
+    assert_eq!(
+        Vec::from_iter(with_room.map(|link| &link["note"])),
+        ["fresh"]
+    );
     Ok(())
 }

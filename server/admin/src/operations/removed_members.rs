@@ -2,9 +2,9 @@
 //!
 //! These steps precede the removal, so that a crash cannot leave such a link usable.
 
-use eider_core::account::changes::Account;
+use eider_core::account::changes::{Account, Mark};
 use eider_core::peers::FeatureLevel;
-use eider_storage::{KnownLinks, SharedGroup};
+use eider_storage::{DisabledBy, KnownLinks, SharedGroup};
 
 use super::Context;
 use crate::protocol::Failure;
@@ -24,7 +24,8 @@ pub(super) fn keep_newer_links(context: &Context) -> Option<bool> {
         .then_some(true)
 }
 
-/// Does nothing for a disabled account, whose owner was not given the links that were created since.
+/// The owner of a disabled account was not given the links that were created since. The earlier ones may still be open if its
+/// source has disabled it, because a suspension closes none.
 pub(super) async fn exclude_from_links(
     context: &Context,
     account: &Account,
@@ -32,10 +33,19 @@ pub(super) async fn exclude_from_links(
 ) -> Result<(), Failure> {
     let storage = context.storage();
     let found = storage.account_show(&account.host, &account.localpart);
-    if let Some(found) = found.await?.filter(|found| !found.disabled) {
-        storage.invitation_exclude_account(found.id, links).await?;
-    }
-    Ok(())
+    let Some(found) = found.await? else {
+        return Ok(());
+    };
+
+    let links = match found.status.disabled_by {
+        Some(DisabledBy::Administrator | DisabledBy::Approval) => return Ok(()),
+        Some(DisabledBy::Source) if links == KnownLinks::All => {
+            let since = Mark::Disabled(account).get(storage).await?;
+            since.map_or(links, KnownLinks::UpTo)
+        }
+        Some(DisabledBy::Source) | None => links,
+    };
+    Ok(storage.invitation_exclude_account(found.id, links).await?)
 }
 
 /// Pauses a group's links if `after` lacks some of its members.

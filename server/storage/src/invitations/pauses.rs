@@ -1,8 +1,8 @@
 //! The statements that find the links by which a removed member could return, and add their pause rows.
 
-use super::exclusion;
+use super::closing;
 use crate::sql::{Dialect, Sql, Statement, statement};
-use crate::{AccountId, Error};
+use crate::{AccountId, Error, Timestamp};
 
 /// Follows a link's id in the id of its pause row.
 const SUFFIX: &str = "/paused";
@@ -18,14 +18,17 @@ pub enum KnownLinks {
     All,
     /// Only those with which she may have signed up. This spares the links for next year's class.
     UpToSignUp,
+    /// Only those that existed at this time, since when her account has been disabled.
+    UpTo(Timestamp),
 }
 
 impl KnownLinks {
     /// The condition on the link `i` and the account `a`.
-    fn condition(self) -> &'static str {
+    fn condition(self) -> String {
         match self {
-            KnownLinks::All => "true",
-            KnownLinks::UpToSignUp => "i.created_at <= a.created_at",
+            KnownLinks::All => "true".to_owned(),
+            KnownLinks::UpToSignUp => "i.created_at <= a.created_at".to_owned(),
+            KnownLinks::UpTo(time) => format!("i.created_at <= {}", time.0),
         }
     }
 }
@@ -78,8 +81,8 @@ pub(crate) async fn account_exclusion<S: Sql + ?Sized>(
 ) -> Result<Vec<Statement>, Error> {
     let rooms = sql.select(rooms_of(account, links)).await?;
     let mut statements = vec![of_account(account, links)];
-    for room in rooms.all(|row| row.get(0))? {
-        statements.extend(exclusion(room, &[], true));
+    for (room, newest) in rooms.all(|row| Ok((row.get(0)?, row.get(1)?)))? {
+        statements.extend(closing(room, newest));
     }
     Ok(statements)
 }
@@ -89,12 +92,12 @@ fn of_account(account: AccountId, links: KnownLinks) -> Statement {
     statement!(pause(MEMBERS, &condition), account)
 }
 
-/// Selects the account's rooms that have such a link.
+/// Selects the account's rooms that have such a link, each with the creation time of the newest.
 fn rooms_of(account: AccountId, links: KnownLinks) -> Statement {
     let sql = format!(
-        "SELECT DISTINCT i.room FROM account a JOIN room_affiliation r ON r.jid = a.localpart || '@' || a.host
+        "SELECT i.room, max(i.created_at) FROM account a JOIN room_affiliation r ON r.jid = a.localpart || '@' || a.host
          JOIN invitation i ON i.room = r.room
-         WHERE a.id = $1 AND r.affiliation IN ('member', 'admin', 'owner') AND i.state <> 3 AND {}",
+         WHERE a.id = $1 AND r.affiliation IN ('member', 'admin', 'owner') AND i.state <> 3 AND {} GROUP BY i.room",
         links.condition()
     );
     statement!(sql, account)
