@@ -397,6 +397,35 @@ fn logs_have_no_debug_formatting() {
     report(findings);
 }
 
+/// Whether a string has `(a, b) IN (SELECT … LIMIT n)`. SQLite reads the whole table for that, unless the limit is in an inner query.
+fn has_limited_row_list(literal: &str) -> bool {
+    let sql = Vec::from_iter(literal.split_whitespace()).join(" ");
+    let mut lists = sql.split(") IN (SELECT ").skip(1);
+    lists.any(|list| {
+        list.split(['(', ')'])
+            .next()
+            .is_some_and(|outer| outer.contains(" LIMIT "))
+    })
+}
+
+#[test]
+fn batches_of_rows_use_their_index_on_sqlite() {
+    assert!(has_limited_row_list(
+        "(a, b) IN\n (SELECT a, b FROM t LIMIT 5)"
+    ));
+
+    let mut findings = Vec::new();
+    for source in sources(".rs") {
+        let is_for_sqlite =
+            source.name.starts_with("server/storage/src/") && !source.name.contains("/postgres");
+        if is_for_sqlite && source.text.split('"').any(has_limited_row_list) {
+            let fix = "write `IN (SELECT * FROM (SELECT … LIMIT n) AS batch)`";
+            findings.push(format!("{}: {fix}", source.name));
+        }
+    }
+    report(findings);
+}
+
 #[test]
 fn nothing_is_left_undone_or_unsafe() {
     // In parts, so that this file does not find itself.

@@ -289,7 +289,8 @@ pub trait Clients: Sql {
             Dialect::Postgres => "last_seen < $1 AND",
         };
         let sql = format!(
-            "DELETE FROM client WHERE {recheck} (account, id) IN (SELECT account, id FROM client WHERE last_seen < $1 LIMIT $2)"
+            "DELETE FROM client WHERE {recheck} (account, id) IN
+                 (SELECT * FROM (SELECT account, id FROM client WHERE last_seen < $1 LIMIT $2) AS batch)"
         );
         self.execute(statement!(sql, before, limit)).await
     }

@@ -85,7 +85,7 @@ pub trait Idempotency: Sql {
             // The outer condition spares a key that a concurrent request has just reserved again.
             Dialect::Postgres => {
                 "DELETE FROM idempotency_key WHERE started_at < $1 AND (caller, id) IN
-                 (SELECT caller, id FROM idempotency_key WHERE started_at < $1 LIMIT $2)"
+                 (SELECT * FROM (SELECT caller, id FROM idempotency_key WHERE started_at < $1 LIMIT $2) AS batch)"
             }
         };
         self.execute(statement!(sql, before, limit)).await

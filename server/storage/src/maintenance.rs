@@ -19,10 +19,10 @@ pub(crate) const SWEEP_EXPIRED: [&str; 4] = [
     "DELETE FROM meta WHERE key IN
      (SELECT 'room_destroyed_by/' || name || '@' || service FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
     "DELETE FROM room_gone WHERE until < $1 AND (service, name) IN
-     (SELECT service, name FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
+     (SELECT * FROM (SELECT service, name FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500) AS batch)",
     "DELETE FROM captcha_attempt WHERE id IN (SELECT id FROM captcha_attempt WHERE expires_at < $1 LIMIT 500)",
     "DELETE FROM stranger WHERE at < $1 - 6 * 86400000000 AND (account, jid) IN
-     (SELECT account, jid FROM stranger WHERE at < $1 - 6 * 86400000000 LIMIT 500)",
+     (SELECT * FROM (SELECT account, jid FROM stranger WHERE at < $1 - 6 * 86400000000 LIMIT 500) AS batch)",
 ];
 
 /// The details of a database that `eider check` reports.

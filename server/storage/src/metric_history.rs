@@ -71,7 +71,7 @@ pub trait MetricRows: Sql {
         limit: u32,
     ) -> Result<u64, Error> {
         let sql = "DELETE FROM metric_history WHERE (step, at, member) IN
-                   (SELECT step, at, member FROM metric_history WHERE step = $1 AND at < $2 LIMIT $3)";
+                   (SELECT * FROM (SELECT step, at, member FROM metric_history WHERE step = $1 AND at < $2 LIMIT $3) AS batch)";
         self.execute(statement!(sql, step_seconds, before, limit))
             .await
     }

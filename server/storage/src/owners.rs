@@ -218,7 +218,10 @@ fn delete_some(table: &Table, condition: &str, limit: &str) -> String {
     let (name, key) = (table.name, key_names(table));
     delete(
         table,
-        &format!("({key}) IN (SELECT {key} FROM {name} WHERE {condition} LIMIT {limit})"),
+        &format!(
+            "({key}) IN
+             (SELECT * FROM (SELECT {key} FROM {name} WHERE {condition} LIMIT {limit}) AS batch)"
+        ),
     )
 }
 

@@ -164,7 +164,7 @@ pub trait Reports: Sql {
         _cause: Cause,
     ) -> Result<u64, Error> {
         let sql = "DELETE FROM reported_message WHERE (report, stanza_id) IN
-                   (SELECT report, stanza_id FROM reported_message WHERE host = $1 AND at < $2 LIMIT $3)";
+                   (SELECT * FROM (SELECT report, stanza_id FROM reported_message WHERE host = $1 AND at < $2 LIMIT $3) AS batch)";
         let transaction = Transaction::of([statement!(sql, host, before, limit)]);
         self.transact(transaction.for_maintenance()).await
     }

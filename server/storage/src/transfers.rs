@@ -178,7 +178,7 @@ pub trait Transfers: Sql {
         let records = "DELETE FROM transfer WHERE id IN
                        (SELECT id FROM transfer WHERE started_at < $1 AND outcome IS NOT NULL LIMIT $2)";
         let counters = "DELETE FROM transfer_usage WHERE (month, name) IN
-                        (SELECT month, name FROM transfer_usage WHERE month < $1 LIMIT $2)";
+                        (SELECT * FROM (SELECT month, name FROM transfer_usage WHERE month < $1 LIMIT $2) AS batch)";
         let transaction = Transaction::of([
             statement!(records, before, limit),
             statement!(counters, month, limit),

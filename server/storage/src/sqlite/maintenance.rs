@@ -28,7 +28,7 @@ const SWEEP_STEP_ROWS: u32 = 1000;
 const RECLAIM_PAUSE: Duration = Duration::from_millis(20);
 /// Resend keys are digests of sent messages, which detect duplicates. The newest ones are in the short table `resend_key_log`.
 const SWEEP_RESEND_KEYS: &str = "DELETE FROM resend_key WHERE (account, at, key) IN
-     (SELECT account, at, key FROM resend_key WHERE at < ?1 LIMIT ?2)";
+     (SELECT * FROM (SELECT account, at, key FROM resend_key WHERE at < ?1 LIMIT ?2) AS batch)";
 
 #[async_trait]
 impl Maintenance for Sqlite {

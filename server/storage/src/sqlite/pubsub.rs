@@ -499,7 +499,7 @@ impl Pubsub for Sqlite {
 
     async fn pubsub_end_subscriptions(&self, now: Timestamp, limit: u32) -> Result<u64, Error> {
         let sql = "DELETE FROM pubsub_subscription WHERE (node, jid, subid) IN
-                   (SELECT node, jid, subid FROM pubsub_subscription WHERE ends_at <= ?1 LIMIT ?2)";
+                   (SELECT * FROM (SELECT node, jid, subid FROM pubsub_subscription WHERE ends_at <= ?1 LIMIT ?2) AS batch)";
         self.write(move |c| Ok(execute(c, sql, params![now.0, limit])? as u64))
             .await
     }

@@ -51,8 +51,9 @@ pub(super) fn remove_node_step(connection: &Connection, node: Option<i64>) -> Re
     let mut deleted = 0;
     for sql in [
         "DELETE FROM pubsub_subscription WHERE (node, jid, subid) IN
-         (SELECT node, jid, subid FROM pubsub_subscription WHERE node = ?1 LIMIT ?2)",
-        "DELETE FROM pubsub_item WHERE (node, id) IN (SELECT node, id FROM pubsub_item WHERE node = ?1 LIMIT ?2)",
+         (SELECT * FROM (SELECT node, jid, subid FROM pubsub_subscription WHERE node = ?1 LIMIT ?2) AS batch)",
+        "DELETE FROM pubsub_item WHERE (node, id) IN
+             (SELECT * FROM (SELECT node, id FROM pubsub_item WHERE node = ?1 LIMIT ?2) AS batch)",
     ] {
         deleted += execute(connection, sql, params![node, REMOVE_STEP_ROWS])? as u64;
         if deleted >= u64::from(REMOVE_STEP_ROWS) {

@@ -142,7 +142,8 @@ fn delete_replaced(connection: &Connection) -> Result<bool, Error> {
             continue;
         }
         let sql = format!(
-            "DELETE FROM {table} WHERE ({key}) IN (SELECT {key} FROM {table} LIMIT {rows})"
+            "DELETE FROM {table} WHERE ({key}) IN
+                 (SELECT * FROM (SELECT {key} FROM {table} LIMIT {rows}) AS batch)"
         );
         if connection.execute(&sql, []).map_err(error)? < rows as usize {
             let drop = format!("DROP TABLE {table}");
