@@ -115,7 +115,7 @@ fn look() -> Result<()> {
             ensure!(shown, "{level} is not in {metrics}");
         }
         // `eider_cluster_serves` is 1 on the keeper.
-        serving += usize::from(metrics.contains("eider_cluster_serves{} 1"));
+        serving += usize::from(metrics.contains("\neider_cluster_serves 1"));
         let status = member.json_rows(&["cluster", "status"])?;
         let status = status.first().context("no status")?;
         ensure!(status["next"].is_string(), "what comes next? {status}");

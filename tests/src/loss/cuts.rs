@@ -105,7 +105,11 @@ fn network(cluster: &Cluster) -> Result<&Network> {
 fn leader(cluster: &Cluster) -> Result<Option<usize>> {
     for member in cluster.running() {
         let metrics = Handle::current().block_on(cluster.members[member].metrics())?;
-        if metrics.contains("\neider_cluster_leads{} 1") {
+        // The last release writes empty braces after the name.
+        if metrics
+            .replace("{}", "")
+            .contains("\neider_cluster_leads 1")
+        {
             return Ok(Some(member));
         }
     }

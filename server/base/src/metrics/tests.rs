@@ -25,7 +25,7 @@ fn shows_what_was_counted() {
         "eider_commit_messages_count 1",
         "eider_queue_bytes 5",
         "eider_cluster_members{role=\"voter\"} 2",
-        "eider_cluster_serves{} 1",
+        "eider_cluster_serves 1",
         "# HELP eider_sessions_started Sessions started.\n",
     ] {
         assert!(text.contains(line), "{line} is not in\n{text}");
