@@ -87,13 +87,13 @@ fn has_vanished(group: &SharedGroup, entries: &[SourceGroup]) -> bool {
 }
 
 /// The user names that the directory lists for a stored group: in its entry, or else in all entries of its name. Returns `None`
-/// if there is no such entry, or if an administrator has yet to decide about it.
+/// if there is no such entry.
 fn listed_names<'a>(group: &SharedGroup, entries: &'a [SourceGroup]) -> Option<HashSet<&'a str>> {
     let own = match entry_of(group, entries) {
         Some(entry) => vec![entry],
         None => Vec::from_iter(entries.iter().filter(|entry| entry.name == group.name)),
     };
-    if own.is_empty() || own.iter().any(|entry| would_inherit_room(entry, group)) {
+    if own.is_empty() {
         return None;
     }
     let people = own.into_iter().flat_map(|entry| &entry.members);
@@ -459,5 +459,40 @@ impl SharedGroups {
             "shared group read from the directory"
         );
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use eider_sources::Person;
+    use eider_storage::AccountId;
+
+    use super::*;
+
+    #[test]
+    fn a_new_entry_adds_nobody_to_a_group_with_a_room_but_shows_who_has_left() {
+        let stored = [SharedGroup {
+            name: "Sales".to_owned(),
+            entry_id: Some("old".to_owned()),
+            room: Some(("sales@conference.example.org".to_owned(), AccountId(1))),
+            ..SharedGroup::default()
+        }];
+        let anna = Person {
+            names: vec!["anna".to_owned()],
+            ..Person::default()
+        };
+        let entries = [SourceGroup {
+            id: Some("new".to_owned()),
+            name: "Sales".to_owned(),
+            members: vec![Arc::new(anna)],
+        }];
+
+        let problem = content_problem(&entries[0], &entries, &stored);
+        assert_eq!(problem.as_deref(), Some(REPLACED));
+        let listed = listed_names(&stored[0], &entries);
+        assert_eq!(listed, Some(HashSet::from(["anna"])));
+        assert_eq!(listed_names(&stored[0], &[]), None);
     }
 }
