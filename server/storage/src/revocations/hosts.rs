@@ -1,4 +1,5 @@
-//! Revocations of stored hosts: their removal, their administrators, and the options that decide who gets in and out.
+//! Revocations of stored hosts: their removal, their administrators, and the options that decide who gets in and out and
+//! which messages are kept.
 //!
 //! All hosts are one subject, because one version number covers their changes. The erasure of a host is a subject of its own.
 
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::contacts::{decrypt, encrypt};
+use super::rooms::days_kept;
 use super::{Plan, Revocation, Revoked, SECRET_SALT_KEY, digest_of, meta, record};
 use crate::codec::random_hex;
 use crate::sql::{Dialect, Sql, Statement, statement};
@@ -15,7 +17,7 @@ use crate::{Error, HOSTS_VERSION_KEY, StoredHostState};
 
 const SERVED: i16 = StoredHostState::Served as i16;
 /// Switches that are off by default, each with its stricter value.
-const SWITCHES: [(&str, bool); 9] = [
+const SWITCHES: [(&str, bool); 10] = [
     ("isolated", true),
     ("registration", false),
     ("registration_captcha", true),
@@ -25,15 +27,23 @@ const SWITCHES: [(&str, bool); 9] = [
     ("console_login", false),
     ("extended_admin_commands", false),
     ("rooms.subscriptions", false),
+    ("erase_retracted", true),
 ];
-/// Options with their values, from the strictest to the loosest. The second is the default.
-const CHOICES: [(&str, &[&str]); 3] = [
-    ("invitations", &["off", "admins", "accounts"]),
-    ("rooms.creators", &["admins", "accounts", "local", "anyone"]),
-    ("pubsub.creators", &["admins", "accounts", "anyone"]),
+/// Options with their values, from the strictest to the loosest, and the index of the default.
+const CHOICES: [(&str, &[&str], usize); 5] = [
+    ("invitations", &["off", "admins", "accounts"], 1),
+    (
+        "rooms.creators",
+        &["admins", "accounts", "local", "anyone"],
+        1,
+    ),
+    ("pubsub.creators", &["admins", "accounts", "anyone"], 1),
+    ("archive", &["never", "roster", "always"], 2),
+    ("archive_force", &["off", "none", "on"], 1),
 ];
 /// Lists that restrict nothing if they are empty.
 const RESTRICTING: [&str; 4] = ["blocklist", "allowlist", "features_off", "rooms.ban_lists"];
+const RETENTION: &str = "archive_retention_days";
 const ADMINS: &str = "admins";
 const ANONYMOUS_DOMAINS: &str = "anonymous_domains";
 
@@ -44,7 +54,8 @@ type Options = Map<String, Value>;
 pub struct HostsAccess {
     /// A digest of each host, of its being served, of its options that are set, and of each entry in a list that grants access.
     digests: BTreeSet<i64>,
-    /// By host, its restricting lists. They are encrypted, because they must be set again and can name local accounts.
+    /// By host, its restricting lists and its retention. They must be set again, and are encrypted because lists can name local
+    /// accounts.
     lists: BTreeMap<String, String>,
 }
 
@@ -118,8 +129,8 @@ pub(super) async fn read_hosts<S: Sql + ?Sized>(sql: &S) -> Result<HostsAccess, 
         }
 
         options.retain(|key, value| {
-            RESTRICTING.contains(&key.as_str())
-                && value.as_array().is_some_and(|list| !list.is_empty())
+            let has_entries = value.as_array().is_some_and(|list| !list.is_empty());
+            key == RETENTION || (RESTRICTING.contains(&key.as_str()) && has_entries)
         });
         if !options.is_empty()
             && let Some(encrypted) = secret.as_ref().and_then(|secret| encrypt(secret, &options))
@@ -152,20 +163,24 @@ impl HostsAccess {
             .and_then(|lists| decrypt(secret, lists))
             .unwrap_or_default();
         stricter.retain(|key, list| options.get(key) != Some(&*list));
+        let days = |options: &Options| options.get(RETENTION).map_or(i64::MAX, days_kept);
+        if days(&stricter) >= days(options) {
+            stricter.remove(RETENTION);
+        }
         for (key, strict) in SWITCHES {
             let own = options.get(key) == Some(&Value::Bool(true));
             if own != strict && self.has(host, key, &Value::Bool(true)) == strict {
                 stricter.insert(key.to_owned(), strict.into());
             }
         }
-        for (key, values) in CHOICES {
+        for (key, values, default) in CHOICES {
             let own = options.get(key).and_then(Value::as_str);
             let own = values.iter().position(|one| own == Some(*one));
             let newest = values
                 .iter()
                 .position(|one| self.has(host, key, &Value::from(*one)));
-            let newest = newest.unwrap_or(1);
-            if newest < own.unwrap_or(1) {
+            let newest = newest.unwrap_or(default);
+            if newest < own.unwrap_or(default) {
                 stricter.insert(key.to_owned(), values[newest].into());
             }
         }

@@ -48,7 +48,8 @@ const LIMITS: [(&str, bool, bool); 23] = [
 ];
 const CLOSING: usize = 4;
 /// The settings with more than two values, each with a measure of how much a value allows.
-const LEVELS: [(&str, Measure); 3] = [
+const LEVELS: [(&str, Measure); 4] = [
+    ("retention_days", days_kept),
     ("history_max", |count| count.as_i64().unwrap_or(i64::MAX)),
     ("slow_mode_seconds", |seconds| {
         -seconds.as_i64().unwrap_or(0)
@@ -62,6 +63,11 @@ const LEVELS: [(&str, Measure); 3] = [
 ];
 
 type Measure = fn(&Value) -> i64;
+
+/// The length of a retention. 0 and a missing value set no limit.
+pub(super) fn days_kept(days: &Value) -> i64 {
+    days.as_i64().filter(|days| *days > 0).unwrap_or(i64::MAX)
+}
 
 /// Who has an affiliation.
 #[derive(Clone, Copy)]
