@@ -40,6 +40,7 @@ pub use self::backlog::discard;
 pub use self::chat_messages::HostMessageSender;
 pub use self::events::{account_events, report_events, transfer_events};
 pub use self::running::{Definition, Running};
+pub use self::send_loop::RetractionCheck;
 pub use self::webhook::is_address_outside;
 use crate::peers::Peers;
 
@@ -56,6 +57,7 @@ struct Shared {
     peers: Peers,
     /// Sends the chat messages for hooks whose target is a JID.
     courier: HostMessageSender,
+    is_retracted: RetractionCheck,
     /// One bit for each event and filter that any hook uses. Without hooks, a stanza costs only this atomic read.
     wanted: AtomicU32,
     running: RwLock<Vec<Arc<Running>>>,
@@ -86,6 +88,7 @@ impl Hooks {
         storage: Arc<dyn Storage>,
         peers: Peers,
         courier: HostMessageSender,
+        is_retracted: RetractionCheck,
         metrics: &Metrics,
     ) -> BoxFuture<'_, Result<Hooks, eider_storage::Error>> {
         Box::pin(async move {
@@ -94,6 +97,7 @@ impl Hooks {
                 storage,
                 peers,
                 courier,
+                is_retracted,
                 wanted: AtomicU32::new(0),
                 running: RwLock::default(),
                 added: Mutex::default(),

@@ -320,6 +320,7 @@ async fn build_extension_parts(
         storage.clone(),
         peers.clone(),
         courier,
+        ids.clone().retraction_check(storage.clone()),
         &deps.metrics,
     )
     .await?;

@@ -1,5 +1,7 @@
 //! Runs the configuration and the program of the manual's page on bots.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Server, WEBHOOK_SECRET, Webhook, free_port, isolated};
 use eider_tests::scripts::client::Client;
@@ -131,4 +133,31 @@ async fn the_bot_of_the_manual_answers() -> Result<()> {
 
     a_connected_user_watches_the_answer_grow(&server).await?;
     an_absent_user_is_notified_once(&server, &mut push).await
+}
+
+#[tokio::test]
+async fn a_bot_does_not_get_a_message_that_was_retracted_while_it_waited() -> Result<()> {
+    let port = free_port()?;
+    let mut bot = Webhook::start_on(port).await?;
+    let server = start(&example("toml", port)?).await?;
+    server.add_accounts(&["bot".to_owned()], PASSWORD).await?;
+    let mut anna = online(&server, "anna").await?;
+    say(&mut anna, "bot@localhost", "first").await?;
+    let busy = bot.call().await?;
+
+    say(&mut anna, "bot@localhost", "mistake").await?;
+    say(&mut anna, "bot@localhost", "kept").await?;
+    let retraction = "<message type='chat' to='bot@localhost' id='retraction'><body>retracted</body>\
+                      <retract xmlns='urn:xmpp:message-retract:1' id='mistake'/></message>";
+    anna.send(retraction.as_bytes()).await?;
+    anna.barrier().await?;
+    // Only an event that has waited for a second is checked.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+
+    busy.answer(200, "");
+    for id in ["kept", "retraction"] {
+        let event = bot.call().await?.answer(200, "");
+        ensure!(event["data"]["id"] == id, "{event}");
+    }
+    Ok(())
 }

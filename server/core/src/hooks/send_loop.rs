@@ -17,8 +17,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use eider_base::retry;
+use eider_base::{clock, retry};
 use eider_storage::{Error, HookCursor, HookEvent, HookEventHead};
+use futures_util::future::BoxFuture;
+use serde_json::Value;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::MissedTickBehavior;
 
@@ -34,6 +36,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MEMORY_EVENTS: usize = 10_000;
 /// The same limit in bytes.
 const MEMORY_BYTES: usize = 8 * 1024 * 1024;
+/// An event that is sent within this time is not checked for a retraction, so that it needs no query.
+const CHECK_AFTER_MICROSECONDS: i64 = 1_000_000;
+
+/// Looks up whether the archived message with this stanza-id has been retracted.
+pub type RetractionCheck =
+    Arc<dyn Fn(String) -> BoxFuture<'static, Result<bool, Error>> + Send + Sync>;
 
 /// An event with its number in the queue.
 type Numbered = (i64, HookEvent);
@@ -274,12 +282,35 @@ impl Delivery {
         self.shared.storage.hook_events_remove(queue, numbers).await
     }
 
+    /// Whether an event is for a bot, and its message was retracted while it waited. Other hooks keep a record, so they get all.
+    async fn is_withdrawn(&self, event: &HookEvent) -> Result<bool, Error> {
+        let has_waited = clock::timestamp().0 - event.at.0 >= CHECK_AFTER_MICROSECONDS;
+        if self.hook.definition.hook.account.is_none() || !has_waited {
+            return Ok(false);
+        }
+        let body: Value = serde_json::from_slice(&event.body).unwrap_or_default();
+        match body["data"]["stanza_id"].as_str() {
+            Some(id) => (self.shared.is_retracted)(id.to_owned()).await,
+            None => Ok(false),
+        }
+    }
+
+    /// Makes one attempt, and returns whether the event can leave its queue.
+    async fn attempt(&self, event: &HookEvent) -> bool {
+        match self.is_withdrawn(event).await {
+            Ok(true) => true,
+            Err(error) if retry::should_retry("read the message of a bot's event", &error) => false,
+            // An unreadable row must not hold up its sender's later messages.
+            Ok(false) | Err(_) => self.hook.notify(event).await.is_ok(),
+        }
+    }
+
     /// Sends the events of a batch in order, until one fails.
     async fn send(self: Arc<Self>, batch: Batch, events: Vec<Numbered>) -> Sent {
         let (mut accepted, mut failed) = (Vec::new(), None);
         for (number, event) in events {
             let _permit = self.hook.event_places.acquire().await;
-            if !self.is_responsible() || self.hook.notify(&event).await.is_err() {
+            if !self.is_responsible() || !self.attempt(&event).await {
                 failed = Some(number);
                 break;
             }

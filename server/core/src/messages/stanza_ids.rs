@@ -6,13 +6,17 @@
 //! A message that was imported from another server keeps its old id instead, in its stored bytes.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use eider_base::sealed_ids::SealedIds;
 use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::{datetime, ns};
+use futures_util::FutureExt as _;
 
+use super::versions::Version;
+use crate::hooks::RetractionCheck;
 use crate::spec::{Spec, Status, Target};
 
 /// Ids of owners and new positions are counters, or times in microseconds plus at most 2^52.
@@ -118,6 +122,19 @@ impl StanzaIds {
         };
         let row = storage.archive_row(owner, Position(position)).await?;
         Ok(row.map(|row| (owner, row)))
+    }
+
+    /// The function with which hooks find out whether a message has been retracted. A row that is gone does not count.
+    pub fn retraction_check(self: Arc<Self>, storage: Arc<dyn Storage>) -> RetractionCheck {
+        Arc::new(move |id: String| {
+            let (ids, storage) = (self.clone(), storage.clone());
+            let check = async move {
+                let row = ids.row(&*storage, &id).await?;
+                let message = row.and_then(|(_, row)| Version::parse(&row));
+                Ok::<bool, Error>(message.is_some_and(|message| message.is_retracted()))
+            };
+            check.boxed()
+        })
     }
 
     /// The position that an id stands for, or `None` if the id is not from this owner's archive.
