@@ -627,6 +627,39 @@ describe("ringing", () => {
     await clock.wait(chat.close());
   });
 
+  /** Whether each of the client's presences has announced calls. */
+  const announcements = ({ received }) =>
+    received
+      .filter((frame) => /^<presence.*ver=/.test(frame))
+      .map((frame) => frame.includes(FEATURES_WITH_CALLS.hash));
+
+  test("calls are not announced while their code cannot be loaded", async (t) => {
+    t.mock.method(console, "warn", () => {});
+    const ringer = calls(PLATFORM);
+    let load = () => Promise.reject(new Error("offline"));
+    const { clock, server, chat, answers, write } = await start(t, () => load());
+    await write("bert", propose("b") + ASKS);
+    assert.deepEqual([announcements(server), answers("bert")], [[true, false], []]);
+    await assert.rejects(chat.calls(), /offline/);
+
+    load = async () => ringer;
+    server.cut();
+    await clock.pass(5000);
+    assert.deepEqual(announcements(server), [true, false, false, true]);
+    assert.equal(ringer.current.get().state, "ringing");
+    await clock.wait(chat.close());
+  });
+
+  test("calls are not announced if their object belongs to another client", async (t) => {
+    t.mock.method(console, "warn", () => {});
+    const ringer = calls(PLATFORM);
+    t.mock.method(ringer, "attach", () => assert.fail("taken"));
+    const { clock, server, chat } = await start(t, ringer);
+    assert.equal(announcements(server).at(-1), false);
+    await assert.rejects(chat.calls(), /taken/);
+    await clock.wait(chat.close());
+  });
+
   test("a platform without WebRTC neither rings nor confirms", async (t) => {
     const { clock, chat, answers, write } = await start(t, calls());
     await write("bert", propose("b") + ASKS);

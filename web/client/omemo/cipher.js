@@ -136,7 +136,7 @@ export async function assemble(parts, tools, isOff) {
 
     /** @type {Cipher} */
     const cipher = {
-        features: await features(parts.session.features.names),
+        features,
         isEncrypted: (address) => conversations.isEncrypted(address),
         wasEncrypted: async (connection, address) =>
             Boolean(conversations.get(address)) ||

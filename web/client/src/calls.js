@@ -6,6 +6,7 @@ import { Archive, PAGE_ROWS_MAX } from './messages/archive.js';
 import { OWN } from './messages/record.js';
 import { OWN_FEATURES } from './protocol/discovery.js';
 import * as ns from './protocol/ns.js';
+import { Job } from './tasks.js';
 
 /** @import { Options } from '../api.js' */
 /** @import { Calls } from '../calls.js' */
@@ -63,6 +64,16 @@ export function followCalls(parts, source) {
     let held = [];
     /** The connection that has read the archive. @type {unknown} */
     let caughtUp = null;
+    /** Calls are not announced while the last attempt to load the entry point has failed. */
+    let hasFailed = false;
+    let announced = FEATURES_WITH_CALLS;
+    const announcing = new Job(session, async () => {
+        const features = hasFailed ? OWN_FEATURES : FEATURES_WITH_CALLS;
+        if (features === announced) return;
+        await session.setFeatures(features);
+        announced = features;
+        session.sendPresence();
+    });
 
     async function attach() {
         const extension = /** @type {Extension} */ (
@@ -73,8 +84,19 @@ export function followCalls(parts, source) {
     }
 
     function load() {
-        loading ??= attach();
-        loading.catch(() => (loading = undefined));
+        loading ??= attach()
+            .then(
+                (extension) => {
+                    hasFailed = false;
+                    return extension;
+                },
+                (error) => {
+                    hasFailed = true;
+                    loading = undefined;
+                    throw error;
+                },
+            )
+            .finally(() => announcing.schedule());
         return loading;
     }
 
@@ -85,7 +107,8 @@ export function followCalls(parts, source) {
         record.time > session.clock.now() - RING_MS;
 
     async function deliver() {
-        if (caughtUp !== session.connection || !(loading || held.some(mayRing))) return;
+        if (caughtUp !== session.connection || !(loading || hasFailed || held.some(mayRing)))
+            return;
         const extension = await load();
         if (caughtUp === session.connection) extension.receive(held.splice(0));
     }
@@ -98,6 +121,7 @@ export function followCalls(parts, source) {
     // A proposal that has waited for this device may have been answered since. If another device has received it, it has not
     // waited at all.
     session.online.on(async (connection) => {
+        announcing.schedule();
         const query = { before: '', since: session.clock.now() - RING_MS, max: PAGE_ROWS_MAX };
         const page = await new Archive(connection, groups).rawPage(query).catch(logUnexpected);
         if (connection.error) return;

@@ -96,7 +96,7 @@ export function createChat(options) {
             putFile,
             deleteFiles,
         });
-        session.features = session.cipher?.features ?? session.features;
+        await session.setFeatures(session.features);
     };
     /** @type {Map<string, Conversation>} */
     const conversations = new Map();

@@ -14,7 +14,7 @@ import { compose } from './outbox/compose.js';
  * @typedef {{body: Uint8Array<ArrayBuffer>, name: string, link(url: string): string}} EncryptedFile
  *
  * @typedef {object} Cipher The `encrypt` functions return nothing if the conversation is not encrypted.
- * @property {import('./protocol/discovery.js').Features} features They replace the library's own.
+ * @property {(own: string[]) => Promise<import('./protocol/discovery.js').Features>} features Adds its own to the library's.
  * @property {(address: string) => boolean} isEncrypted As far as is known without a request.
  * @property {(connection: Connection, address: string) => Promise<boolean>} wasEncrypted Even if that is turned off by now.
  * @property {(record: MessageRecord, stanza: Element, source: Source) => Promise<MessageRecord> | undefined} decrypt

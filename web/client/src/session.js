@@ -111,6 +111,11 @@ export class Session {
         return (await this.connected()).request(type, payload, to);
     }
 
+    /** Adds those of the encryption. The next presence announces them. @param {typeof OWN_FEATURES} features */
+    async setFeatures(features) {
+        this.features = (await this.cipher?.features(features.names)) ?? features;
+    }
+
     sendPresence(connection = this.connection) {
         connection?.send(
             xml(
