@@ -80,6 +80,9 @@ function enterPlace(address, around) {
     return place;
 }
 
+/** The key of the message below a chat's unread line. @param {string} address */
+export const unreadLineIn = (address) => places.get(address)?.unread.line ?? '';
+
 /** Leaves an old part of the history, which does not have the unread messages. @param {string} address */
 export function openAtMention(address) {
     forgetPlace(address);

@@ -50,6 +50,17 @@ function isTile(message) {
     );
 }
 
+/** @param {readonly Message[]} messages @param {number} index @param {string} firstUnread */
+function continuesAlbumAt(messages, index, firstUnread) {
+    const [previous, message] = [messages[index - 1], messages[index]];
+    return (
+        isTile(message) &&
+        isTile(previous) &&
+        isSameRun(previous, message) &&
+        message.key !== firstUnread
+    );
+}
+
 /** @param {Message[]} tiles */
 function albumRows(tiles) {
     /** @type {Message[][]} */
@@ -83,21 +94,30 @@ function captionIn(message, next) {
 }
 
 /**
+ * The captions that `rows` draws in their file's bubble, by that file's key. An album's caption has a bubble of its own.
+ * @param {readonly Message[]} messages
+ * @param {string} firstUnread
+ */
+export function captionsInBubbles(messages, firstUnread) {
+    /** @type {Map<string, Message>} */
+    const captions = new Map();
+    for (const [index, message] of messages.entries()) {
+        const caption = captionIn(message, messages[index + 1]);
+        if (caption && !continuesAlbumAt(messages, index, firstUnread))
+            captions.set(message.key, caption);
+    }
+    return captions;
+}
+
+/**
  * @param {readonly Message[]} messages
  * @param {{start: number, end: number}} range
  * @param {string} firstUnread The key of the message below the unread line.
  * @param {SharedProps} shared
  */
 export function rows(messages, { start, end }, firstUnread, shared) {
-    const continuesAlbum = (/** @type {number} */ index) => {
-        const [previous, message] = [messages[index - 1], messages[index]];
-        return (
-            isTile(message) &&
-            isTile(previous) &&
-            isSameRun(previous, message) &&
-            message.key !== firstUnread
-        );
-    };
+    const continuesAlbum = (/** @type {number} */ index) =>
+        continuesAlbumAt(messages, index, firstUnread);
     let first = start;
     while (first > start - ALBUM_OVERHANG_MAX && continuesAlbum(first)) first--;
 

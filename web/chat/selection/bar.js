@@ -1,6 +1,8 @@
 // The checkboxes of a selection, and the bar that forwards, copies, saves or deletes it. This is loaded on demand.
 
 import '../app.js';
+import { unreadLineIn } from '../conversation/places.js';
+import { captionsInBubbles } from '../conversation/rows.js';
 import { deleteMessages, deletionHint, mayDelete } from '../messages/actions.js';
 import { isForwardable, showForward } from '../messages/forward.js';
 import { useLayer } from '../state/layers.js';
@@ -21,6 +23,10 @@ import { endSelection, selection } from './selection.js';
 /** Each becomes a message or an upload of its own. */
 const SELECTED_MAX = 100;
 
+/** @param {readonly Message[]} messages */
+const captionsIn = (messages) =>
+    captionsInBubbles(messages, unreadLineIn(messages[0]?.conversation));
+
 /** It covers its message, so that a click anywhere counts. @param {{keys: string[], messages: Message[], timeline: Timeline}} props */
 export function Box({ keys, messages, timeline }) {
     const own = messages.filter(isSelectable).map(({ key }) => key);
@@ -34,9 +40,10 @@ export function Box({ keys, messages, timeline }) {
     /** @param {MouseEvent & {currentTarget: HTMLInputElement}} event */
     function choose(event) {
         const current = selection.get();
+        const all = timeline.get().messages;
         const next =
             event.shiftKey && own.length === 1
-                ? extendedTo(keys, own[0], timeline.get().messages)
+                ? extendedTo(keys, own[0], all, captionsIn(all))
                 : toggled(keys, own);
         if (next.length > SELECTED_MAX) {
             event.preventDefault();
@@ -59,7 +66,8 @@ export function Box({ keys, messages, timeline }) {
 
 /** @param {{keys: string[], timeline: Timeline}} props */
 export function Bar({ keys, timeline }) {
-    const selected = selectedIn(keys, useLive(timeline).messages);
+    const all = useLive(timeline).messages;
+    const selected = selectedIn(keys, all, captionsIn(all));
     const [isSaving, setSaving] = useState(false);
     useLayer(true, endSelection);
     useLayoutEffect(() => {
