@@ -8,7 +8,7 @@ import { Person, ProfileCard } from '../people/person.js';
 import { domainOf } from '../state/address.js';
 import { useLive } from '../state/live.js';
 import { loadProfile, profileOf } from '../state/profiles.js';
-import { client } from '../state/session.js';
+import { client, summaryOf } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { fill, texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
@@ -78,7 +78,7 @@ function OwnProfile() {
                 ${blocked.map(
                     (person) => html`
                     <div key=${person} class="row">
-                        <${Person} address=${person} />
+                        <${Person} address=${person} name=${summaryOf(person).name} />
                         <button class="button" onClick=${() => attempt(unblock(person))}>${texts.unblock}</button>
                     </div>
                 `,

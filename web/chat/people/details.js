@@ -3,7 +3,7 @@
 import { GalleryRow } from '../messages/open-gallery.js';
 import { useLive } from '../state/live.js';
 import { nameOf } from '../state/profiles.js';
-import { client } from '../state/session.js';
+import { client, summaryOf } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
 import { confirmAction, showDialog } from '../ui/dialog.js';
@@ -35,7 +35,7 @@ function Details({ address }) {
     const remove = () =>
         confirmAction(texts.removeContact, texts.removeContactHint, () => people.remove(address));
     return html`
-        <${ProfileCard} address=${address} name=${contact?.name} onName=${contact && rename} />
+        <${ProfileCard} address=${address} name=${contact?.name || summaryOf(address).name} onName=${contact && rename} />
         <div class="section">
             <${GalleryRow} address=${address} />
             <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(address)} />

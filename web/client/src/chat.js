@@ -62,7 +62,7 @@ export function createChat(options) {
         feed,
         contacts,
         profiles,
-        entries: new Entries({ session, groups }),
+        entries: new Entries({ session, groups, contacts }),
     };
     followInviters(base);
     const markers = new Markers(base);

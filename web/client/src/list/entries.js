@@ -40,6 +40,7 @@ export class Entries {
     saved;
 
     #groups;
+    #contacts;
     #job;
     /**
      * By address. The value is a stanza-id if an entry with that latest message is current.
@@ -67,8 +68,9 @@ export class Entries {
     /** @type {Connection | undefined} */
     #comparedOn;
 
-    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups'>} parts */
-    constructor({ session, groups }) {
+    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'contacts'>} parts */
+    constructor({ session, groups, contacts }) {
+        this.#contacts = contacts;
         this.#groups = groups;
         this.#job = new Job(session, (connection) => this.#update(connection));
         this.saved = new SavedList(session);
@@ -387,7 +389,11 @@ export class Entries {
         this.all ??= new Map();
         const removed = isComplete ? missing : [];
         for (const [address, entry] of entries) {
-            const { profileName, latest } = this.get(address) ?? {};
+            const known = this.get(address);
+            const latest = known?.latest;
+            // The server withholds a blocked person's name.
+            const isBlocked = this.#contacts.blocked.get().includes(address);
+            const profileName = (isBlocked ? known?.name : undefined) ?? known?.profileName;
             // A group's message may be in the database that is down. Without a version, the entry is read again.
             const kept = !isComplete && latest && !entry.latest && { latest, version: undefined };
             this.#set(address, { profileName, ...entry, ...kept });

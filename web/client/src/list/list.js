@@ -102,7 +102,7 @@ export class List {
     }
 
     async #loadNames() {
-        const { entries, groups, names } = this.#parts;
+        const { entries, groups, names, contacts } = this.#parts;
         const addresses = [...this.#unnamed].filter(
             (one) => entries.get(one) && !entries.get(one)?.name && !groups.find(one),
         );
@@ -111,7 +111,10 @@ export class List {
         await names.load(addresses);
         for (const address of addresses) {
             this.#unnamed.delete(address);
-            const profileName = names.of(address) ?? '';
+            // The server withholds a blocked person's name.
+            const isBlocked = contacts.blocked.get().includes(address);
+            const kept = isBlocked ? entries.get(address)?.profileName : undefined;
+            const profileName = names.of(address) ?? kept ?? '';
             if (profileName !== entries.get(address)?.profileName)
                 entries.annotate(address, { profileName });
         }

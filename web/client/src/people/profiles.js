@@ -43,6 +43,13 @@ export class Profiles {
                     this.changed.emit(address);
             }
         });
+        // The server has withheld the profile of somebody who was blocked.
+        let blocked = contacts.blocked.get();
+        contacts.blocked.subscribe((current) => {
+            const unblocked = blocked.filter((address) => !current.includes(address));
+            blocked = current;
+            for (const address of unblocked) this.changed.emit(address);
+        });
         this.changed.on((address) => this.#cache.delete(address));
         session.stanzas.on((stanza) => this.#receive(stanza));
     }
