@@ -25,6 +25,13 @@ const shown = (device, peer) => device.messages(peer).map(({ text, file }) => fi
 const slotsOf = (device) =>
   device.sent.filter((frame) => frame.includes('<request xmlns="urn:xmpp:http:upload:0"')).length;
 
+/** Replaces a device's client with one that has the same store, and waits for its list. */
+async function restart(device) {
+  await device.chat.close();
+  device.start();
+  await eventually(() => device.chat.isListCurrent.get());
+}
+
 /** Sends messages as another app of `from` would. */
 const fromApp = (from, to, contents) =>
   plainSession(server, from.address, (exchange) =>
@@ -329,6 +336,51 @@ describe("a family", { concurrency: 4 }, () => {
     await carla.chat.groups.leave(group);
     await equals(() => carla.summary(group), undefined);
     assert.doesNotMatch(JSON.stringify(await server.command("room", "list")), new RegExp(group));
+  });
+
+  test("a group that was left or deleted is still described, by its last name", async (t) => {
+    const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+    const members = [bert.address, carla.address];
+    const group = await anna.chat.groups.create({ name: "Football", members });
+    for (const { chat } of [bert, carla]) await chat.groups.join(group);
+    const phone = await (await deviceOf(t, bert)).online();
+    await anna.chat.groups.setProfile(group, { name: "Tennis" });
+    await equals(() => [phone, carla].map((one) => one.summary(group)?.name), ["Tennis", "Tennis"]);
+    const described = ({ chat }) => {
+      const { name, isGroup, left, isGone } = chat.summary(group);
+      return { name, isGroup, left, isGone };
+    };
+
+    await bert.chat.groups.leave(group);
+    await equals(() => phone.summary(group), undefined);
+    const outside = { name: "Tennis", isGroup: true, left: true, isGone: undefined };
+    assert.deepEqual(described(phone), outside);
+    assert.equal(phone.chat.summary(carla.address), undefined);
+
+    await anna.chat.groups.delete(group);
+    await equals(() => described(carla), { ...outside, isGone: true });
+    await restart(carla);
+    await equals(() => described(carla), { ...outside, isGone: true });
+  });
+
+  test("a blocked person keeps her name, and has her new one after the unblocking", async (t) => {
+    const [anna, dora] = await people(t, server, "anna", "dora");
+    await dora.chat.people.setProfile({ name: "Dora Lee" });
+    await dora.say(anna, "Hello");
+    await equals(() => anna.summary(dora)?.name, "Dora Lee");
+    await anna.chat.people.block(dora.address);
+    await restart(anna);
+    await dora.chat.people.setProfile({ name: "Dora Berg" });
+
+    const { people: known } = anna.chat;
+    const names = async () => [
+      (await known.names([dora.address])).get(dora.address),
+      (await known.profile(dora.address)).name,
+      anna.summary(dora).name,
+    ];
+    assert.deepEqual(await names(), [undefined, undefined, "Dora Lee"]);
+    await known.unblock(dora.address);
+    await equals(names, ["Dora Berg", "Dora Berg", "Dora Berg"]);
   });
 
   test("an owner who leaves a public group that she never chose to join has no unread messages there", async (t) => {

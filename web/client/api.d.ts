@@ -97,6 +97,8 @@ export interface Chat {
     readonly status: Live<Status>;
     /** The pinned ones first, and otherwise the newest. It starts with the last list in the store, or is undefined. */
     readonly conversations: Live<readonly ConversationSummary[] | undefined>;
+    /** The item of `conversations`. It also describes a group that is not listed, for example after the user has left it. */
+    summary(address: string): ConversationSummary | undefined;
     /** False while `conversations` may be outdated: before the server has confirmed the stored list, and while offline. */
     readonly isListCurrent: Live<boolean>;
     /** The sum of their `unread`, without the muted ones. It is the number for the app's badge. */
@@ -189,6 +191,8 @@ export interface ConversationSummary extends Flags {
     isPublic: boolean;
     /** Whether it is a group that the user has left, or cannot enter any more. */
     left: boolean;
+    /** Whether she cannot enter it because it is known to have been deleted. */
+    isGone?: boolean;
     /** Whether she has left it, but is still a member, so that `groups.join` will work. */
     mayRejoin?: boolean;
     /** At most 100. */

@@ -3,7 +3,7 @@
 import { confirmLeave } from '../groups/leaving.js';
 import { nameOf } from '../state/profiles.js';
 import { closeChat, route } from '../state/route.js';
-import { client } from '../state/session.js';
+import { client, isListed } from '../state/session.js';
 import { mayKeepDeleted } from '../state/settings.js';
 import { fill, texts } from '../texts/texts.js';
 import { confirmAction } from '../ui/dialog.js';
@@ -41,15 +41,15 @@ export function chatActions(summary) {
         unread > 0 || markedUnread
             ? { icon: 'CheckCheck', label: texts.markRead, run: markRead }
             : { icon: 'MessageSquareDot', label: texts.markUnread, run: markUnread };
-    const isListed = Boolean(latest) || isGroup;
+    const hasRow = isListed(address) && (Boolean(latest) || isGroup);
     return [
-        isListed && {
+        hasRow && {
             icon: pinned ? 'PinOff' : 'Pin',
             label: pinned ? texts.unpin : texts.pin,
             run: () => conversation.setFlags({ pinned: !pinned }),
         },
         ...notificationItems(summary),
-        isListed && {
+        hasRow && {
             icon: archived ? 'ArchiveRestore' : 'Archive',
             label: archived ? texts.unarchive : texts.archive,
             run: () =>
@@ -57,7 +57,7 @@ export function chatActions(summary) {
                     .setFlags({ archived: !archived })
                     .then(() => archived || closeIfOpen()),
         },
-        isListed && readState,
+        hasRow && readState,
         isGroup &&
             !left && {
                 icon: 'LogOut',
@@ -65,6 +65,6 @@ export function chatActions(summary) {
                 isDanger: true,
                 run: () => confirmLeave(summary),
             },
-        isListed && { icon: 'Trash2', label: texts.deleteChat, isDanger: true, run: confirmDelete },
+        hasRow && { icon: 'Trash2', label: texts.deleteChat, isDanger: true, run: confirmDelete },
     ];
 }

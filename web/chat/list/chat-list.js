@@ -92,7 +92,8 @@ function Latest({ summary, isOpen }) {
         useLive(conversation.draft) ||
         (file && (mediaOf(file)?.kind === 'voice' ? texts.voice : file.name));
     useLive(membersOf(address));
-    if (left) return texts.notMember;
+    useLive(senderNameOf(latest?.sender ?? ''));
+    if (left) return summary.isGone ? texts.groupGone : texts.notMember;
     if (typing.length > 0) return html`<em>${typingText(typing, { address, isGroup })}</em>`;
     if (draft && !isOpen)
         return html`

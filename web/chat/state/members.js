@@ -43,7 +43,8 @@ export const isModerator = (member) => member?.role === 'owner' || member?.role 
 /** The key of the text that says why the user cannot write in this chat. @param {string} address */
 export function obstacleIn(address) {
     if (client().people.blocked.get().includes(address)) return 'youBlocked';
-    if (summaryOf(address).left) return 'notMember';
+    const { left, isGone } = summaryOf(address);
+    if (left) return isGone ? 'groupGone' : 'notMember';
     if (ownMember(address)?.isMuted) return 'youAreMuted';
     const rights = rightsOf(address).get();
     return rights?.isChannel && !rights.mayWrite ? 'onlyAdminsWrite' : undefined;

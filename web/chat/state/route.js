@@ -3,7 +3,7 @@
 import { isAddress } from './address.js';
 import { layers } from './layers.js';
 import { liveValue } from './live.js';
-import { client, session, summaryOf } from './session.js';
+import { client, isListed, session, summaryOf } from './session.js';
 
 /** @import { Message } from '../../client/api.js' */
 
@@ -17,7 +17,8 @@ let removeLayer;
 const hidesAddress = () => session.get()?.isTrusted === false;
 
 /** @param {string} address */
-export const isInGroup = (address) => summaryOf(address).isGroup && !summaryOf(address).left;
+export const isInGroup = (address) =>
+    isListed(address) && summaryOf(address).isGroup && !summaryOf(address).left;
 
 /** @param {string} address @param {Message} [around] The message at which the chat opens. */
 export function openChat(address, around) {

@@ -23,12 +23,17 @@ export function useWhenOnline(work) {
     }, [state]);
 }
 
+/** Whether the chat is a row of the list. @param {string} address */
+export function isListed(address) {
+    const conversations = client().conversations.get() ?? [];
+    return conversations.some((one) => one.address === address);
+}
+
 /** Also describes a chat that has no messages yet. @param {string} address @returns {ConversationSummary} */
 export function summaryOf(address) {
-    const conversations = client().conversations.get();
     const flags = { pinned: false, muted: false, archived: false, markedUnread: false };
     return (
-        conversations?.find((one) => one.address === address) ?? {
+        client().summary(address) ?? {
             address,
             isGroup: false,
             isPublic: false,

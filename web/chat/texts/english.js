@@ -244,6 +244,7 @@ export const ENGLISH = {
     memberLeft: '{name} left',
     memberRemoved: '{name} was removed',
     somebody: 'Somebody',
+    groupGone: 'This group has been deleted.',
     notMember: 'You are no longer in this group.',
     youAreMuted: 'You can write here only when an admin allows it.',
     privateGroup: 'Only invited people can join',

@@ -105,6 +105,8 @@ export function createChat(options) {
         address: session.account,
         status: session.status,
         conversations: summaries,
+        summary: (address) =>
+            summaries.get()?.find((one) => one.address === address) ?? list.unlistedGroup(address),
         isListCurrent: list.isCurrent,
         unread: derive(
             summaries,

@@ -1,7 +1,7 @@
 // One group (XEP-0045): keeps this session in it, and knows who is behind its messages.
 
 import { xml } from '../../vendor/xmpp.js';
-import { errorOf, expectReturn, ignoreRefusal, isPermanent } from '../errors.js';
+import { errorOf, expectReturn, ignoreRefusal, isPermanent, reasonOf } from '../errors.js';
 import { OWN, ROOM } from '../messages/record.js';
 import { randomId } from '../platform.js';
 import { bare, domainOf, resourceOf, userOf } from '../protocol/address.js';
@@ -36,6 +36,8 @@ export class Group {
     /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
     info;
     members = new MemberCache(this);
+    /** Whether its server has reported that it was deleted. */
+    isGone = false;
 
     /** @type {Facts} */
     #facts = {};
@@ -282,6 +284,7 @@ export class Group {
             if (error.code !== 'conflict' || attempt === NICKNAME_ATTEMPTS) throw error;
         }
         this.#joined = connection;
+        this.isGone = false;
         this.learn({ isRemoved: false });
         this.#groups.entered.emit(this.address);
         if (!this.isLocal) this.#stay.schedule(SELF_PING_MS);
@@ -317,6 +320,7 @@ export class Group {
         this.#forgetSession();
         if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical))
             return this.#stay.schedule(1000);
+        this.isGone = Boolean(presence.getChild('x', ns.MUC_USER)?.getChild('destroy'));
         // Unlike a kick, this ends when the list has the group again.
         const isExpelled = affiliation === 'none' || affiliation === 'outcast';
         this.learn({ isRemoved: true, ...(isExpelled && { details: undefined }) });
@@ -403,6 +407,7 @@ export class Group {
             // The user may have left meanwhile.
             if (!this.wantsJoin) this.#leave();
         } catch (error) {
+            this.isGone ||= reasonOf(error).code === 'gone';
             if (isPermanent(error)) this.learn({ isRemoved: true });
             throw error;
         }

@@ -34,6 +34,8 @@ export class List {
     #shown = new Map();
     /** The few that are more than their entry says. Any change computes them again. @type {Set<string>} */
     #provisional = new Set();
+    /** By address. The server no longer names a group that the user is not in. @type {Map<string, string>} */
+    #groupNames = new Map();
     #unmuting;
 
     /** @param {import('../chat.js').Parts} parts */
@@ -79,6 +81,11 @@ export class List {
         for (const on of [unlisted.changed.on, outbox.entries.subscribe])
             on(() => this.#publish([]));
         contacts.renamed.on((addresses) => this.#publish(addresses));
+    }
+
+    /** Describes a group that is not a row, for example because the user has left it. @param {string} address */
+    unlistedGroup(address) {
+        return this.#parts.groups.find(address) && this.#summarise(address, false);
     }
 
     #loadGroups() {
@@ -180,6 +187,7 @@ export class List {
             if (isProvisional || (summary && !this.#entry(address))) this.#provisional.add(address);
             else this.#provisional.delete(address);
 
+            if (summary?.isGroup && summary.name) this.#groupNames.set(address, summary.name);
             if (isEqual(summary, this.#shown.get(address))) continue;
             isChanged = true;
             if (summary) this.#shown.set(address, summary);
@@ -286,7 +294,7 @@ export class List {
         flags.archived ||= Boolean(marks?.archived);
         flags.markedUnread ||= Boolean(marks?.markedUnread);
 
-        // Other devices can no longer read such a group, and know it only from its bookmark.
+        // Other devices can no longer read such a group.
         const isOutside = !entry && group?.membership === 'removed';
         const recent = isOutside ? NO_MESSAGES : unlisted.summary(address);
         const { latest, unread, mentioned, reaction } =
@@ -301,8 +309,10 @@ export class List {
         const hasLeft = Boolean(
             entry?.left || (group?.bookmark && !group.wantsJoin && !group.isSubscribed),
         );
+        // A bookmark keeps the name from the time of joining.
+        const lastName = entry ? undefined : this.#groupNames.get(address);
         const ownName = group
-            ? (!isOutside && group.info?.name) || group.bookmark?.attrs.name
+            ? (group.info && !isOutside ? group.info.name : lastName) || group.bookmark?.attrs.name
             : names.of(address) || entry?.profileName;
         const isPublic = Boolean(entry?.group?.isPublic ?? group?.isPublic);
         return {
@@ -314,6 +324,7 @@ export class List {
             isGroup: Boolean(group),
             isPublic,
             left: flags.left || hasLeft || group?.membership === 'removed',
+            ...(isOutside && group?.isGone && { isGone: true }),
             mayRejoin: Boolean(entry && hasLeft),
             unread: flags.markedUnread ? unread || 1 : unread,
             mentionsOnly: Boolean(
