@@ -3,9 +3,10 @@
 import { trayOf } from '../composer/attachments.js';
 import { mediaOf } from '../messages/media.js';
 import { DeliveryState, Preview, reactionText, typingText } from '../messages/preview.js';
+import { isLocal } from '../state/address.js';
 import { useLive } from '../state/live.js';
 import { authorOf, membersOf } from '../state/members.js';
-import { useName } from '../state/profiles.js';
+import { loadSenderNames, senderNameOf, useName } from '../state/profiles.js';
 import { openChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
@@ -23,11 +24,26 @@ import { MuteSign } from './muting.js';
 /** These fill a screen, and are drawn one frame before the others. */
 const FIRST_ROWS = 20;
 
+/** The members of a group are loaded only when it is opened. @param {readonly ConversationSummary[]} chats */
+function useSenderNames(chats) {
+    const { state } = useLive(client().status);
+    const senders = chats.flatMap(({ address, isGroup, latest }) =>
+        isGroup && isLocal(address) && latest?.sender && !latest.isOwn ? latest.sender : [],
+    );
+    useEffect(() => {
+        if (state !== 'online') return;
+        const load = () => loadSenderNames(senders).catch(console.warn);
+        load();
+        return client().people.onProfile((address) => senders.includes(address) && load());
+    }, [state, senders.join()]);
+}
+
 /** @param {{chats: readonly ConversationSummary[], label?: string, onOpen?(): void}} props */
 export function ChatList({ chats, label = texts.chats, onOpen }) {
     const { address } = useLive(route);
     const [limit, setLimit] = useState(FIRST_ROWS);
     useEffect(() => setLimit(Infinity), []);
+    useSenderNames(chats);
     const shown = chats.slice(0, limit);
     return html`
         <ul aria-label=${label} onClick=${onOpen}>

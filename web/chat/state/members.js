@@ -3,7 +3,7 @@
 import { LOCALE, texts } from '../texts/texts.js';
 import { isLocal } from './address.js';
 import { liveValue } from './live.js';
-import { nameOf } from './profiles.js';
+import { nameOf, senderNameOf } from './profiles.js';
 import { client, perAddress, summaryOf } from './session.js';
 
 /** @import { GroupRights, Member, MemberRights, Message } from '../../client/api.js' */
@@ -61,10 +61,8 @@ export function authorOf({ conversation, sender, nickname, isOwn }) {
     if (!sender || !isLocal(conversation)) return { name: nameInGroup(conversation, nickname) };
 
     const members = membersOf(conversation).get();
-    return {
-        name: members.find(({ address }) => address === sender)?.name || nickname,
-        address: sender,
-    };
+    const member = members.find(({ address }) => address === sender);
+    return { name: member?.name || senderNameOf(sender).get() || nickname, address: sender };
 }
 
 /** The author whom a reply names, for an original that is not loaded. @param {Message} reply */

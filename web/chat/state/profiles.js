@@ -25,6 +25,15 @@ export async function loadProfile(address) {
     if (url) URL.revokeObjectURL(url);
 }
 
+/** The current name of somebody who has written in a group. Her nickname there keeps the name with which she has joined. */
+export const senderNameOf = perAddress(() => liveValue(''));
+
+/** @param {string[]} addresses */
+export async function loadSenderNames(addresses) {
+    const names = await client().people.names(addresses);
+    for (const address of addresses) senderNameOf(address).set(names.get(address) ?? '');
+}
+
 /** @param {string} address */
 export function contactOf(address) {
     const contacts = client().people.contacts.get();
