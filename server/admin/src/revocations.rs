@@ -249,11 +249,11 @@ impl Horizon {
         Horizon(oldest.collect())
     }
 
+    /// [`UNRECORDED`] is the oldest row, but no revocation: it tells the accounts from before the upgrade apart.
     fn keeps(&self, subject: &str, at: Timestamp) -> bool {
         let own = RevocationKind::of(subject);
-        self.0
-            .iter()
-            .all(|(kind, oldest)| *kind != own || at >= *oldest)
+        let mut limits = self.0.iter();
+        subject == UNRECORDED || limits.all(|(kind, oldest)| *kind != own || at >= *oldest)
     }
 }
 
@@ -533,6 +533,17 @@ mod tests {
     fn many_retractions_displace_only_older_retractions() {
         let mut times = vec![("token a".to_owned(), Timestamp(0))];
         times.extend((1..=100_001).map(|at| (format!("message 1 1 {at}"), Timestamp(at))));
+        let horizon = Horizon::of(&times);
+        let forgotten = times
+            .iter()
+            .filter(|(subject, at)| !horizon.keeps(subject, *at));
+        assert_eq!(Vec::from_iter(forgotten), [&times[1]]);
+    }
+
+    #[test]
+    fn the_time_of_the_upgrade_is_never_forgotten() {
+        let mut times = vec![(UNRECORDED.to_owned(), Timestamp(0))];
+        times.extend((1..=500_001).map(|at| (format!("token {at}"), Timestamp(at))));
         let horizon = Horizon::of(&times);
         let forgotten = times
             .iter()
