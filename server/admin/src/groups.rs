@@ -279,7 +279,16 @@ impl SharedGroups {
                 Some(view) if view.has_older_namesake() => format!("{display_name} ({name})"),
                 _ => display_name,
             });
-        let rooms = self.apply_rooms(account, &state, &groups, nick).await?;
+        // A channel for everybody would show a restricted name to the whole host.
+        let is_restricted = profile.is_name_restricted;
+        let nick_in = |group: &SharedGroup| {
+            if is_restricted && channels::is_channel(group) {
+                None
+            } else {
+                nick.clone()
+            }
+        };
+        let rooms = self.apply_rooms(account, &state, &groups, &nick_in).await?;
         Ok(storage
             .group_progress_put(id, progress.changed, &rooms)
             .await?)

@@ -19,10 +19,12 @@ use std::time::Duration;
 
 use eider_base::clock;
 use eider_config::Config;
+use eider_core::account::profile::restrict_name;
 use eider_storage::{
     Access, Cause, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Revocation, RevocationKind,
     Revoked, Storage, Timestamp, UNRECORDED, identity,
 };
+use eider_xmpp::ns;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
@@ -210,6 +212,15 @@ async fn repeat(
     for one in &lost {
         let mut revoked = storage.revocation_apply(one, Cause::Consequence).await?;
         revoked.retain(|one| !matches!(one, Revoked::Host(host) if erasures.is_due(host)));
+        for change in &revoked {
+            if let Revoked::Node(owner, node)
+            | Revoked::DeletedNode(owner, node)
+            | Revoked::DeletedItems(owner, node) = change
+                && node == ns::NICK
+            {
+                restrict_name(storage, owner).await?;
+            }
+        }
         changes.extend(revoked.into_iter().map(describe));
     }
     // The items of one node and the files of one account follow each other, and have the same sentence.

@@ -55,6 +55,7 @@ pub(crate) use self::state::{Bookmarks, NO_STATES};
 use self::update::{Room, Selection, Update};
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::messages::stanza_ids::StanzaIds;
+use crate::roster::Rosters;
 use crate::spec::Component;
 
 /// The highest unread count of a conversation.
@@ -80,6 +81,8 @@ pub struct Listed<T> {
 pub struct Conversations {
     pub storage: Arc<dyn Storage>,
     pub accounts: Arc<AccountCache>,
+    /// The shared groups, whose members see each other's restricted names.
+    pub rosters: Arc<Rosters>,
     /// Resolves the stanza-ids in read markers.
     pub ids: Arc<StanzaIds>,
     pub readable_after: ReadableAfter,

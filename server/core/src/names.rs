@@ -3,8 +3,10 @@
 //!
 //! The name in the viewer's own roster comes first. Otherwise a person has the name of their profile, and a local room that of its
 //! configuration. `account/reach.rs` and `account/profile.rs` decide who may see these.
+//!
+//! A *restricted* name is withheld from everybody but its owner, her contacts, and the fellow members of her private rooms.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use eider_config::{Config, Feature};
 use eider_storage::{Error, Storage, StoredName};
@@ -17,16 +19,32 @@ use serde::Deserialize;
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::account::profile;
 use crate::account::reach::PrivacyList;
+use crate::conversations::Conversations;
+use crate::roster::subscription::State;
 
 /// A longer name in a vCard is cut.
 const CHOSEN_CHARACTERS_MAX: usize = 100;
 /// Each can have a photo.
 const VCARDS_PER_QUERY: usize = 20;
 
-/// The part of a room's stored configuration that has its name.
-#[derive(Deserialize)]
+/// The part of a room's stored configuration that has its name, and tells whether it is private.
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct RoomConfig {
     name: String,
+    members_only: bool,
+    shows_jids: bool,
+    includes_everybody: bool,
+}
+
+fn room_config(stored: &StoredName) -> Option<RoomConfig> {
+    serde_json::from_slice(stored.room_config.as_ref()?).ok()
+}
+
+/// Whether the address is a room for members only that shows addresses, other than a channel for everybody.
+pub(crate) fn is_private_room(stored: &StoredName) -> bool {
+    room_config(stored)
+        .is_some_and(|room| room.members_only && room.shows_jids && !room.includes_everybody)
 }
 
 /// How a list presents a person or a room.
@@ -37,11 +55,11 @@ pub struct Label {
 }
 
 /// Returns the labels that `viewer` may see, by bare JID. An address with an empty one is left out. It takes one query, and more
-/// only for people who are on another host or block somebody.
+/// only for people who are on another host or block somebody, or whose restricted name depends on a room that they share.
 ///
 /// A room's own rules are not checked here, so the caller must pass only rooms that the viewer may read or is invited to.
 pub fn visible<'a>(
-    accounts: &'a AccountCache,
+    conversations: &'a Conversations,
     viewer: &'a CachedAccount,
     addresses: &'a [String],
 ) -> BoxFuture<'a, Result<HashMap<String, Label>, Error>> {
@@ -50,9 +68,9 @@ pub fn visible<'a>(
         if addresses.is_empty() {
             return Ok(names);
         }
-        let storage = accounts.storage();
+        let storage = &*conversations.storage;
         for stored in storage.profile_names(Some(viewer.id), addresses).await? {
-            let label = label_of(accounts, viewer, &stored).await?;
+            let label = label_of(conversations, viewer, &stored).await?;
             if label != Label::default() {
                 names.insert(stored.address, label);
             }
@@ -64,7 +82,7 @@ pub fn visible<'a>(
 /// Like [`visible`], for addresses that the viewer has chosen. It reveals no more than their vCards would, so rooms are left out.
 /// A person without another name has the one in her vCard.
 pub fn of_people<'a>(
-    accounts: &'a AccountCache,
+    conversations: &'a Conversations,
     config: &'a Config,
     viewer: &'a CachedAccount,
     people: &'a [BareJid],
@@ -83,9 +101,9 @@ pub fn of_people<'a>(
 
         let mut names = HashMap::new();
         let mut unnamed = Vec::new();
-        let storage = accounts.storage();
+        let storage = &*conversations.storage;
         for stored in storage.profile_names(Some(viewer.id), &addresses).await? {
-            let label = label_of(accounts, viewer, &stored).await?;
+            let label = label_of(conversations, viewer, &stored).await?;
             if label.name.is_none() && stored.has_vcard {
                 unnamed.extend(BareJid::parse(&stored.address).ok());
             }
@@ -93,14 +111,63 @@ pub fn of_people<'a>(
                 names.insert(stored.address, label);
             }
         }
-        for (address, name) in in_vcards(accounts, viewer, unnamed).await? {
+        for (address, name) in in_vcards(&conversations.accounts, viewer, unnamed).await? {
             names.entry(address).or_default().name = Some(name);
         }
         Ok(names)
     })
 }
 
-/// The name under which an account presents itself, for example to somebody whom it invites.
+/// Those of these bare JIDs whose restricted name is withheld from `viewer`.
+pub fn withheld<'a>(
+    conversations: &'a Conversations,
+    viewer: &'a CachedAccount,
+    addresses: &'a [String],
+) -> BoxFuture<'a, Result<HashSet<String>, Error>> {
+    Box::pin(async move {
+        let mut found = HashSet::new();
+        let storage = &*conversations.storage;
+        for stored in storage.profile_names(Some(viewer.id), addresses).await? {
+            if is_withheld(conversations, viewer, &stored).await? {
+                found.insert(stored.address);
+            }
+        }
+        Ok(found)
+    })
+}
+
+/// Whether the profile's name is restricted, and `viewer` is not among its readers. It takes queries only if the two share a room
+/// and are not contacts.
+pub(crate) async fn is_withheld(
+    conversations: &Conversations,
+    viewer: &CachedAccount,
+    stored: &StoredName,
+) -> Result<bool, Error> {
+    if !stored.is_restricted {
+        return Ok(false);
+    }
+    let shared = conversations.rosters.groups.view(viewer.id);
+    if shared.is_some_and(|view| view.state(&stored.address) != State::None) {
+        return Ok(false);
+    }
+    if !stored.shares_room {
+        return Ok(true);
+    }
+
+    let Ok(address) = BareJid::parse(&stored.address) else {
+        return Ok(true);
+    };
+    let Some(person) = conversations.accounts.load_local(&address).await? else {
+        return Ok(true);
+    };
+    let config = conversations.accounts.config().borrow().clone();
+    let is_fellow = conversations
+        .is_fellow_member(&config, &person, viewer.bare().as_str())
+        .await?;
+    Ok(!is_fellow)
+}
+
+/// The name under which an account presents itself, for example to somebody whom it invites. It is never a restricted one.
 ///
 /// # Errors
 /// If the database fails.
@@ -109,8 +176,9 @@ pub async fn of_account(storage: &dyn Storage, account: &BareJid) -> Result<Opti
     let Some(id) = storage.account_id(account.domain(), localpart).await? else {
         return Ok(None);
     };
-    if let Some(name) = storage.profile_get(id).await?.name {
-        return Ok(Some(name));
+    let own = storage.profile_get(id).await?;
+    if own.name.is_some() && !own.is_name_restricted {
+        return Ok(own.name);
     }
     let stored = storage.vcard_get(id).await?;
     let card = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
@@ -152,12 +220,14 @@ async fn in_vcards(
 }
 
 async fn label_of(
-    accounts: &AccountCache,
+    conversations: &Conversations,
     viewer: &CachedAccount,
     stored: &StoredName,
 ) -> Result<Label, Error> {
+    let accounts = &*conversations.accounts;
+    let is_withheld = is_withheld(conversations, viewer, stored).await?;
     let mut label = Label {
-        name: choose(accounts, viewer, stored).await?,
+        name: choose(accounts, viewer, stored, is_withheld).await?,
         picture_url: None,
     };
     if stored.picture_url.is_some()
@@ -175,11 +245,12 @@ fn reachable(viewer: &CachedAccount, stored: &StoredName) -> Option<BareJid> {
     address.filter(|one| viewer.allows(&one.to_jid(), PrivacyList::Skip))
 }
 
-/// The one of an address's stored names that `viewer` sees.
+/// The one of an address's stored names that `viewer` sees. `is_withheld` rules out the one in the profile.
 pub(crate) async fn choose(
     accounts: &AccountCache,
     viewer: &CachedAccount,
     stored: &StoredName,
+    is_withheld: bool,
 ) -> Result<Option<String>, Error> {
     if let Some(name) = stored.in_roster.as_ref().filter(|name| !name.is_empty()) {
         return Ok(Some(name.clone()));
@@ -187,9 +258,12 @@ pub(crate) async fn choose(
     let Some(address) = reachable(viewer, stored) else {
         return Ok(None);
     };
-    if let Some(config) = &stored.room_config {
-        let config = serde_json::from_slice::<RoomConfig>(config).ok();
+    if stored.room_config.is_some() {
+        let config = room_config(stored);
         return Ok(config.map(|one| one.name).filter(|name| !name.is_empty()));
+    }
+    if is_withheld {
+        return Ok(None);
     }
     let Some(name) = &stored.in_profile else {
         return Ok(None);

@@ -222,18 +222,23 @@ fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>)
     (Arc::new(registration), invitations)
 }
 
+fn conversations_of(parts: &ExtensionParts) -> Conversations {
+    Conversations {
+        storage: parts.storage.clone(),
+        accounts: parts.cache.clone(),
+        rosters: parts.rosters.clone(),
+        ids: parts.ids.clone(),
+        readable_after: eider_muc::readable_after,
+    }
+}
+
 fn account_routes(
     parts: &ExtensionParts,
     accounts: &Arc<Accounts>,
     avatars: &Arc<Avatars>,
     bookmarks: &Arc<Bookmarks>,
 ) -> Vec<Route> {
-    let conversations = Conversations {
-        storage: parts.storage.clone(),
-        accounts: parts.cache.clone(),
-        ids: parts.ids.clone(),
-        readable_after: eider_muc::readable_after,
-    };
+    let conversations = conversations_of(parts);
     let vcards = Arc::new(VCards {
         conversations: conversations.clone(),
         rosters: parts.rosters.clone(),
@@ -253,7 +258,7 @@ fn account_routes(
         parts.ids.clone(),
     ));
     let mut routes = vcards.routes();
-    routes.push(eider_xep::names::route(&parts.cache));
+    routes.push(eider_xep::names::route(&conversations));
     routes.extend(last.routes());
     routes.extend(archives.routes());
     let push = parts.changes.push();
@@ -281,6 +286,7 @@ fn discovery_routes(
     let search = UserSearch {
         storage: parts.storage.clone(),
         cache: parts.cache.clone(),
+        conversations: conversations_of(parts),
     };
     commands.push(Box::new(search.clone()));
     let custom = ad_hoc::custom_commands(&parts.answers, &parts.policy);

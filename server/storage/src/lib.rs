@@ -145,7 +145,8 @@ pub use postgres::members::{Founded, Members};
 pub use postgres::primaries::forget_primaries;
 pub use preferences::{ArchiveDefault, ArchivePreferences, BlockList, Preferences, VCard};
 pub use profiles::{
-    AssignedName, Profile, ProfileSummary, Profiles, StoredName, UnclassifiedName, unaccented,
+    AssignedName, Profile, ProfileSummary, Profiles, StoredName, UnclassifiedName,
+    restricted_name_key, unaccented,
 };
 pub use progress::PERMILLE;
 pub use pubsub::{

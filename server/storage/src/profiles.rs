@@ -2,6 +2,8 @@
 //!
 //! A display name is *assigned* unless the user has chosen it. The column `name_key` is the same for assigned names that look
 //! alike. It is empty for other profiles, and NULL if an older version stored the name.
+//!
+//! A chosen name can be *restricted*, which a key of `meta` records. That key counts only while the profile has a chosen name.
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -9,7 +11,7 @@ use unicode_normalization::UnicodeNormalization;
 
 use crate::codec::encode_strings;
 use crate::groups::MARK_ACCOUNT;
-use crate::sql::{Dialect, Sql, Transaction, Workload, statement};
+use crate::sql::{Dialect, Sql, Statement, Transaction, Workload, statement};
 use crate::words::is_unspaced;
 use crate::{AccountFilter, AccountId, Error};
 
@@ -28,6 +30,36 @@ pub(crate) const SPECIAL_LETTERS: [(char, &str); 8] = [
     ('’', "'"),
 ];
 
+/// The [`restricted_name_key`] of the account `a`.
+const RESTRICTED_KEY: &str = "'name/' || a.host || '/restricted/' || a.id";
+
+/// The key of `meta` which says that the chosen name of this account is restricted.
+pub fn restricted_name_key(host: &str, id: AccountId) -> String {
+    format!("name/{host}/restricted/{}", id.0)
+}
+
+/// The condition that the name in the profile `p` of the account `a` is restricted.
+fn is_restricted() -> String {
+    format!(
+        "(coalesce(p.name IS NOT NULL AND p.name_key = '', false) AND EXISTS (SELECT 1 FROM meta m WHERE m.key = {RESTRICTED_KEY}))"
+    )
+}
+
+/// Records whether the account's chosen name is restricted.
+fn put_restriction(account: AccountId, is_restricted: bool) -> Statement {
+    if is_restricted {
+        let sql = format!(
+            "INSERT INTO meta (key, value) SELECT {RESTRICTED_KEY}, $2 FROM account a WHERE a.id = $1 ON CONFLICT DO NOTHING"
+        );
+        statement!(sql, account, "1".as_bytes())
+    } else {
+        let sql = format!(
+            "DELETE FROM meta WHERE key = (SELECT {RESTRICTED_KEY} FROM account a WHERE a.id = $1)"
+        );
+        statement!(sql, account)
+    }
+}
+
 /// An account's display name and details. Unlike its own vCard, they are not public.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Profile {
@@ -35,6 +67,9 @@ pub struct Profile {
     /// Whether the user chose the name. Otherwise an administrator or a source assigned it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_name_chosen: bool,
+    /// Whether the chosen name is only for contacts and fellow members, and not for all accounts of the host.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_name_restricted: bool,
     pub email: Option<String>,
     pub phone: Option<String>,
     pub photo: Option<Vec<u8>>,
@@ -61,6 +96,10 @@ pub struct StoredName {
     pub in_roster: Option<String>,
     /// The name in the profile, if the address is an account.
     pub in_profile: Option<String>,
+    /// Whether that name is restricted, and the viewer is neither its owner nor has a subscription in the owner's roster.
+    pub is_restricted: bool,
+    /// Whether the viewer and the owner of a restricted name have an affiliation or a subscription in the same room.
+    pub shares_room: bool,
     /// The picture in that profile.
     pub picture_url: Option<String>,
     /// Whether that account has a block list or privacy lists.
@@ -96,9 +135,11 @@ pub struct UnclassifiedName {
 pub trait Profiles: Sql {
     /// The profile, which is empty if none was stored.
     async fn profile_get(&self, account: AccountId) -> Result<Profile, Error> {
-        let sql =
-            "SELECT name, email, phone, photo, coalesce(name IS NOT NULL AND name_key = '', false), picture_url
-                   FROM profile WHERE account = $1";
+        let sql = format!(
+            "SELECT p.name, p.email, p.phone, p.photo, coalesce(p.name IS NOT NULL AND p.name_key = '', false), p.picture_url, {}
+             FROM profile p JOIN account a ON a.id = p.account WHERE p.account = $1",
+            is_restricted()
+        );
         let found = self.select(statement!(sql, account)).await?.first(|row| {
             Ok(Profile {
                 name: row.get(0)?,
@@ -107,6 +148,7 @@ pub trait Profiles: Sql {
                 photo: row.get(3)?,
                 is_name_chosen: row.get(4)?,
                 picture_url: row.get(5)?,
+                is_name_restricted: row.get(6)?,
             })
         })?;
         Ok(found.unwrap_or_default())
@@ -137,8 +179,11 @@ pub trait Profiles: Sql {
         let sql = "UPDATE profile SET name_key = $2 WHERE account = $1";
         let put_key = statement!(sql, account, name_key);
         // `MARK_ACCOUNT` makes the account due.
-        let transaction = Transaction::of([put, put_key, statement!(MARK_ACCOUNT, account)]);
-        self.transact(transaction).await.map(drop)
+        let mut statements = vec![put, put_key, statement!(MARK_ACCOUNT, account)];
+        if profile.is_name_chosen {
+            statements.push(put_restriction(account, profile.is_name_restricted));
+        }
+        self.transact(Transaction::of(statements)).await.map(drop)
     }
 
     /// Up to [`AssignedName::ROWS_MAX`] accounts, on any host, whose assigned name has one of these keys. No key may be empty.
@@ -221,9 +266,16 @@ pub trait Profiles: Sql {
         let at = format!("{}(item.value, '@')", self.dialect().find());
         let localpart = format!("substr(item.value, 0, {at})");
         let domain = format!("substr(item.value, {at} + 1)");
+        let is_restricted = is_restricted();
+        let viewer_jid = "(SELECT me.localpart || '@' || me.host FROM account me WHERE me.id = $1)";
+        // The subscriptions `from` and `both` are stored as 2 and 3.
         let sql = format!(
             "SELECT item.value, c.name, p.name, coalesce(a.blocked <> '[]' OR a.privacy_lists IS NOT NULL, false), r.config,
-                    v.account IS NOT NULL, p.picture_url
+                    v.account IS NOT NULL, p.picture_url,
+                    CASE WHEN {is_restricted} THEN NOT coalesce(a.id = $1, false) AND NOT EXISTS (SELECT 1 FROM roster o
+                        WHERE o.account = a.id AND o.jid = {viewer_jid} AND o.subscription >= 2) ELSE false END,
+                    CASE WHEN {is_restricted} THEN EXISTS (SELECT 1 FROM room_affiliation x JOIN room_affiliation y
+                        ON y.room = x.room WHERE x.jid = item.value AND y.jid = {viewer_jid}) ELSE false END
              FROM {items}
              LEFT JOIN roster c ON c.account = $1 AND c.jid = item.value
              LEFT JOIN account a ON a.host = {domain} AND a.localpart = {localpart}
@@ -241,6 +293,8 @@ pub trait Profiles: Sql {
                 room_config: row.get(4)?,
                 has_vcard: row.get(5)?,
                 picture_url: row.get(6)?,
+                is_restricted: row.get(7)?,
+                shares_room: row.get(8)?,
             })
         })
     }

@@ -363,7 +363,7 @@ impl Inbox {
         has_versions: bool,
     ) -> Result<(), StanzaError> {
         let addresses: Vec<String> = page.iter().map(|(one, _)| one.with.clone()).collect();
-        let names = names::visible(&self.conversations.accounts, account, &addresses).await;
+        let names = names::visible(&self.conversations, account, &addresses).await;
         let names = names.map_err(|error| storage_error(&error))?;
         let conversations: Vec<&Conversation> = page.iter().map(|(one, _)| *one).collect();
         let reactions = self.conversations.reactions(&conversations).await;

@@ -1,9 +1,7 @@
 //! The request for the names and pictures of several people, which saves a client one vCard request for each member of a group.
 
-use std::sync::Arc;
-
 use eider_config::Feature;
-use eider_core::account::cache::AccountCache;
+use eider_core::conversations::Conversations;
 use eider_core::names;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -15,15 +13,15 @@ use crate::{Access, Answer, Request, Route, Target, handler, storage_error};
 const PEOPLE_MAX: usize = 100;
 
 /// The route for `<names/>`.
-pub fn route(accounts: &Arc<AccountCache>) -> Route {
+pub fn route(conversations: &Conversations) -> Route {
     Route {
         target: Target::Account,
         ns: ns::EIDER_NAMES,
         name: "names",
         access: Access::Own,
         switch: Some(Feature::Vcard),
-        handler: handler(accounts, |accounts, request| async move {
-            answer(&accounts, &request).await
+        handler: handler(conversations, |conversations, request| async move {
+            answer(&conversations, &request).await
         }),
     }
 }
@@ -43,14 +41,14 @@ fn requested_people(request: &Request) -> Result<Vec<BareJid>, StanzaError> {
     }
 }
 
-async fn answer(accounts: &AccountCache, request: &Request) -> Answer {
+async fn answer(conversations: &Conversations, request: &Request) -> Answer {
     let session = request.own_session()?;
     let people = requested_people(request)?;
-    let viewer = accounts.load(&session.bare).await;
+    let viewer = conversations.accounts.load(&session.bare).await;
     let viewer = viewer.map_err(|error| storage_error(&error))?;
     let viewer = viewer.ok_or_else(|| StanzaError::new(StanzaCondition::ServiceUnavailable))?;
 
-    let found = names::of_people(accounts, &request.config, &viewer, &people).await;
+    let found = names::of_people(conversations, &request.config, &viewer, &people).await;
     let mut found = found.map_err(|error| storage_error(&error))?;
 
     let mut result = Element::new("names", ns::EIDER_NAMES);

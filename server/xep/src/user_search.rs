@@ -8,7 +8,9 @@ use eider_base::errors::storage_error;
 use eider_config::Feature;
 use eider_core::account::cache::AccountCache;
 use eider_core::account::reach::PrivacyList;
-use eider_core::account::user_search::{FIELDS, index, is_always_listed, terms};
+use eider_core::account::user_search::{FIELDS, card_without_name, index, is_always_listed, terms};
+use eider_core::conversations::Conversations;
+use eider_core::names;
 use eider_storage::{AccountId, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -45,6 +47,8 @@ pub struct UserSearch {
     pub storage: Arc<dyn Storage>,
     /// Block lists.
     pub cache: Arc<AccountCache>,
+    /// Finds out who may see a restricted name.
+    pub conversations: Conversations,
 }
 
 /// The requester's account, if it belongs to the host that is searched.
@@ -132,11 +136,43 @@ impl UserSearch {
                 continue;
             };
             let cached = self.cache.load(&jid).await?;
-            if cached.is_some_and(|cached| cached.allows(&request.from, PrivacyList::Skip)) {
-                found.push((jid, card));
+            if let Some(cached) = cached
+                && cached.allows(&request.from, PrivacyList::Skip)
+            {
+                found.push((cached.id, (jid, card)));
             }
         }
-        Ok(found)
+        self.without_withheld_names(request, terms, found).await
+    }
+
+    /// The index has restricted names too. A searcher who may not see one must neither get it, nor find its owner by it.
+    async fn without_withheld_names(
+        &self,
+        request: &Request,
+        terms: &[String],
+        found: Vec<(AccountId, Found)>,
+    ) -> Result<Vec<Found>, eider_storage::Error> {
+        let mut shown = Vec::new();
+        if found.is_empty() {
+            return Ok(shown);
+        }
+        let Some(viewer) = self.cache.load(&request.from.bare()).await? else {
+            return Ok(shown);
+        };
+        let mut addresses = Vec::new();
+        for (_, (jid, _)) in &found {
+            addresses.push(jid.as_str().to_owned());
+        }
+
+        let withheld = names::withheld(&self.conversations, &viewer, &addresses).await?;
+        for (id, (jid, card)) in found {
+            if !withheld.contains(jid.as_str()) {
+                shown.push((jid, card));
+            } else if let Some(card) = card_without_name(&*self.storage, &jid, id, terms).await? {
+                shown.push((jid, card));
+            }
+        }
+        Ok(shown)
     }
 }
 

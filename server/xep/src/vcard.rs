@@ -15,6 +15,7 @@ use eider_core::account::assigned_names::{check_chosen, names_in, remove_other_n
 use eider_core::account::cache::{AccountCache, CachedAccount};
 use eider_core::account::{profile, user_search, vcard_fields};
 use eider_core::conversations::Conversations;
+use eider_core::names;
 use eider_core::roster::Rosters;
 use eider_storage::{AccountId, Profile, Storage, VCard};
 use eider_xmpp::element::Element;
@@ -44,7 +45,7 @@ pub struct VCards {
     pub storage: Arc<dyn Storage>,
     pub cache: Arc<AccountCache>,
     pub rosters: Arc<Rosters>,
-    /// Finds the fellow members, who may see a restricted photo.
+    /// Finds the fellow members, who may see a restricted photo or name.
     pub conversations: Conversations,
     /// Keeps PEP avatars in step with vCard photos.
     pub avatars: Arc<Avatars>,
@@ -118,7 +119,12 @@ impl VCards {
                 return Ok(());
             }
             let (groups, name) = (&self.rosters.groups, new.as_deref().unwrap_or_default());
-            profile::choose_name(&*self.storage, groups, &request.to, account, name).await?;
+            // A name for contacts only passes that audience on, unless `<restricted/>` asks for the host's with a new name.
+            let is_restricted = given.is_name_restricted
+                && (new == given.name || !restricts_name(&request.payload));
+            let storage = &*self.storage;
+            profile::choose_name(storage, groups, &request.to, account, name, is_restricted)
+                .await?;
             // The nickname follows in the background, but only from a name that has been published there.
             if new.is_some() || !given.is_name_chosen {
                 return Ok(());
@@ -141,9 +147,22 @@ impl VCards {
         account: &CachedAccount,
         card: Option<Element>,
     ) -> Result<Option<Element>, eider_storage::Error> {
-        let stored = self.storage.profile_get(account.id).await?;
+        let reader = request.from.bare();
+        let mut stored = self.storage.profile_get(account.id).await?;
         let is_visible = stored == Profile::default()
-            || profile::is_shown_to(&self.cache, account, &request.from.bare()).await?;
+            || profile::is_shown_to(&self.cache, account, &reader).await?;
+        // Without a local account, only a contact sees the profile.
+        if is_visible
+            && stored.is_name_restricted
+            && !request.is_own()
+            && let Some(viewer) = self.cache.load_local(&reader).await?
+        {
+            let owner = [account.bare().as_str().to_owned()];
+            let withheld = names::withheld(&self.conversations, &viewer, &owner).await?;
+            if !withheld.is_empty() {
+                stored = profile::without_name(stored);
+            }
+        }
         Ok(if is_visible {
             profile::add_to_vcard(card, &stored)
         } else {

@@ -374,7 +374,7 @@ impl SharedGroups {
         account: &BareJid,
         state: &GroupState,
         groups: &[SharedGroup],
-        nick: Option<String>,
+        nick_in: &(dyn Fn(&SharedGroup) -> Option<String> + Sync),
     ) -> Result<String, Failure> {
         let (id, progress) = (state.account, &state.progress);
         let (mut grants, mut seen) = (Vec::<Grant>::new(), BTreeSet::new());
@@ -435,7 +435,7 @@ impl SharedGroups {
                     self.set_member(account, &room, true).await?;
                 }
             }
-            self.give_bookmark(account, id, &mut grants[at], &group.name, nick.clone())
+            self.give_bookmark(account, id, &mut grants[at], &group.name, nick_in(group))
                 .await?;
         }
         Ok(encode(&grants))

@@ -81,6 +81,7 @@ async fn service_for(
     let service = Conversations {
         storage: context.commands.storage.clone(),
         accounts: context.live()?.accounts.cache.clone(),
+        rosters: context.live()?.accounts.rosters(),
         ids: context.live()?.stanza_ids.clone(),
         // Decides which rooms the account may read, and from which position in their archives.
         readable_after: eider_muc::readable_after,
@@ -174,7 +175,7 @@ impl Operation for ConversationList {
         let rows = latest.items;
         let next = (rows.len() < list.len()).then(|| cursor(&list[rows.len() - 1]));
         let addresses: Vec<String> = page.iter().map(|one| one.with.clone()).collect();
-        let names = names::visible(&service.accounts, &known, &addresses).await?;
+        let names = names::visible(&service, &known, &addresses).await?;
         let entry = |(one, row): (&Conversation, Option<ArchivedRow>)| {
             let stanza = Stanza::parse_stored(row?.bytes).ok()?;
             let room = one.owner != account;

@@ -139,6 +139,7 @@ impl Operation for ProfileSet {
         let old = context.storage().profile_get(id).await?;
         let new = Profile {
             is_name_chosen: old.is_name_chosen && self.name.is_none(),
+            is_name_restricted: old.is_name_restricted,
             name: self.name.or(old.name),
             email: self.email.or(old.email),
             phone: self.phone.or(old.phone),

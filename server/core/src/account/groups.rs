@@ -3,6 +3,7 @@
 //! The accounts in a *shared group* are contacts of each other. A group can have a room, and a default contact policy, which
 //! limits whom its accounts may talk to. It is managed by administrators, or by the host's account source (`from_directory`).
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::text::is_printable;
@@ -13,6 +14,7 @@ use futures_util::future::join;
 
 use super::changes::AccountChanges;
 use crate::peers::messages;
+use crate::roster::Rosters;
 use crate::roster::group_cache::GroupCache;
 use crate::roster::legacy_shared_items::Cleanup;
 
@@ -43,6 +45,11 @@ pub fn exempt_server_admin(config: &Config, account: &str, status: &mut AccountS
 }
 
 impl AccountChanges {
+    /// The rosters, with the shared groups.
+    pub fn rosters(&self) -> Arc<Rosters> {
+        self.presence.rosters.clone()
+    }
+
     /// This cluster member's copy of the shared groups.
     pub fn groups(&self) -> &GroupCache {
         &self.presence.rosters.groups

@@ -1,7 +1,8 @@
 //! Profiles: the name and details that an account gets from an administrator, an invitation or its source. Unless an
 //! administrator or the source has assigned the name, its user can change it.
 //!
-//! Anybody can read a stored vCard, so the profile is kept apart, and added for readers on the same host and for contacts.
+//! Anybody can read a stored vCard, so the profile is kept apart, and added for readers on the same host and for contacts. A name
+//! that its user has published for her contacts is *restricted*, and `names.rs` withholds it from the rest of the host.
 
 use eider_base::errors::storage_error;
 use eider_base::text::is_printable;
@@ -12,9 +13,9 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard::{self, Photo};
 
-use super::assigned_names;
 use super::cache::{AccountCache, CachedAccount};
 use super::changes::AccountChanges;
+use super::{assigned_names, user_search};
 use crate::roster::contacts::state_of;
 use crate::roster::group_cache::GroupCache;
 
@@ -51,8 +52,10 @@ pub fn cleaned(profile: Profile) -> Profile {
         Some(line.trim().to_owned()).filter(|line| !line.is_empty())
     };
     let name = clean(profile.name);
+    let is_name_chosen = profile.is_name_chosen && name.is_some();
     Profile {
-        is_name_chosen: profile.is_name_chosen && name.is_some(),
+        is_name_chosen,
+        is_name_restricted: profile.is_name_restricted && is_name_chosen,
         name,
         email: clean(profile.email),
         phone: clean(profile.phone),
@@ -79,6 +82,16 @@ pub fn chosen(name: &str) -> Profile {
     })
 }
 
+/// The profile as somebody sees it from whom its name is withheld.
+pub fn without_name(profile: Profile) -> Profile {
+    Profile {
+        name: None,
+        is_name_chosen: false,
+        is_name_restricted: false,
+        ..profile
+    }
+}
+
 /// The name that a vCard gives its owner: the full name, or else the nickname.
 pub fn name_in(card: &Element) -> Option<String> {
     ["FN", "NICKNAME"]
@@ -98,23 +111,55 @@ pub async fn choose_name(
     account: &BareJid,
     id: AccountId,
     name: &str,
+    is_restricted: bool,
 ) -> Result<(), StanzaError> {
     let old = storage.profile_get(id).await;
     let old = old.map_err(|error| storage_error(&error))?;
     let name = chosen(name).name;
-    if assigned_names::assigned_in(&old).is_some() || name == old.name {
+    let was_restricted = old.is_name_restricted;
+    let is_name_restricted = is_restricted && name.is_some();
+    let is_same = name == old.name && is_name_restricted == was_restricted;
+    if assigned_names::assigned_in(&old).is_some() || is_same {
         return Ok(());
     }
-    assigned_names::check_chosen(storage, account, name.as_slice(), &[]).await?;
+    if name != old.name {
+        assigned_names::check_chosen(storage, account, name.as_slice(), &[]).await?;
+    }
 
     let new = Profile {
         is_name_chosen: name.is_some(),
+        is_name_restricted,
         name,
         ..old
     };
     let stored = assigned_names::store_profile(storage, id, &new).await;
     stored.map_err(|error| storage_error(&error))?;
     groups.changed(account.domain());
+    // The user search has the old name, and would no longer withhold it.
+    if was_restricted && !is_name_restricted {
+        let indexed = user_search::vcard_changed(storage, account, id).await;
+        indexed.map_err(|error| storage_error(&error))?;
+    }
+    Ok(())
+}
+
+/// Restricts the chosen name of the account at `address`, if there is one. It is for a restored database, in which the name may
+/// come from a nickname that its user has since hidden or removed.
+///
+/// # Errors
+/// If the database fails.
+pub async fn restrict_name(storage: &dyn Storage, address: &str) -> Result<(), Error> {
+    let Some((localpart, host)) = address.split_once('@') else {
+        return Ok(());
+    };
+    let Some(id) = storage.account_id(host, localpart).await? else {
+        return Ok(());
+    };
+    let mut profile = storage.profile_get(id).await?;
+    if profile.is_name_chosen && !profile.is_name_restricted {
+        profile.is_name_restricted = true;
+        assigned_names::store_profile(storage, id, &profile).await?;
+    }
     Ok(())
 }
 

@@ -140,6 +140,32 @@ pub async fn index_with(
     profile: &Profile,
     is_listed: Option<bool>,
 ) -> Result<(), Error> {
+    let entry = entry_with(storage, account, id, profile).await?;
+    storage.search_put(id, &entry, is_listed).await
+}
+
+/// What a search for `terms` shows of an account to somebody from whom its name is withheld. `None` if only that name has matched.
+///
+/// # Errors
+/// If the database fails.
+pub async fn card_without_name(
+    storage: &dyn Storage,
+    account: &BareJid,
+    id: AccountId,
+    terms: &[String],
+) -> Result<Option<Vec<String>>, Error> {
+    let profile = super::profile::without_name(storage.profile_get(id).await?);
+    let entry = entry_with(storage, account, id, &profile).await?;
+    let is_found = terms.iter().all(|term| entry.words.contains(term.as_str()));
+    Ok(is_found.then_some(entry.card))
+}
+
+async fn entry_with(
+    storage: &dyn Storage,
+    account: &BareJid,
+    id: AccountId,
+    profile: &Profile,
+) -> Result<SearchEntry, Error> {
     let stored = storage.vcard_get(id).await?;
     let mut vcard = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
     // The parts of the vCard's name would hide the name of the profile.
@@ -152,8 +178,7 @@ pub async fn index_with(
         }
     }
     let vcard = super::profile::add_to_vcard(vcard, profile);
-    let entry = entry(account, vcard.as_ref());
-    storage.search_put(id, &entry, is_listed).await
+    Ok(entry(account, vcard.as_ref()))
 }
 
 /// Updates an account's entry after a change of its vCard. Only accounts that were listed or in a group have one.

@@ -140,7 +140,7 @@ impl Inbox {
         let mut versions = Vec::with_capacity(list.len());
         for page in list.chunks(PAGE_MAX) {
             let addresses: Vec<String> = page.iter().map(|one| one.with.clone()).collect();
-            let names = names::visible(&self.conversations.accounts, account, &addresses).await;
+            let names = names::visible(&self.conversations, account, &addresses).await;
             let names = names.map_err(|error| storage_error(&error))?;
             for conversation in page {
                 let label = names.get(&conversation.with);

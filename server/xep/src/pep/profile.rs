@@ -24,6 +24,14 @@ fn changes_nickname(request: &Request, actions: &[&str]) -> bool {
     request.set && request.is_own() && request.payload.children().any(is_change)
 }
 
+/// Whether all contacts may read a node with this access model, or the node does not exist.
+fn admits_contacts(model: Option<&AccessModel>) -> bool {
+    matches!(
+        model,
+        None | Some(AccessModel::Open | AccessModel::Presence)
+    )
+}
+
 impl Pep {
     /// Refuses a nickname (XEP-0172) or a vCard4 with a name that is assigned to another user, or that differs from the account's
     /// own assigned name.
@@ -78,13 +86,15 @@ impl Pep {
         })
     }
 
+    async fn nickname_access(&self, account: &BareJid) -> Result<Option<AccessModel>, StanzaError> {
+        let model = self.parts.engine.access_model(account, ns::NICK).await;
+        model.map_err(|problem| problem.to_error())
+    }
+
     /// Whether all contacts may read the account's nickname, if it has one.
     async fn shares_nickname(&self, account: &BareJid) -> Result<bool, StanzaError> {
-        let model = self.parts.engine.access_model(account, ns::NICK).await;
-        let model = model.map_err(|problem| problem.to_error())?;
-        Ok(matches!(
-            model,
-            None | Some(AccessModel::Open | AccessModel::Presence)
+        Ok(admits_contacts(
+            self.nickname_access(account).await?.as_ref(),
         ))
     }
 
@@ -102,8 +112,9 @@ impl Pep {
         Ok(None)
     }
 
-    /// Makes the nickname the user's display name, after a request that has changed it. A nickname that she hides from some of
-    /// her contacts stays in its node, and is no longer her display name. `withdrawn` is the result of `nickname_to_withdraw`.
+    /// Makes the nickname the user's display name, after a request that has changed it or its node. The name is restricted unless
+    /// the node is open. A nickname that she hides from some of her contacts stays in its node, and is no longer her display name.
+    /// `withdrawn` is the result of `nickname_to_withdraw`.
     pub(super) async fn follow_nickname(
         &self,
         request: &Request,
@@ -119,10 +130,9 @@ impl Pep {
             return Ok(());
         };
 
-        let name = if self.shares_nickname(account).await? {
-            if !is_changed {
-                return Ok(());
-            }
+        let model = self.nickname_access(account).await?;
+        let is_shared = admits_contacts(model.as_ref());
+        let name = if is_shared && is_changed {
             self.nickname(account).await?.unwrap_or_default()
         } else {
             let profile = cache.storage().profile_get(cached.id).await;
@@ -130,10 +140,15 @@ impl Pep {
             if withdrawn.is_none() || withdrawn != shown {
                 return Ok(());
             }
-            String::new()
+            if is_shared {
+                shown.unwrap_or_default()
+            } else {
+                String::new()
+            }
         };
-        let groups = &self.parts.rosters.groups;
-        choose_name(cache.storage(), groups, account, cached.id, &name).await
+        let is_restricted = !matches!(model, Some(AccessModel::Open));
+        let (storage, groups) = (cache.storage(), &self.parts.rosters.groups);
+        choose_name(storage, groups, account, cached.id, &name, is_restricted).await
     }
 
     /// Whether the published nickname differs from the account's `assigned` name.

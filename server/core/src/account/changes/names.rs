@@ -307,11 +307,13 @@ pub(super) async fn forget_records(storage: &dyn Storage, host: &str, id: Accoun
     if let Err(error) = Confirmation::forget(storage, host, id).await {
         tracing::debug!(%error, "cannot delete the last confirmation of a removed account");
     }
-    if let Err(error) = storage
-        .meta_remove(&eider_storage::chosen_name_key(host, id))
-        .await
-    {
-        tracing::debug!(%error, "cannot delete the record of who has named a removed account");
+    for key in [
+        eider_storage::chosen_name_key(host, id),
+        eider_storage::restricted_name_key(host, id),
+    ] {
+        if let Err(error) = storage.meta_remove(&key).await {
+            tracing::debug!(%error, "cannot delete a record about the name of a removed account");
+        }
     }
 }
 

@@ -298,9 +298,13 @@ impl Push {
         if settings.includes(PushDetail::Sender) && has_chat {
             content.details.extend(details(account, summary));
             if let Some(body) = &mut content.body {
-                let reading = lookups.names.read(&self.accounts, account, summary);
-                let names = lookups.run(async { reading.await.ok() }).await;
-                let names = names.unwrap_or_default();
+                let reading = async {
+                    let names = lookups
+                        .names
+                        .read(self.conversations.get()?, account, summary);
+                    names.await.ok()
+                };
+                let names = lookups.run(reading).await.unwrap_or_default();
                 // Only a group chat message has an author: the writer's name or nickname.
                 if let Some(author) = names.author(summary) {
                     *body = format!("{author}: {body}");

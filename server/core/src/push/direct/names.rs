@@ -7,7 +7,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use quick_cache::sync::Cache;
 
 use super::jwt;
-use crate::account::cache::AccountCache;
+use crate::conversations::Conversations;
 use crate::names;
 use crate::push::summary::Summary;
 
@@ -72,10 +72,11 @@ impl NameCache {
     /// Reads the names that one recipient may see. There are none if its account no longer exists.
     pub async fn read(
         &self,
-        accounts: &AccountCache,
+        conversations: &Conversations,
         recipient: &BareJid,
         summary: &Summary,
     ) -> Result<Names, Error> {
+        let accounts = &*conversations.accounts;
         let mut found = Names::default();
         let Some(viewer) = accounts.load(recipient).await? else {
             return Ok(found);
@@ -100,8 +101,14 @@ impl NameCache {
         } else {
             query.await?
         };
+        // The author of a message in a private room and its recipient are fellow members, which needs no query.
+        let is_among_fellows = summary.is_group
+            && all.iter().any(|stored| stored.is_restricted)
+            && all.iter().any(names::is_private_room);
         for stored in all.iter() {
-            let name = names::choose(accounts, &viewer, stored).await?;
+            let is_withheld =
+                !is_among_fellows && names::is_withheld(conversations, &viewer, stored).await?;
+            let name = names::choose(accounts, &viewer, stored, is_withheld).await?;
             if stored.address != chat {
                 found.author = name;
             } else if stored.room_config.is_some() && !summary.is_group {

@@ -82,6 +82,22 @@ pub async fn assigned_names_are_found_by_their_key(bench: &mut Bench) {
     assert_eq!(found.picture_url, named("").picture_url);
     assert!(!found.has_lists && found.room_config.is_none());
     assert!(s.profile_unclassified(9).await.unwrap().is_empty());
+
+    // A chosen name can be restricted, but not for its owner.
+    let asked = ["s1@example.org".to_owned()];
+    for is_name_restricted in [true, true, false] {
+        let profile = Profile {
+            is_name_restricted,
+            ..chosen.clone()
+        };
+        s.profile_put(pupil, &profile, "").await.unwrap();
+        assert_eq!(s.profile_get(pupil).await.unwrap(), profile);
+        for viewer in [None, Some(teacher), Some(pupil)] {
+            let found = s.profile_names(viewer, &asked).await.unwrap().remove(0);
+            let expected = is_name_restricted && viewer != Some(pupil);
+            assert_eq!((found.is_restricted, found.shares_room), (expected, false));
+        }
+    }
 }
 
 /// Stores the profile that [`calls_of_a_stranger`] expects.
