@@ -120,7 +120,8 @@ function Pages({ query, first, hasOthers, isOneChat }) {
                 ${messages.map((message) => html`<${Result} ...${{ message, query, isOneChat }} />`)}
             </ul>
         `
-                : !hasOthers && html`<${Placeholder} icon="Search" text=${nothing} />`
+                : !hasOthers &&
+                  html`<${Placeholder} icon="Search" text=${nothing}><small>${texts.matchesBeginnings}</small><//>`
         }
         ${
             loadOlder &&

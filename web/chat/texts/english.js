@@ -133,6 +133,7 @@ export const ENGLISH = {
     search: 'Search',
     searchChat: 'Search this chat',
     nothingFound: 'Nothing found.',
+    matchesBeginnings: 'Words are matched from their beginning.',
     nothingFoundYet: 'Nothing found in the latest messages.',
     searchOlder: 'Search older messages',
     remoteNotSearched: 'To search a group on another server, open it and search there.',
