@@ -4,7 +4,7 @@ import { useTypingAnywhere } from '../conversation/keyboard.js';
 import { askBeforeSending } from '../encryption/consent.js';
 import { ComposerNotes, LockButton } from '../encryption/signs.js';
 import { isEncrypted, useEncryption } from '../encryption/state.js';
-import { isEditable } from '../messages/actions.js';
+import { confirmDeletion, isEditable } from '../messages/actions.js';
 import { SEND_OPTIONS } from '../messages/forward.js';
 import { captionOf } from '../messages/media.js';
 import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
@@ -88,7 +88,8 @@ function useContent({ address, timeline, onShowNewest }) {
 
     /** @param {Message} message */
     async function save(message) {
-        if (!trimmed && !message.file) return;
+        // A message cannot be empty, and a caption is a message of its own.
+        if (!trimmed && !message.file) return confirmDeletion([message]);
         const mentions = findMentions(trimmed, address);
         // Another app's mentions need no "@", and the library keeps those.
         const edit = () =>

@@ -81,6 +81,15 @@ export async function deleteMessages(parts) {
     }
 }
 
+/** @param {Message[]} parts A message, and the caption in its bubble. */
+export function confirmDeletion(parts) {
+    const [message] = parts;
+    const hint = message.captionOf
+        ? `${texts.deleteCaptionHint} ${texts.deleteHint}`
+        : texts.deleteHint;
+    confirmAction(texts.deleteForAll, deletionHint(hint, message), () => deleteMessages(parts));
+}
+
 /**
  * @param {MouseEvent} event
  * @param {Message} message
@@ -150,10 +159,7 @@ export function showMessageMenu(event, message, caption, viewed) {
             icon: 'Trash2',
             label: texts.delete,
             isDanger: true,
-            run: () =>
-                confirmAction(texts.deleteForAll, deletionHint(texts.deleteHint, message), () =>
-                    deleteMessages(parts),
-                ),
+            run: () => confirmDeletion(parts),
         },
         !isOwn && {
             icon: 'Flag',

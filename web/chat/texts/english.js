@@ -321,6 +321,7 @@ export const ENGLISH = {
     writePrivately: 'Write privately',
     delete: 'Delete',
     deleteForAll: 'Delete for everyone',
+    deleteCaptionHint: 'The caption will be deleted, and the file stays.',
     deleteHint: 'The others will see that a message was deleted. They may have read it already.',
     keptForAdmins: 'This server keeps a copy that its administrators may read.',
     select: 'Select',
