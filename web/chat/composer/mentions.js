@@ -1,7 +1,7 @@
 // Suggests members after "@", and finds their names in the finished text.
 
 import { Person } from '../people/person.js';
-import { isSelf, memberName, membersOf } from '../state/members.js';
+import { distinctionsIn, isSelf, memberName, membersOf } from '../state/members.js';
 import { matchesName } from '../state/profiles.js';
 import { summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
@@ -13,19 +13,22 @@ const SUGGESTIONS_MAX = 6;
 
 /** @param {string} text @param {string} group @returns {Mention[]} */
 export function findMentions(text, group) {
-    const longestFirst = [...membersOf(group).get()].sort(
-        (one, other) => memberName(other).length - memberName(one).length,
-    );
+    const distinctionOf = distinctionsIn(group);
+    const longestFirst = membersOf(group)
+        .get()
+        .map((member) => ({ member, name: distinctionOf(member) ?? memberName(member) }))
+        .sort((one, other) => other.name.length - one.name.length);
     const mentions = [];
     let end = 0;
     for (const { index: start } of text.matchAll(/\B@/g)) {
         const rest = text.slice(start + 1);
         const isNext = (/** @type {string} */ name) =>
             rest.startsWith(name) && !/\w/.test(rest.charAt(name.length));
-        const member = longestFirst.find((one) => isNext(memberName(one)));
-        if (!member || start < end) continue;
+        const found = longestFirst.find(({ name }) => isNext(name));
+        if (!found || start < end) continue;
 
-        end = start + 1 + memberName(member).length;
+        const { member, name } = found;
+        end = start + 1 + name.length;
         // A moderator of a public group knows addresses that the others must not learn.
         const address = summaryOf(group).isPublic && member.nickname ? undefined : member.address;
         mentions.push({ address, nickname: member.nickname, start, end });
@@ -48,13 +51,16 @@ export function useMentions(group, beforeCaret, insert) {
     }, [typed]);
 
     const members = typed && !isDismissed ? membersOf(group).get() : [];
+    if (members.length === 0) return undefined;
+    const distinctionOf = distinctionsIn(group);
+    const names = (/** @type {Member} */ one) => `${memberName(one)} ${distinctionOf(one) ?? ''}`;
     const offered = members
-        .filter((one) => !isSelf(one) && matchesName(memberName(one), typed.slice(1)))
+        .filter((one) => !isSelf(one) && matchesName(names(one), typed.slice(1)))
         .slice(0, SUGGESTIONS_MAX);
     if (offered.length === 0) return undefined;
 
     const choose = (/** @type {Member} */ member) =>
-        insert(`@${memberName(member)} `, typed.length);
+        insert(`@${distinctionOf(member) ?? memberName(member)} `, typed.length);
     const chooseActive = () => choose(offered[active] ?? offered[0]);
     return {
         attributes: { 'aria-controls': 'mentions', 'aria-activedescendant': `mention-${active}` },
@@ -76,7 +82,7 @@ export function useMentions(group, beforeCaret, insert) {
                         aria-selected=${index === active}
                         onClick=${() => choose(member)}
                     >
-                        <${Person} address=${member.address} name=${memberName(member)} detail="" />
+                        <${Person} address=${member.address} name=${memberName(member)} detail=${distinctionOf(member) ?? ''} />
                     </div>
                 `,
                 )}

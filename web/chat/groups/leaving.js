@@ -2,6 +2,7 @@
 
 import { useLive, useLoaded } from '../state/live.js';
 import {
+    distinctionsIn,
     isModerator,
     isSelf,
     loadMembers,
@@ -17,7 +18,7 @@ import { confirmAction, showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { html } from '../vendor/preact.js';
 
-/** @import { ConversationSummary } from '../../client/api.js' */
+/** @import { ConversationSummary, Member } from '../../client/api.js' */
 
 /** @param {string} group */
 const closeIfOpen = (group) => route.get().address === group && closeChat();
@@ -49,6 +50,10 @@ function Leave({ summary, close }) {
         ({ assignableRoles }) => isLastOwner && assignableRoles.includes('owner'),
     );
     successors.sort((one, other) => Number(isModerator(other)) - Number(isModerator(one)));
+    const distinctionOf = distinctionsIn(address);
+    /** @param {Member} member */
+    const label = (member) =>
+        distinctionOf(member) ? `${memberName(member)} (${member.address})` : memberName(member);
 
     /** @param {Record<string, string>} values */
     async function leave({ successor }) {
@@ -79,7 +84,7 @@ function Leave({ summary, close }) {
                 <label class="field">
                     ${texts.nextOwner}
                     <select name="successor">
-                        ${successors.map((member) => html`<option value=${member.address}>${memberName(member)}</option>`)}
+                        ${successors.map((member) => html`<option value=${member.address}>${label(member)}</option>`)}
                     </select>
                 </label>
             `

@@ -1,7 +1,7 @@
 // The members of groups, and who has written a message.
 
 import { LOCALE, texts } from '../texts/texts.js';
-import { isLocal } from './address.js';
+import { domainOf, isLocal, shortAddress } from './address.js';
 import { liveValue } from './live.js';
 import { nameOf, senderNameOf } from './profiles.js';
 import { client, perAddress, summaryOf } from './session.js';
@@ -23,6 +23,26 @@ export async function loadMembers(group) {
 /** @param {Member} member */
 export const memberName = ({ name, nickname, address }) =>
     name || nickname || nameOf(address ?? '');
+
+/**
+ * Returns a function that gives what tells a member from her namesakes, if she has any. A moderator of a public group knows
+ * addresses that the others must not learn, so there it is the nickname.
+ * @param {string} group
+ */
+export function distinctionsIn(group) {
+    const { isPublic } = summaryOf(group);
+    /** @type {Map<string, number>} */
+    const counts = new Map();
+    for (const name of membersOf(group).get().map(memberName))
+        counts.set(name, (counts.get(name) ?? 0) + 1);
+
+    return (/** @type {Member} */ member) => {
+        if (counts.get(memberName(member)) === 1) return undefined;
+        const { address, nickname } = member;
+        if (!address || isPublic) return nickname;
+        return domainOf(address) === domainOf(client().address) ? shortAddress(address) : address;
+    };
+}
 
 /** @param {Member} member */
 const rankOf = ({ role }) => ['admin', 'owner'].indexOf(role);
