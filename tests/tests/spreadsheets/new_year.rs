@@ -287,3 +287,41 @@ async fn a_new_year_pauses_only_the_links_that_are_older_than_a_leaver() -> Resu
     );
     Ok(())
 }
+
+#[tokio::test]
+async fn a_new_year_spares_the_newer_links_into_the_room_of_a_class() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    import(&server, "User", "5a: a b c", "").await?;
+    let class = group(&server, "5a")?;
+    let room = class["room"].as_str().context("no room")?;
+    server.json_rows(&["room", "set", room, "--owner", "a@localhost"])?;
+    let invite = |note| {
+        let from = "a@localhost";
+        server.json_rows(&["invite", "--from", from, "--room", room, "--note", note])
+    };
+    // A change to a group waits until its room has followed.
+    let change =
+        |option, account| server.json_rows(&["group", "set", "5a@localhost", option, account]);
+    let open_links = || {
+        let mut listed = server.json_rows(&["invite", "list"])?;
+        listed.retain(|link| link["room"] == room);
+        anyhow::Ok(Vec::from_iter(
+            listed.iter().map(|link| link["note"].clone()),
+        ))
+    };
+
+    invite("old")?;
+    import(&server, "User", "5a: a b c d", "").await?;
+    change("--add", "d@localhost")?;
+    invite("fresh")?;
+    import(&server, "User", "5a: a b c; 5b: d e f", ALL).await?;
+    change("--add", "a@localhost")?;
+    assert_eq!(members(&server, "5a")?, "a b c");
+    assert_eq!(open_links()?, ["fresh"]);
+
+    // The import has not made an exception for her later removals.
+    server.json_rows(&["room", "set", room, "--member", "d@localhost"])?;
+    server.json_rows(&["room", "set", room, "--none", "d@localhost"])?;
+    assert!(open_links()?.is_empty());
+    Ok(())
+}
