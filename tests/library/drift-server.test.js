@@ -20,8 +20,8 @@ const random = (limit) =>
 const pick = (list) => list[random(list.length || 1)];
 const text = () => `text${count}`;
 
-/** A message can be gone, or have no id yet, by the time that an action names it. */
-const tolerate = (error) => assert.match(error.code, /^(invalid|item-not-found)$/);
+/** A message can be gone, or have no id yet, by the time that an action names it. A new one stops a deletion. */
+const tolerate = (error) => assert.match(error.code, /^(invalid|item-not-found|conflict)$/);
 
 /** `writer` is a third device of Anna's. Its outbox can have failed changes, which no other device shows. */
 function actions({ devices, writer, bert, shop, groups }) {

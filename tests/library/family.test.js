@@ -92,6 +92,9 @@ describe("a family", { concurrency: 4 }, () => {
       .with(bert)
       .send({ text: "Our cat", replyTo: question, ...photo("cat.png") }, OPTIONS);
     assert.equal(anna.messages(bert)[1].replyTo.key, question.key);
+    await eventually(() => anna.messages(bert)[1].file.progress > 0);
+    // A text passes only an upload that is slow by then.
+    await setTimeout(3100);
     await anna.say(bert, "later");
     release();
     await anna.with(bert).edit(await anna.sees(bert, "Our cat"), "Our dog");

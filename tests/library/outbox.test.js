@@ -292,13 +292,16 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   });
 
   for (const mayBeOvertaken of [false, true]) {
-    test(`text ${mayBeOvertaken ? "overtakes an upload that allows it" : "waits for an upload"}`, async (t) => {
+    test(`text ${mayBeOvertaken ? "overtakes a slow upload that allows it" : "waits for an upload"}`, async (t) => {
       const [bert] = await people(t, server, "bert");
       const uploads = await Proxy.start(() => server.port);
       let release;
       uploads.gate = new Promise((resolve) => (release = resolve));
-      const rewriteUploadUrl = (url) =>
-        url.replace(/^https:\/\/[^/]+/, `http://${new URL(uploads.url).host}`);
+      let hasStarted = false;
+      function rewriteUploadUrl(url) {
+        hasStarted = true;
+        return url.replace(/^https:\/\/[^/]+/, `http://${new URL(uploads.url).host}`);
+      }
       const anna = await deviceOf(
         t,
         { server, address: await server.addUser(`slow-${mayBeOvertaken}`) },
@@ -307,26 +310,28 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
       const send = (text, content) =>
         anna.with(bert).send({ text, ...content }, { mayBeOvertaken });
       await send("photo", { file: new File(["a"], "a.png") });
-      await send("second photo", { file: new File(["b"], "b.png") });
+      await eventually(() => hasStarted);
+      // The library then regards the upload as slow.
+      await setTimeout(3100);
       await send("text");
+      await send("second photo", { file: new File(["b"], "b.png") });
+      await send("second text");
       await send("reply", { replyTo: anna.messages(bert)[0] });
       await send("after the reply");
 
-      await eventually(() => anna.sent.some((frame) => frame.includes("a.png")));
       if (mayBeOvertaken) await bert.sees(anna, "text");
       await setTimeout(1000);
       assert.deepEqual(bert.texts(anna), mayBeOvertaken ? ["text"] : []);
       release();
       await anna.drained();
-      await equals(() => bert.texts(anna).length, 5);
+      await equals(() => bert.texts(anna).length, 6);
       const order = (...texts) =>
         assert.deepEqual(
           bert.texts(anna).filter((text) => texts.includes(text)),
           texts,
         );
-      order("photo", "second photo");
-      order("photo", "reply", "after the reply");
-      if (!mayBeOvertaken) order("second photo", "text", "reply");
+      order("photo", "second photo", "second text", "reply", "after the reply");
+      if (!mayBeOvertaken) order("photo", "text", "second photo");
     });
   }
 

@@ -8,6 +8,7 @@ export const SUBSCRIBED = "subscribed@rooms.example.org";
 export const JOINED = "joined@rooms.example.org";
 /** Anna has no bookmark for this group, and takes part only after `setMembership`. */
 export const ORDER = "order@rooms.example.org";
+const UPLOADS = "upload.example.org";
 const LIST = "xmlns='urn:eider:conversations:0'";
 const MUC_USER = "xmlns='http://jabber.org/protocol/muc#user'";
 const EVENT = "xmlns='http://jabber.org/protocol/pubsub#event'";
@@ -50,6 +51,12 @@ export class FakeServer {
   namesMembers = true;
   /** Whether any archive has been cleared. */
   hasCleared = false;
+  /** Whether it refuses connections. */
+  isDown = false;
+  /** A `FakeFiles`, if it accepts uploads. */
+  files;
+  /** Called with the messages that "Delete chat" takes. */
+  onDeleteChat = () => {};
   /** The requests and stanzas of all clients. */
   received = [];
   /** The affiliations in each group, by user name, and who is in the joined one. */
@@ -72,7 +79,7 @@ export class FakeServer {
 
       constructor() {
         server.#sockets.add(this);
-        this.#later("down", () => this.onopen());
+        this.#later("down", () => (server.isDown ? this.onclose() : this.onopen()));
       }
 
       send = (frame) => this.#later("up", () => server.#receive(this, parse(frame)));
@@ -314,8 +321,12 @@ export class FakeServer {
       case "urn:xmpp:time":
         return `<time><utc>${new Date(this.#clock.now).toISOString().replace(/\.\d+/, "")}</utc></time>`;
       case "disco#items":
-        return "<query><item jid='rooms.example.org'/></query>";
+        return `<query><item jid='rooms.example.org'/>${this.files ? `<item jid='${UPLOADS}'/>` : ""}</query>`;
+      case "urn:xmpp:http:upload:0":
+      case "urn:eider:upload:0":
+        return this.files?.answer(request);
       case "disco#info": {
+        if (to === UPLOADS) return "<query><identity category='store' type='file'/></query>";
         const features = [...ROOM_FEATURES, "urn:xmpp:occupant-id:0"].map(
           (feature) => `<feature var='${feature}'/>`,
         );
@@ -347,10 +358,16 @@ export class FakeServer {
     }
   }
 
-  /** It knows only pinning, and marking as read. */
-  #change({ jid, pinned, read }) {
+  /** It knows only pinning, marking as read, and deleting a chat. */
+  #change({ jid, pinned, read, deleted }) {
     const conversation = this.conversation(jid);
-    if (read && !conversation.latest()) return refusal("item-not-found");
+    if ((read || deleted) && !conversation.latest()) return refusal("item-not-found");
+    if (deleted) {
+      this.onDeleteChat(conversation.messages);
+      conversation.clear();
+      this.#headline(`<conversation ${LIST} jid='${jid}' deleted='true'/>`);
+      return "";
+    }
     if (read === "true") conversation.markRead(conversation.latest().id);
     this.pin(jid, pinned ? pinned === "true" : conversation.pinned);
     return "";

@@ -12,6 +12,7 @@ import { Entries } from './list/entries.js';
 import { List } from './list/list.js';
 import { PendingFlags } from './list/pending.js';
 import { Unlisted } from './list/unlisted.js';
+import { withUnsent } from './list/unsent.js';
 import { derive, Value } from './live.js';
 import { announceMessages } from './messages/announce.js';
 import { Archive } from './messages/archive.js';
@@ -70,7 +71,7 @@ export function createChat(options) {
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
     const list = new List(parts);
     const flags = new PendingFlags(parts, list);
-    const { summaries } = flags;
+    const summaries = withUnsent(flags.summaries, parts.outbox.entries);
     const search = new Search(parts);
     /** @type {api.Chat['searchInPages']} */
     const searchInPages = async (words, { conversation, onDevice } = {}) =>
@@ -153,12 +154,12 @@ export function createChat(options) {
         pause: () => session.pause(),
         reconnect: () => session.reconnect(),
         close: () => session.stop({ state: 'closed' }),
-        logout: () => logOut(session, push),
+        logout: () => logOut(parts, push),
     };
 }
 
-/** @param {Session} session @param {api.Push} push */
-async function logOut(session, push) {
+/** @param {Parts} parts @param {api.Push} push */
+async function logOut({ session, outbox }, push) {
     /** @param {Promise<unknown>} work */
     const succeeds = (work) =>
         work.then(
@@ -172,6 +173,7 @@ async function logOut(session, push) {
     const isSilenced = isReachable && (await succeeds(push.disable().catch(ignoreRefusal)));
     const isWithdrawn =
         !session.cipher || (isReachable && (await succeeds(session.cipher.withdraw())));
+    await succeeds(outbox.deletions.finish());
     // An app may leave the page as soon as the state changes, so that comes last.
     await session.disconnect();
     const isRevoked = await succeeds(session.revokeTokens());

@@ -2,7 +2,7 @@
 
 import { Draft } from './draft.js';
 import { ChatError, invalid, logUnexpected } from './errors.js';
-import { changeFlags } from './list/flags.js';
+import { deleteSeen } from './list/deletion.js';
 import { elementsOf } from './messages/data.js';
 import { infoOf } from './messages/files.js';
 import { fold } from './messages/fold.js';
@@ -224,10 +224,8 @@ export class Conversation {
     /** @param {api.Message} given @param {{includesUnreadable?: boolean}} options */
     markRead(given, { includesUnreadable } = {}) {
         const { markers, unlisted, entries } = this.#parts;
-        const shown = [...this.#timelines].map((timeline) => timeline.get().messages);
-        const latest = entries.get(this.address)?.latest;
-        const listed = fold([...(latest ? [latest] : []), ...entries.arrived(this.address)]);
-        const message = [listed, unlisted.messages(this.address), ...shown].reduce(
+        const shown = this.#shown();
+        const message = [...this.#listed(), ...shown].reduce(
             (found, known) => furthest(found, known, (one) => markers.isAt(one)),
             given,
         );
@@ -267,10 +265,20 @@ export class Conversation {
     }
 
     async delete() {
-        await changeFlags(this.#parts, this.address, { deleted: true });
-        await this.#parts.outbox.remove(
-            (entry) => entry.to === this.address && Boolean(entry.failure),
+        const { outbox } = this.#parts;
+        const summary = this.#flags.summaries
+            .get()
+            ?.find(({ address }) => address === this.address);
+        const unsent = fold(outbox.records(this.address), { hasOlder: true });
+        const seen = [summary?.latest ?? [], unsent, ...this.#listed(), ...this.#shown()].flat();
+        const failed = outbox.entries.get().flatMap(({ id, failure }) => (failure ? id : []));
+        const draft = this.draft.get();
+
+        await deleteSeen(this.#parts, this.address, seen);
+        await outbox.remove(
+            ({ id, to, failure }) => to === this.address && Boolean(failure) && failed.includes(id),
         );
+        if (draft && draft === this.draft.get()) await this.setDraft('');
     }
 
     /** @param {string} text */
@@ -283,6 +291,19 @@ export class Conversation {
         this.#typing.announce(isTyping);
     }
 
+    /** The messages of each open timeline. */
+    #shown() {
+        return [...this.#timelines].map((timeline) => timeline.get().messages);
+    }
+
+    /** The conversation's end as the server's list has it, and as the device has collected it if that list lacks it. */
+    #listed() {
+        const { entries, unlisted } = this.#parts;
+        const latest = entries.get(this.address)?.latest;
+        const listed = fold([...(latest ? [latest] : []), ...entries.arrived(this.address)]);
+        return [listed, unlisted.messages(this.address)];
+    }
+
     /** @param {Payload} payload */
     #queue(payload) {
         return this.#inTurn(() => this.#parts.outbox.add(this.address, [payload]));
@@ -293,8 +314,9 @@ export class Conversation {
         const { outbox, session } = this.#parts;
         // Apps show an encrypted file only if its URL is the whole body.
         separateCaption ||= session.cipher?.isEncrypted(this.address);
+        const overtakes = outbox.slowUpload(this.address);
         const messages = payloads.flatMap(({ text, mentions, ...rest }) => {
-            const message = { ...rest, mayBeOvertaken: mayBeOvertaken || undefined };
+            const message = { ...rest, overtakes, mayBeOvertaken: mayBeOvertaken || undefined };
             const isSplit = separateCaption && text && rest.file;
             return isSplit
                 ? [message, { text, mentions, isCaption: true }]

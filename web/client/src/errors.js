@@ -13,6 +13,8 @@ export class ChatError extends Error {
         this.isTemporary = isTemporary;
         /** @type {import('../api.js').Reason['quota']} */
         this.quota = undefined;
+        /** @type {boolean | undefined} */
+        this.isFileGone = undefined;
     }
 }
 
@@ -59,9 +61,9 @@ export function errorOf(element) {
 
 /** @param {unknown} error @returns {import('../api.js').Reason} */
 export function reasonOf(error) {
-    return error instanceof ChatError
-        ? { code: error.code, message: error.message, ...(error.quota && { quota: error.quota }) }
-        : { code: 'unexpected', message: `${error}` };
+    if (!(error instanceof ChatError)) return { code: 'unexpected', message: `${error}` };
+    const { code, message, quota, isFileGone } = error;
+    return { code, message, ...(quota && { quota }), ...(isFileGone && { isFileGone }) };
 }
 
 /** @param {unknown} error */

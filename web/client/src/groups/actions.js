@@ -77,14 +77,16 @@ export class GroupActions {
     #profiles;
     #names;
     #markers;
+    #outbox;
 
     /** @param {import('../chat.js').Parts} parts */
-    constructor({ session, groups, profiles, names, markers }) {
+    constructor({ session, groups, profiles, names, markers, outbox }) {
         this.#session = session;
         this.#groups = groups;
         this.#profiles = profiles;
         this.#names = names;
         this.#markers = markers;
+        this.#outbox = outbox;
         this.onMembers = groups.membersChanged.on;
         this.invitations = derive(session.storage.invitations, (all) =>
             all.map(({ group, name, from, reason }) => ({ group, name, from, reason })),
@@ -338,7 +340,9 @@ export class GroupActions {
      * @param {api.Message} message
      * @param {string} [reason]
      */
-    moderate({ conversation, ids }, reason) {
+    async moderate({ conversation, ids, file, moreFiles = [] }, reason) {
+        // The server deletes the message's files.
+        if (file) await this.#outbox.copied([file, ...moreFiles].flatMap(({ url }) => url ?? []));
         const action = [xml('retract', { xmlns: ns.RETRACT }), reason && xml('reason', {}, reason)];
         return this.#change(
             conversation,

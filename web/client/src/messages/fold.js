@@ -20,6 +20,7 @@ import { isEvent, OWN, ROOM } from './record.js';
  * @property {boolean} [hasReadMarker]
  * @property {Map<string, Person>} [readers] In a group, those whose marker names it, by author.
  * @property {Message['retracted']} [retracted]
+ * @property {Message['pendingChange']} [pendingChange]
  * @property {Message['state']} state
  * @property {Message['error']} [error]
  */
@@ -50,13 +51,16 @@ export function fold(records, { hasOlder = false } = {}) {
     return withReadState([...foldEach(records, hasOlder).values()]);
 }
 
+/** @param {Message} message */
+const isSent = ({ state }) => state === 'sent' || state === 'delivered';
+
 /** A marker also covers the user's earlier messages. @param {Folded[]} all */
 export function withReadState(all) {
     if (all.some((folded) => folded.readers)) return withReaders(all);
     const readUpTo = all.map((folded) => folded.hasReadMarker).lastIndexOf(true);
     return all.map((folded, position) => {
         const { message } = folded;
-        if (position > readUpTo || !message.isOwn || message.state === 'failed') return message;
+        if (position > readUpTo || !message.isOwn || !isSent(message)) return message;
         return (folded.asRead ??= { ...message, state: 'read' });
     });
 }
@@ -79,7 +83,7 @@ function withReaders(all) {
             lists.get(author) ??
             [...readers].flatMap(([one, reader]) => (one === author ? [] : reader));
         lists.set(author, readBy);
-        if (readBy.length === 0 || isEvent(message)) return message;
+        if (readBy.length === 0 || isEvent(message) || !isSent(message)) return message;
         if (!folded.asRead || !isEqual(folded.asRead.readBy, readBy))
             folded.asRead = { ...message, readBy };
         return folded.asRead;
@@ -261,13 +265,16 @@ class Index {
 }
 
 /**
- * A failed change is not applied. Its error is shown at its message.
+ * Returns whether a change applies. One that waits in the outbox does, and a failed one does not. Its message shows both.
  * @param {Item} item
  * @param {MessageRecord} change
+ * @param {Message['pendingChange']} kind
  */
-function noteFailure(item, change) {
-    item.error ??= change.unsent?.error;
-    return Boolean(change.unsent?.error);
+function noteChange(item, { unsent }, kind) {
+    item.error ??= unsent?.error;
+    if (unsent?.state === 'queued' && item.pendingChange !== 'retraction')
+        item.pendingChange = kind;
+    return !unsent?.error;
 }
 
 /** @param {Index} index @param {MessageRecord & {kind: 'message'}} record @param {boolean} hasOlder */
@@ -279,7 +286,7 @@ function addMessage(index, record, hasOlder) {
     if (!target || record.isUnverified) return void index.add(record, { content });
 
     const original = index.sentBy(author, target);
-    if (original && !noteFailure(original, record)) {
+    if (original && noteChange(original, record, 'edit')) {
         const { reply, captionOf, isForwarded } = original.content ?? {};
         original.content = { ...content, reply: content.reply ?? reply, captionOf, isForwarded };
         if (content.reply) original.replyEdit = record;
@@ -323,7 +330,7 @@ function retract(index, record) {
     const item = index.retractedBy(record);
     if (!item && !record.isUnverified && !record.unsent?.error)
         index.retractedElsewhere.add(record.target);
-    if (!item || record.isUnverified || noteFailure(item, record)) return;
+    if (!item || record.isUnverified || !noteChange(item, record, 'retraction')) return;
     if (record.author === ROOM) item.retracted ??= { by: 'moderator', reason: record.reason };
     else if (record.author === item.record.author) item.retracted ??= { by: 'sender' };
 }
@@ -331,7 +338,7 @@ function retract(index, record) {
 /** @param {Index} index @param {MessageRecord & {kind: 'reactions'}} record */
 function react(index, record) {
     const item = index.referredToBy(record, record.target);
-    if (!item || noteFailure(item, record)) return;
+    if (!item || !noteChange(item, record, 'reactions')) return;
     item.reactions ??= new Map();
     item.reactions.set(record.author, {
         person: { address: record.sender, nickname: record.nickname },
@@ -436,6 +443,7 @@ function toMessage(item, index) {
         ...(content?.data && { data: content.data }),
         ...(encryption && { encryption }),
         ...(content?.acceptsInvitation && { acceptsInvitation: true }),
+        ...(item.pendingChange && { pendingChange: item.pendingChange }),
         retracted,
         error,
         ids: item.sourceId ? { ...ids, source: item.sourceId } : ids,

@@ -374,10 +374,19 @@ export class Timeline {
         );
         const { hasOlder, hasNewer, isLoading } = this.#window;
         const stored = archived.concat(hasNewer ? this.#later.records : [], this.#live);
-        const records = interleave(stored, unarchived).concat(
+        const sent = interleave(stored, unarchived);
+        // At the end, a failed message would always look like the newest. One that has arrived after all must follow its copy.
+        const failed = unsent.filter(
+            (record) =>
+                record.unsent?.error &&
+                record.kind === 'message' &&
+                !record.target &&
+                !sent.some(({ kind, ids }) => kind !== 'error' && ids.origin === record.ids.origin),
+        );
+        const records = interleave(sent, failed).concat(
             [...this.#readers.values()],
             feed.steps(this.#address),
-            unsent,
+            unsent.filter((record) => !failed.includes(record)),
         );
         let messages = this.#folder.fold(records, { hasOlder: hasOlder || hasNewer || isLoading });
         if (hasNewer) {

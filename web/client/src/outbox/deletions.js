@@ -1,7 +1,10 @@
 // Deletes the files of retracted messages. Failed requests are repeated apart from the outbox, so that no message waits for them.
+// A file stays while a forward lacks its copy, so that the user can still retry one that has failed.
 
 import { offline } from '../errors.js';
+import { derive } from '../live.js';
 import { backoff, Job } from '../tasks.js';
+import { forwardsOf } from './turns.js';
 import { deleteFiles } from './upload.js';
 
 /** @import { Connection } from '../protocol/connection.js' */
@@ -21,11 +24,28 @@ export class Deletions {
         session.online.on(() => {
             if (this.#waiting.get().length > 0) this.#job.schedule();
         });
+        const kept = derive(session.storage.outbox, (entries) =>
+            entries.flatMap(({ uri }) => (uri && this.#isKept(uri) ? uri : [])),
+        );
+        kept.subscribe(() => this.#waiting.get().length > 0 && this.#job.schedule());
+    }
+
+    /** @param {string} url */
+    #isKept(url) {
+        return forwardsOf(this.#session.storage.outbox.get(), [url]).length > 0;
+    }
+
+    /** A logout drops the forwards and these requests, so this is the last attempt. */
+    async finish() {
+        const { connection } = this.#session;
+        if (connection) await deleteFiles(this.#session, connection, this.#waiting.get());
     }
 
     /** Makes the first attempt. @param {Connection} connection @param {string[]} urls */
     async start(connection, urls) {
-        const left = await deleteFiles(this.#session, connection, urls);
+        const kept = urls.filter((url) => this.#isKept(url));
+        const due = urls.filter((url) => !kept.includes(url));
+        const left = [...kept, ...(await deleteFiles(this.#session, connection, due))];
         if (left.length === 0) return;
         await this.#waiting.update((all) => [...all, ...left].slice(-WAITING_MAX));
         this.#job.schedule(backoff(0));
@@ -33,7 +53,7 @@ export class Deletions {
 
     /** @param {Connection} connection */
     async #repeat(connection) {
-        const urls = await this.#waiting.load();
+        const urls = (await this.#waiting.load()).filter((url) => !this.#isKept(url));
         const left = await deleteFiles(this.#session, connection, urls);
         await this.#waiting.update((all) =>
             all.filter((url) => left.includes(url) || !urls.includes(url)),

@@ -1,7 +1,7 @@
 // The stored queue of messages and changes, which all tabs share. sender.js works it off.
 
-import { ChatError, invalid } from '../errors.js';
-import { Signal } from '../live.js';
+import { ChatError, invalid, offline } from '../errors.js';
+import { Signal, until } from '../live.js';
 import { infoOf, isWebUrl } from '../messages/files.js';
 import { keyOf } from '../messages/fold.js';
 import { OWN, readPayload } from '../messages/record.js';
@@ -9,7 +9,7 @@ import { randomId } from '../platform.js';
 import { compose } from './compose.js';
 import { Deletions } from './deletions.js';
 import { Sender } from './sender.js';
-import { nextMessage, nextUpload } from './turns.js';
+import { isBeingCopied, nextMessage, nextUpload } from './turns.js';
 
 /** @import { FileInfo, Mention, Reason, XmlElement } from '../../api.js' */
 /** @import { MessageRecord } from '../messages/record.js' */
@@ -29,6 +29,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {string[]} [deletes] The URLs of the retracted message's files.
  * @property {{id: string, emojis: string[]}} [reactions]
  * @property {boolean} [mayBeOvertaken] Whether its upload runs beside the queue.
+ * @property {string} [overtakes] The id of the entry whose upload was already slow when this was written.
  * @property {boolean} [isForwarded] Its `uri` is then the original's URL.
  * @property {boolean} [isEncrypted] It must be, because its original was, or its conversation when it was queued or uploaded.
  * @property {boolean} [mayBeUnencrypted] The user's consent, for reactions in an encrypted conversation.
@@ -52,6 +53,10 @@ import { nextMessage, nextUpload } from './turns.js';
  *
  * @typedef {Payload & Progress} Entry Later versions of the library must still read these.
  */
+
+/** Until then, the user expects an upload to end in a moment, and writes texts that refer to its file. */
+const SLOW_UPLOAD_MS = 3000;
+const COPY_WAIT_MS = 600_000;
 
 /** The key of the message at which an entry is shown. @param {Entry} entry */
 const shownAt = ({ id, time, changes }) =>
@@ -80,7 +85,7 @@ function entriesAt(entries, to, key) {
 export class Outbox {
     /** @type {Signal<void>} */
     changed = new Signal();
-    /** The progress of uploads, by entry. @type {Map<string, number>} */
+    /** This tab's running uploads, by entry. @type {Map<string, {progress: number, startedAt: number}>} */
     uploads = new Map();
     #parts;
     #storage;
@@ -144,6 +149,27 @@ export class Outbox {
         return added.map((entry) => ({ key: shownAt(entry), id: entry.id }));
     }
 
+    /** The id of the entry that a text may overtake if it is written now. @param {string} address */
+    slowUpload(address) {
+        const startedBy = performance.now() - SLOW_UPLOAD_MS;
+        return this.entries
+            .get()
+            .find(
+                ({ id, to }) =>
+                    to === address && (this.uploads.get(id)?.startedAt ?? Infinity) <= startedBy,
+            )?.id;
+    }
+
+    /** For a deletion that is not queued: waits until the user's forwards have copied these files. @param {string[]} urls */
+    async copied(urls) {
+        const { session } = this.#parts;
+        await session.connected();
+        const isDone = () => !isBeingCopied(this.entries.get(), urls);
+        const values = [this.entries, session.status];
+        await until(() => isDone() || !session.connection, values, COPY_WAIT_MS);
+        if (!isDone()) throw offline('A forward of the file is still waiting.');
+    }
+
     /** Resolves when the server has stored an entry that was just added. @param {string} id @returns {Promise<void>} */
     stored(id) {
         const { session } = this.#parts;
@@ -157,7 +183,9 @@ export class Outbox {
                 const isEnding =
                     session.isStopped || session.isLoggingOut || !this.#storage.device.get();
                 if (entry?.failure)
-                    reject(new ChatError(entry.failure.error.code, entry.failure.error.message));
+                    reject(
+                        Object.assign(new ChatError(entry.failure.error.code), entry.failure.error),
+                    );
                 else if (isEnding)
                     reject(
                         new ChatError(
@@ -197,7 +225,9 @@ export class Outbox {
                 )
                     return stored;
                 isChanged = true;
-                return { ...stored, ...changes };
+                // Like a stored message, a failed one gets its place in the timeline when its turn has come.
+                const time = changes.failure ? this.#parts.session.clock.now() : stored.time;
+                return { ...stored, ...changes, time };
             });
             return failOrphans(changed);
         });
@@ -277,7 +307,7 @@ export class Outbox {
             compose(lacksWebUrl ? { ...entry, url: 'https://localhost' } : entry, isGroup),
         );
         if (lacksWebUrl && payload.kind === 'message') {
-            const location = url ? { url } : { progress: this.uploads.get(id) ?? 0 };
+            const location = url ? { url } : { progress: this.uploads.get(id)?.progress ?? 0 };
             payload.content.file = { ...infoOf(payload.content.file ?? file), ...location };
         }
         if (entry.isEncrypted && payload.kind === 'message') payload.content.encryption = {};

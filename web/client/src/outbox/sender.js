@@ -21,6 +21,7 @@ import { OWN } from '../messages/record.js';
 import { randomId } from '../platform.js';
 import * as ns from '../protocol/ns.js';
 import { backoff, Job } from '../tasks.js';
+import { waitingIn } from './turns.js';
 import { upload } from './upload.js';
 
 /** @import { Connection } from '../protocol/connection.js' */
@@ -78,17 +79,12 @@ export class Sender {
     }
 
     wake() {
-        if (this.#next(this.#waitingIn(this.#outbox.entries.get()))) this.#job.schedule();
-    }
-
-    /** @param {Entry[]} entries */
-    #waitingIn(entries) {
-        return entries.filter(({ to, failure }) => to === this.#address && !failure);
+        if (this.#next(waitingIn(this.#outbox.entries.get(), this.#address))) this.#job.schedule();
     }
 
     /** Each change of the outbox causes another step. @param {Connection} connection */
     async #step(connection) {
-        const entry = this.#next(this.#waitingIn(await this.#outbox.entries.load()));
+        const entry = this.#next(waitingIn(await this.#outbox.entries.load(), this.#address));
         if (!entry) return;
         if (entry.tab !== this.#parts.session.storage.tab) return this.#takeOver(connection, entry);
 

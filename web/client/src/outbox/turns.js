@@ -1,9 +1,28 @@
-// Decides which of a conversation's waiting entries is next. Their order holds, except that an upload may let others pass.
+// Decides which of a conversation's waiting entries is next. Their order holds, except that a slow upload may let a text pass,
+// and that a retraction waits aside until the user's forwards have copied its files.
 
 /** @import { Entry } from './outbox.js' */
 
 /** @param {Entry} entry */
 const uploadsAside = (entry) => Boolean(entry.mayBeOvertaken && entry.file && !entry.url);
+
+/** The forwards that have no copy of these files yet, including failed ones. @param {Entry[]} all @param {readonly string[]} urls */
+export const forwardsOf = (all, urls) =>
+    all.filter(
+        ({ isForwarded, uri, url = uri }) =>
+            isForwarded && uri && url === uri && urls.includes(uri),
+    );
+
+/** @param {Entry[]} all @param {readonly string[]} urls */
+export const isBeingCopied = (all, urls) => forwardsOf(all, urls).some(({ failure }) => !failure);
+
+/** @param {Entry[]} all @param {string} address */
+export function waitingIn(all, address) {
+    /** @param {Entry} entry */
+    const waitsForCopy = ({ deletes, attempt }) =>
+        deletes && !attempt && isBeingCopied(all, deletes);
+    return all.filter((entry) => entry.to === address && !entry.failure && !waitsForCopy(entry));
+}
 
 /** @param {Entry[]} entries */
 export function nextMessage(entries) {
@@ -14,13 +33,18 @@ export function nextMessage(entries) {
     const aside = entries.filter(uploadsAside).map(({ id }) => id);
     const position = entries.findIndex(({ id, captionOf }) => !aside.includes(captionOf ?? id));
     const next = entries[position];
-    if (position <= 0) return next;
-    // Files keep their order, and nothing arrives before the message that it names.
-    const named = [next.replaces, next.retracts, next.reactions?.id, next.reply?.id];
-    const isNewFile = next.file && !next.replaces;
-    return isNewFile || entries.slice(0, position).some(({ id }) => named.includes(id))
-        ? undefined
-        : next;
+    return next && entries.slice(0, position).every((earlier) => mayPass(next, earlier))
+        ? next
+        : undefined;
+}
+
+/** @param {Entry} entry @param {Entry} earlier An upload, or its caption. */
+function mayPass(entry, { id, captionOf }) {
+    // Nothing arrives before the message that it names.
+    if ([entry.replaces, entry.retracts, entry.reactions?.id, entry.reply?.id].includes(id))
+        return false;
+    // A change has no place of its own in the conversation.
+    return Boolean(entry.changes) || (!entry.file && entry.overtakes === (captionOf ?? id));
 }
 
 /** @param {Entry[]} entries */

@@ -2,7 +2,7 @@
 
 import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
-import { ChatError, isPermanent, logUnexpected } from '../errors.js';
+import { ChatError, ignoreRefusal, isPermanent, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
 import { photoWithoutLocation } from '../metadata/photos.js';
 import { isVideo, videoWithoutMetadata } from '../metadata/videos.js';
@@ -89,11 +89,15 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
         (entries) =>
             entries.some((stored) => stored.id === entry.id && !stored.url) || discarding.abort(),
     );
+    let hasEnded = false;
     try {
         const link = await putFile(session, connection, file, {
             signal: discarding.signal,
             onProgress(sent) {
-                outbox.uploads.set(entry.id, sent / sizeOf(file.body));
+                // A late event must not list an upload that has ended.
+                if (hasEnded) return;
+                const startedAt = outbox.uploads.get(entry.id)?.startedAt ?? performance.now();
+                outbox.uploads.set(entry.id, { progress: sent / sizeOf(file.body), startedAt });
                 outbox.changed.emit();
                 onProgress();
             },
@@ -103,6 +107,7 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
             : { url: link };
         return { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
     } finally {
+        hasEnded = true;
         unsubscribe();
         outbox.uploads.delete(entry.id);
     }
@@ -149,6 +154,7 @@ export async function putFile(session, connection, file, { signal, onProgress } 
     let cancelDeadline = connection.after(STALL_MS, abort);
     const subscriptions = [() => cancelDeadline(), connection.ended.on(abort)];
     signal?.addEventListener('abort', abort);
+    onProgress?.(0);
     const status = await (typeof XMLHttpRequest === 'function' ? putInBrowser : putWithFetch)({
         url: session.options.rewriteUploadUrl?.(url) ?? url,
         headers: [
@@ -247,19 +253,28 @@ async function download({ options, services }, connection, uri) {
     const controller = new AbortController();
     const abort = () => controller.abort();
     const stops = [abort, connection.ended.on(abort), connection.after(DOWNLOAD_MS, abort)];
+    const interrupted = () => new ChatError('upload-failed', 'The file cannot be copied.', true);
+    /** @type {Response | undefined} */
+    let response;
     try {
-        const response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, {
+        response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, {
             credentials: 'omit',
             signal: controller.signal,
         });
         if ([404, 410].includes(response.status))
-            throw new ChatError('upload-failed', 'The file has been deleted.');
+            throw Object.assign(new ChatError('upload-failed', 'The file has been deleted.'), {
+                isFileGone: true,
+            });
+        if (response.status >= 500) throw interrupted();
         const size = Number(response.headers.get('content-length'));
         const fits =
             size > 0 && size <= Math.min(services?.fileBytesMax ?? Infinity, DOWNLOAD_BYTES_MAX);
         return response.ok && fits ? await response.blob() : undefined;
     } catch (error) {
         if (connection.error || error instanceof ChatError) throw connection.error ?? error;
+        if (response && !controller.signal.aborted) throw interrupted();
+        // A browser reports a lost network like a site that it may not read. Only the latter is a reason to forward the link.
+        await connection.request('get', xml('ping', { xmlns: ns.PING })).catch(ignoreRefusal);
         return undefined;
     } finally {
         for (const stop of stops) stop();

@@ -1,0 +1,60 @@
+// Deletes a conversation as the user saw it. The server deletes all that it has, so a later message cancels the request.
+
+import { ChatError, ignoreRefusal } from '../errors.js';
+import { Archive, recordsOf } from '../messages/archive.js';
+import { fold } from '../messages/fold.js';
+import { isEvent } from '../messages/record.js';
+import * as ns from '../protocol/ns.js';
+import { changeFlags } from './flags.js';
+import { inboxPage } from './inbox.js';
+
+/** @import { Message } from '../../api.js' */
+/** @import { Parts } from '../chat.js' */
+/** @import { Connection } from '../protocol/connection.js' */
+
+const ROWS_MAX = 1000;
+
+/** @param {Parts} parts @param {string} address @param {readonly Message[]} seen What the device has now. */
+export async function deleteSeen(parts, address, seen) {
+    const { session, entries, unlisted } = parts;
+    // An app without a list has shown nothing, and means all that exists by now.
+    const since = entries.all ? -Infinity : session.clock.now();
+    const keys = new Set(seen.map(({ key }) => key));
+    const ids = new Set(seen.flatMap((message) => message.ids.stanza ?? []));
+    /** @param {Message | undefined} message */
+    const isNew = (message) =>
+        message &&
+        message.time > since &&
+        !(message.retracted || isEvent(message)) &&
+        !(keys.has(message.key) || ids.has(message.ids.stanza ?? ''));
+
+    const connection = await session.connected();
+    const later = await archivedAfter(parts, connection, address, ids, since);
+    if (connection.error) throw connection.error;
+    if ([...later, unlisted.summary(address).latest].some(isNew))
+        throw new ChatError('conflict', 'A new message has arrived, so nothing was deleted.');
+    await changeFlags(parts, address, { deleted: true });
+}
+
+/**
+ * @param {Parts} parts
+ * @param {Connection} connection
+ * @param {string} address
+ * @param {Set<string>} ids The stanza-ids that the device had.
+ * @param {number} since
+ */
+async function archivedAfter({ groups }, connection, address, ids, since) {
+    const group = groups.find(address);
+    // An archive can have rows that the list never shows, and those must not prevent a deletion for good.
+    if (!group || group.isLocal) {
+        const page = await inboxPage(connection, { addresses: [address] }).catch(ignoreRefusal);
+        const result = page?.results[0]?.getChild('result', ns.MAM);
+        if (result && (!result.attrs.id || ids.has(result.attrs.id))) return [];
+    }
+    if (group?.membership === 'removed') return [];
+
+    const found = await new Archive(connection, groups, address)
+        .backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX)
+        .catch(ignoreRefusal);
+    return fold(recordsOf(found?.rows ?? []), { hasOlder: true });
+}
