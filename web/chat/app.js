@@ -1,6 +1,8 @@
 // Chooses between the login and the messenger, and lays out the messenger's two panes.
 
 import { LoginPage } from './account/login-page.js';
+import { logouts } from './account/login.js';
+import { followLogout } from './account/profile.js';
 import { CurrentCall } from './calls/state.js';
 import { ChatPane } from './conversation/pane.js';
 import { FirstSteps } from './list/new-chat.js';
@@ -51,6 +53,7 @@ function Messenger() {
     useUnreadBadge();
     useWhenOnline(loadInvitationRight);
     useWhenOnline(subscribeToPush);
+    useEvent(logouts, 'message', followLogout);
     useEvent(window, 'keydown', closeLayerOnEscape);
     useEvent(window, 'online', client().reconnect);
     useEvent(window, 'offline', doubtConnection);

@@ -28,6 +28,8 @@ export const endedLogin = liveValue('');
 /** It outlives a refused login, so that waiting messages are sent after the next one. */
 const untrustedStore = memoryStore();
 let isLoggingOut = false;
+/** Announces the address that has logged out. Untrusted tabs share no store that would tell them. */
+export const logouts = new BroadcastChannel('eider-logout');
 
 export const wantsTrust = () => !sessionStorage.getItem(UNTRUSTED);
 
@@ -160,6 +162,7 @@ export async function logOut() {
     // An untrusted login has not warned of the keys that an earlier, trusted one has left.
     const owner = session.get()?.isTrusted ? client().address : undefined;
     isLoggingOut = true;
+    logouts.postMessage(client().address);
     forgetEmoji();
     localStorage.removeItem(ACCOUNT);
     await Promise.allSettled([

@@ -8,7 +8,7 @@ import { Person, ProfileCard } from '../people/person.js';
 import { domainOf } from '../state/address.js';
 import { useLive } from '../state/live.js';
 import { loadProfile, profileOf } from '../state/profiles.js';
-import { client, summaryOf } from '../state/session.js';
+import { client, session, summaryOf } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { fill, texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
@@ -46,6 +46,14 @@ export function confirmLogout() {
             <//>
         `,
     );
+}
+
+/** Another tab has logged out, and could not warn of what this one has yet to send. @param {Event} event */
+export function followLogout(event) {
+    const { data } = /** @type {MessageEvent} */ (event);
+    if (session.get()?.isTrusted !== false || data !== client().address) return;
+    if (client().unsent.get().length > 0) confirmLogout();
+    else attempt(client().logout());
 }
 
 /** @param {Profile} changes */

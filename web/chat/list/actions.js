@@ -3,8 +3,9 @@
 import { confirmLeave } from '../groups/leaving.js';
 import { nameOf } from '../state/profiles.js';
 import { closeChat, route } from '../state/route.js';
-import { client, isListed } from '../state/session.js';
+import { client, isListed, summaryOf } from '../state/session.js';
 import { mayKeepDeleted } from '../state/settings.js';
+import { codeOf, ExplainedError } from '../texts/errors.js';
 import { fill, texts } from '../texts/texts.js';
 import { confirmAction } from '../ui/dialog.js';
 import { notificationItems } from './muting.js';
@@ -33,7 +34,19 @@ export function chatActions(summary) {
         const hint = fill(texts.deleteChatHint, { name: nameOf(address, name) });
         const isKept = !isGroup && mayKeepDeleted([client().address]);
         const consequence = isKept ? `${hint} ${texts.keptForAdmins}` : hint;
-        confirmAction(texts.deleteChat, consequence, () => conversation.delete().then(closeIfOpen));
+        let seen = latest;
+        confirmAction(texts.deleteChat, consequence, async () => {
+            // The library cannot know that this dialog has covered a new message.
+            const newest = summaryOf(address).latest;
+            const isNew = newest && newest.key !== seen?.key && newest.time >= (seen?.time ?? 0);
+            try {
+                if (!isNew) return await conversation.delete().then(closeIfOpen);
+            } catch (error) {
+                if (codeOf(error) !== 'conflict') throw error;
+            }
+            seen = summaryOf(address).latest;
+            throw new ExplainedError(texts.chatChanged);
+        });
     }
 
     /** @type {MenuItem} */

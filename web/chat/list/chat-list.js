@@ -57,7 +57,7 @@ export function ChatList({ chats, label = texts.chats, onOpen }) {
 
 /** @param {{summary: ConversationSummary, isOpen: boolean}} props */
 function ChatRow({ summary, isOpen }) {
-    const { address, isGroup, latest, muted, pinned, unread, markedUnread } = summary;
+    const { address, isGroup, latest, muted, pinned, unread, markedUnread, unsentState } = summary;
     const isQuiet = muted || summary.mentionsOnly;
     const name = useName(address, summary.name);
     const label = fill(texts.optionsFor, { name });
@@ -75,6 +75,7 @@ function ChatRow({ summary, isOpen }) {
                     </span>
                     <span class="line">
                         <span class="detail"><${Latest} summary=${summary} isOpen=${isOpen} /></span>
+                        ${unsentState && html`<${DeliveryState} state=${unsentState} />`}
                         <${MuteSign} summary=${summary} />
                         ${pinned && html`<${Icon} name="Pin" label=${texts.pinned} />`}
                         ${summary.mentioned && html`<${MentionBadge} />`}
@@ -121,7 +122,8 @@ function Latest({ summary, isOpen }) {
     return html`
         ${
             latest.isOwn &&
-            latest.state !== 'sent' &&
+            !latest.pendingChange &&
+            !['sent', summary.unsentState].includes(latest.state) &&
             html`<${DeliveryState} state=${latest.state} />`
         }
         ${

@@ -8,6 +8,7 @@ import { PushOffer } from '../notifications/push.js';
 import { hasSound, toggleSound } from '../notifications/sound.js';
 import { PeopleList } from '../people/finder.js';
 import { mayInvite, showInvitation } from '../people/invitation.js';
+import { STATES } from '../messages/preview.js';
 import { useLayer } from '../state/layers.js';
 import { useLive } from '../state/live.js';
 import { useName } from '../state/profiles.js';
@@ -98,6 +99,8 @@ function Chats() {
             <${ChatList} chats=${archived} label=${texts.archived} />
         `;
     }
+    const states = archived.flatMap(({ unsentState }) => unsentState ?? []);
+    const unsent = states.find((state) => state !== 'queued') ?? states[0];
     const invitedTo = invitations.map(({ group }) => group);
     const chats = conversations.filter(
         (summary) => !summary.archived && !(summary.left && invitedTo.includes(summary.address)),
@@ -108,7 +111,7 @@ function Chats() {
             html`
             <${ActionRow}
                 icon="Archive"
-                label="${texts.archived} (${archived.length})"
+                label="${texts.archived} (${archived.length})${unsent ? ` · ${texts[STATES[unsent].label]}` : ''}"
                 onClick=${() => setShowsArchive(true)}
             />
         `

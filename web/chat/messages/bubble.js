@@ -63,6 +63,7 @@ export function Bubble(props) {
     const { name, address } = authorOf(message);
     const showsAuthor = isGroup && isFirst && !isOwn;
     const [file] = filesOf(message);
+    const isPending = Boolean(message.pendingChange ?? caption?.pendingChange);
     const openMenu = (/** @type {MouseEvent} */ event) => showMessageMenu(event, message, caption);
     const reply = () => beginReply(message);
 
@@ -84,7 +85,7 @@ export function Bubble(props) {
                 <div class=${classes('bubble', { 'has-file': file })} onClick=${tap} ...${contextGestures(openMenu)}>
                     <bdi class=${showsAuthor ? 'author' : 'unseen'} style=${hueOf(address ?? name)}>${name}</bdi>
                     <${UnencryptedMark} message=${message} />
-                    ${message.isForwarded && html`<small class="forwarded"><${Icon} name="Forward" />${texts.forwarded}</small>`}
+                    ${message.isForwarded && html`<${ForwardMark} state=${message.state} />`}
                     ${
                         replyTo &&
                         html`
@@ -94,7 +95,7 @@ export function Bubble(props) {
                     `
                     }
                     <${Content} ...${{ message, caption, timeline, isExplainedBelow }} />
-                    <${Stamp} message=${caption ?? message} members=${members} />
+                    <${Stamp} message=${caption ?? message} members=${members} isPending=${isPending} />
                 </div>
                 <${UntrustedWarning} parts=${[message, caption]} />
                 <${Reactions} message=${message} mayReact=${mayReact} />
@@ -170,15 +171,25 @@ function Content({ message, caption, timeline, isExplainedBelow }) {
     `;
 }
 
-/** @param {{message: Message, members: Member[]}} props */
-function Stamp({ message, members }) {
-    const { isEdited, isOwn, retracted, time, state } = message;
+/** @param {{state: Message['state']}} props */
+function ForwardMark({ state }) {
+    if (state === 'failed' || state === 'unconfirmed') return null;
+    const label = state === 'queued' ? texts.forwarding : texts.forwarded;
+    return html`<small class="forwarded"><${Icon} name="Forward" />${label}</small>`;
+}
+
+/** @param {{message: Message, members: Member[], isPending: boolean}} props */
+function Stamp({ message, members, isPending }) {
+    const { isEdited, isOwn, retracted, time } = message;
+    const delivery = isPending
+        ? { state: 'queued' }
+        : isOwn && !retracted && deliveryOf(message, members);
     return html`
         <span class="stamp">
             ${isEdited && !retracted && html`<span>${texts.edited}</span>`}
             <${MessageLock} message=${message} />
             <time>${clockTime(time)}</time>
-            ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} ...${deliveryOf(message, members)} />`}
+            ${delivery && html`<${DeliveryState} ...${delivery} />`}
         </span>
     `;
 }
@@ -196,7 +207,7 @@ function Failure({ message }) {
                 <br />
                 ${explain(message.error)}
             </p>
-            <button class="link" onClick=${() => attempt(retry())}>${texts.retry}</button>
+            ${!message.error?.isFileGone && html`<button class="link" onClick=${() => attempt(retry())}>${texts.retry}</button>`}
             <button class="link" onClick=${() => attempt(conversation.discard(message))}>${texts.discard}</button>
         </div>
     `;

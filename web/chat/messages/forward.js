@@ -5,17 +5,17 @@ import { hasBlockedNickname } from '../people/blocking.js';
 import { PeoplePicker } from '../people/finder.js';
 import { obstacleIn } from '../state/members.js';
 import { client } from '../state/session.js';
-import { ExplainedError } from '../texts/errors.js';
+import { codeOf, explain, ExplainedError } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
 import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { showToast } from '../ui/toast.js';
-import { html, useMemo, useState } from '../vendor/preact.js';
+import { html, useState } from '../vendor/preact.js';
 
 /** @import { Message } from '../../client/api.js' */
 /** @import { Found } from '../people/finder.js' */
 
-/** Texts do not wait for an upload, and a caption is a message of its own, so that other apps show the file. */
+/** Texts do not wait for a slow upload, and a caption is a message of its own, so that other apps show the file. */
 export const SEND_OPTIONS = { mayBeOvertaken: true, separateCaption: true };
 
 /** @param {Message} message */
@@ -46,10 +46,23 @@ export function showForward(chosen, onSent) {
     );
 }
 
+/** Reports a failure, because the user is probably in another chat. @param {Promise<unknown>} forward */
+async function isStored(forward) {
+    try {
+        await forward;
+        return true;
+    } catch (error) {
+        // The user has discarded it or logged out, or another tab has taken over. The list shows what is still open.
+        if (!['unconfirmed', 'closed'].includes(codeOf(error)))
+            showToast(`${texts.notForwarded} ${explain(error)}`);
+        return false;
+    }
+}
+
 /** @param {{messages: Message[], close(): void, onSent?(): void}} props */
 function Forward({ messages, close, onSent }) {
-    /** By chat, how many it has got. After an error, the next attempt must not repeat those. */
-    const sent = useMemo(() => /** @type {Map<string, number>} */ (new Map()), []);
+    /** Also those of an earlier attempt, which the user has cancelled at a later chat. */
+    const [outcomes] = useState(/** @type {Promise<unknown>[]} */ ([]));
     const [selected, select] = useState(/** @type {Found[]} */ ([]));
     const chats = client()
         .conversations.get()
@@ -66,17 +79,15 @@ function Forward({ messages, close, onSent }) {
             const encrypted = messages.find(({ encryption }) => encryption);
             const consent = await forwardOptions(encrypted ?? messages[0], address);
             if (!consent) return;
-            // Several messages keep their order.
-            const options = { ...SEND_OPTIONS, mayBeOvertaken: messages.length === 1, ...consent };
-            for (const message of messages.slice(sent.get(address))) {
-                await client().conversation(address).forward(message, options);
-                sent.set(address, (sent.get(address) ?? 0) + 1);
-            }
+            const options = { ...SEND_OPTIONS, waitUntilStored: true, ...consent };
+            const conversation = client().conversation(address);
+            outcomes.push(...messages.map((one) => isStored(conversation.forward(one, options))));
             select(selected.slice(index + 1));
         }
         close();
         onSent?.();
-        showToast(texts.forwarded);
+        showToast(texts.forwarding);
+        Promise.all(outcomes).then((all) => all.every(Boolean) && showToast(texts.forwarded));
     }
 
     return html`

@@ -18,7 +18,7 @@ import { mediaOf } from './media.js';
 export const ME = '/me ';
 
 /** @type {Record<Message['state'], {icon: IconName, label: keyof typeof texts}>} */
-const STATES = {
+export const STATES = {
     queued: { icon: 'Clock', label: 'waiting' },
     sent: { icon: 'Check', label: 'sent' },
     delivered: { icon: 'CheckCheck', label: 'delivered' },
@@ -43,6 +43,7 @@ export function previewOf(message) {
     const text = message.text.startsWith(ME)
         ? `${actorOf(message)} ${message.text.slice(ME.length)}`
         : message.text;
+    if (message.pendingChange === 'retraction') return { icon: 'Ban', text: texts.deleting };
     if (retracted)
         return {
             icon: 'Ban',

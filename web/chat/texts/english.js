@@ -81,7 +81,8 @@ export const ENGLISH = {
     logOut: 'Log out',
     logOutHint:
         'Your chats are removed from this browser. They will be back when you log in again.',
-    logOutUnsent: 'You have unsent messages ({count}). They will be lost if you log out now.',
+    logOutUnsent:
+        'You have unsent messages or changes, such as deletions ({count}). They will be lost if you log out now.',
 
     // Notifications
     notify: 'Turn on notifications',
@@ -130,6 +131,7 @@ export const ENGLISH = {
     deleteChat: 'Delete chat',
     deleteChatHint:
         'The chat “{name}” will be deleted on all your devices, for good. Others keep their copy.',
+    chatChanged: 'A new message has arrived, so the chat was not deleted.',
     search: 'Search',
     searchChat: 'Search this chat',
     nothingFound: 'Nothing found.',
@@ -296,6 +298,7 @@ export const ENGLISH = {
     changeFailed: 'Your change was not sent',
     discard: 'Discard',
     edited: 'edited',
+    deleting: 'Deleting…',
     deleted: 'This message was deleted',
     removedByAdmin: 'An admin removed this message',
     encrypted: 'Encrypted message',
@@ -313,7 +316,9 @@ export const ENGLISH = {
     reactions: 'Who has reacted',
     readers: 'Who has read it',
     forward: 'Forward',
+    forwarding: 'Forwarding…',
     forwarded: 'Forwarded',
+    notForwarded: 'Not forwarded.',
     chooseChat: 'Choose at least one chat.',
     copy: 'Copy',
     copyPhoto: 'Copy photo',

@@ -41,7 +41,8 @@ export const codeOf = (error) => String(/** @type {Reason | undefined} */ (error
 /** @param {unknown} error @param {Explanations} [specific] What some codes mean for this action. */
 export function explain(error, specific) {
     if (error instanceof ExplainedError) return error.message;
-    const quota = /** @type {Reason | undefined} */ (error)?.quota;
+    const { quota, isFileGone } = /** @type {Partial<Reason>} */ (error ?? {});
+    if (isFileGone) return texts.fileGone;
     if (quota)
         return fill(texts.quotaFull, { used: sizeText(quota.used), size: sizeText(quota.max) });
     return texts[specific?.[codeOf(error)] ?? GENERAL[codeOf(error)]] ?? texts.failed;
