@@ -120,7 +120,6 @@ pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
         }
         Group::Set(set) => {
             let request = GroupSet {
-                keep_newer_links: None,
                 group: set.group,
                 add: set.add,
                 remove: set.remove,

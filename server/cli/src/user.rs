@@ -321,7 +321,6 @@ fn name_rooms(rooms: &[FormerRoom]) {
 /// repeated.
 async fn retract_in_rooms(global: &Global, account: &str) -> Result<(), Failure> {
     let disable = UserEnable {
-        keep_newer_links: None,
         account: account.to_owned(),
         enabled: false,
         withdraw_mechanisms: None,
@@ -363,7 +362,6 @@ async fn enable(
     };
     let change = async |account: String| {
         let request = UserEnable {
-            keep_newer_links: None,
             account,
             enabled,
             withdraw_mechanisms: withdraw.then_some(true),

@@ -21,8 +21,8 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
+pub use self::pauses::KnownLinks;
 use self::pauses::pause_row_id;
-pub use self::pauses::{KnownLinks, spared_links_key};
 use crate::account_status::group_policy;
 use crate::groups::split_names;
 use crate::sql::{Dialect, Row, Sql, Statement, Transaction, statement};
@@ -405,28 +405,13 @@ pub trait Invitations: Sql {
 
     /// Closes the existing links into a room, with their pending uses, because somebody is being removed or banned from it. They
     /// become unusable for the bare JIDs in `removed`. Later links are not affected.
-    ///
-    /// `may_spare` says that the removal can be the result of leaving a group, so that a [`spared_links_key`] counts.
-    async fn invitation_exclude(
-        &self,
-        room: AccountId,
-        removed: &[&str],
-        may_spare: bool,
-    ) -> Result<(), Error> {
+    async fn invitation_exclude(&self, room: AccountId, removed: &[&str]) -> Result<(), Error> {
         let sql = "SELECT 1 FROM invitation WHERE room = $1 AND (state = 0 OR contact IS NOT NULL) LIMIT 1";
         if self.select(statement!(sql, room)).await?.is_empty() {
             return Ok(());
         }
 
-        let spared_after = if may_spare {
-            pauses::spared_after(self, room, removed).await?
-        } else {
-            None
-        };
-        let mut statements = exclusion(room, removed, spared_after.is_none());
-        if let Some(up_to) = spared_after {
-            statements.extend(closing(room, up_to));
-        }
+        let statements = exclusion(room, removed, true);
         self.transact(Transaction::of(statements)).await.map(drop)
     }
 
@@ -446,19 +431,14 @@ pub trait Invitations: Sql {
         self.execute(query).await.map(drop)
     }
 
-    /// Pauses the links into a group, because the members with these localparts are about to be removed from it. `links`
-    /// also applies to their later removal from the group's room.
+    /// Pauses the links into a group, because the members with these localparts are about to be removed from it.
     async fn invitation_pause_for_group(
         &self,
         (host, group): (&str, &str),
         removed: &[String],
-        links: KnownLinks,
     ) -> Result<(), Error> {
-        let statements = [
-            pauses::of_group_members(self.dialect(), (host, group), removed, links),
-            pauses::record_known_links(self.dialect(), (host, group), removed, links),
-        ];
-        self.transact(Transaction::of(statements)).await.map(drop)
+        let query = pauses::of_group_members(self.dialect(), (host, group), removed);
+        self.execute(query).await.map(drop)
     }
 
     /// Closes the links into an account's rooms and pauses those into its groups, because it is about to be disabled or removed.

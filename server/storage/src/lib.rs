@@ -126,7 +126,7 @@ pub use identity::Location;
 pub use imports::{ImportMark, ImportPlace, Imports, NO_OWNER};
 pub use invitations::{
     InvitationKind, InvitationLimit, InvitationRecord, InvitationTerms, Invitations, KnownLinks,
-    PendingContact, spared_links_key,
+    PendingContact,
 };
 pub use maintenance::{
     Description, Finding, IndexSize, Maintenance, MaintenanceLock, Obstacle, PoolState, Progress,

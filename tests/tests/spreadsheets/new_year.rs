@@ -249,7 +249,7 @@ async fn a_name_alone_gives_nobody_the_account_of_a_leaver() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_new_year_pauses_only_the_links_that_are_older_than_a_leaver() -> Result<()> {
+async fn a_new_year_pauses_the_links_that_a_leaver_may_have() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     let room = "club@conference.localhost";
     let invite = |note| {
@@ -271,57 +271,43 @@ async fn a_new_year_pauses_only_the_links_that_are_older_than_a_leaver() -> Resu
     server.json_rows(&["room", "set", room, "--member", "d@localhost"])?;
     invite("fresh")?;
 
-    import(&server, "User", "5a: a b c", ALL).await?;
-    assert_eq!(
-        group(&server, "5a")?["members"].as_array().map(Vec::len),
-        Some(3)
-    );
+    for options in ["--match-groups --dry-run", ALL] {
+        let options = format!("{options} --json");
+        let printed = import(&server, "User", "5a: a b c", &options).await?;
+        ensure!(printed.contains("eider invite adopt"), "{printed}");
+    }
+    assert_eq!(members(&server, "5a")?, "a b c");
     let listed = server.json_rows(&["invite", "list"])?;
     assert_eq!(listed.len(), 4);
     let paused = listed.iter().filter(|link| link["paused"].is_string());
-    assert_eq!(Vec::from_iter(paused.map(|link| &link["note"])), ["old"]);
-    let with_room = listed.iter().filter(|link| link["room"] == room);
-    assert_eq!(
-        Vec::from_iter(with_room.map(|link| &link["note"])),
-        ["fresh"]
-    );
+    assert_eq!(paused.count(), 2);
+    assert!(listed.iter().all(|link| link["room"] != room));
+
+    let repeated = import(&server, "User", "5a: a b c", &format!("{ALL} --json")).await?;
+    ensure!(!repeated.contains("eider invite adopt"), "{repeated}");
     Ok(())
 }
 
 #[tokio::test]
-async fn a_new_year_spares_the_newer_links_into_the_room_of_a_class() -> Result<()> {
+async fn a_change_of_class_pauses_the_links_into_the_old_one() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
-    import(&server, "User", "5a: a b c", "").await?;
+    import(&server, "User", "5a: a b c d", "").await?;
     let class = group(&server, "5a")?;
     let room = class["room"].as_str().context("no room")?;
     server.json_rows(&["room", "set", room, "--owner", "a@localhost"])?;
-    let invite = |note| {
-        let from = "a@localhost";
-        server.json_rows(&["invite", "--from", from, "--room", room, "--note", note])
-    };
     // A change to a group waits until its room has followed.
-    let change =
-        |option, account| server.json_rows(&["group", "set", "5a@localhost", option, account]);
-    let open_links = || {
-        let mut listed = server.json_rows(&["invite", "list"])?;
-        listed.retain(|link| link["room"] == room);
-        anyhow::Ok(Vec::from_iter(
-            listed.iter().map(|link| link["note"].clone()),
-        ))
-    };
+    let await_room = || server.json_rows(&["group", "set", "5a@localhost", "--add", "a@localhost"]);
+    await_room()?;
+    server.json_rows(&["invite", "--from", "a@localhost", "--room", room])?;
+    server.json_rows(&["invite", "--group", "5a", "--uses", "9"])?;
 
-    invite("old")?;
-    import(&server, "User", "5a: a b c d", "").await?;
-    change("--add", "d@localhost")?;
-    invite("fresh")?;
     import(&server, "User", "5a: a b c; 5b: d e f", ALL).await?;
-    change("--add", "a@localhost")?;
+    await_room()?;
     assert_eq!(members(&server, "5a")?, "a b c");
-    assert_eq!(open_links()?, ["fresh"]);
-
-    // The import has not made an exception for her later removals.
-    server.json_rows(&["room", "set", room, "--member", "d@localhost"])?;
-    server.json_rows(&["room", "set", room, "--none", "d@localhost"])?;
-    assert!(open_links()?.is_empty());
+    let listed = server.json_rows(&["invite", "list"])?;
+    assert_eq!(listed.len(), 2);
+    let paused = listed.iter().filter(|link| link["paused"].is_string());
+    assert_eq!(paused.count(), 1);
+    assert!(listed.iter().all(|link| link["room"] != room));
     Ok(())
 }

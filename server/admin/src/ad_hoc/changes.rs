@@ -83,7 +83,6 @@ impl Submission<'_> {
                 Some(enabled) => {
                     self.client
                         .call(UserEnable {
-                            keep_newer_links: None,
                             account,
                             enabled,
                             withdraw_mechanisms: None,

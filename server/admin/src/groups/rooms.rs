@@ -21,9 +21,7 @@ use eider_base::clock;
 use eider_config::Config;
 use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
-use eider_storage::{
-    AccountId, Error, GroupProgress, GroupState, SharedGroup, Storage, spared_links_key,
-};
+use eider_storage::{AccountId, Error, GroupProgress, GroupState, SharedGroup, Storage};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::bookmarks::{Bookmark, List};
 use serde::{Deserialize, Serialize};
@@ -490,16 +488,14 @@ impl SharedGroups {
     /// keeps both its affiliation and its bookmark.
     async fn revoke(&self, account: &BareJid, id: AccountId, grant: &Grant) -> Result<(), Failure> {
         let affiliation = self.affiliation(account, grant.room_id).await?;
-        if grant.affiliation && affiliation.as_deref() == Some("member") {
-            self.set_member(account, &grant.room, false).await?;
+        match affiliation.as_deref() {
+            Some("admin" | "owner") if grant.affiliation => return Ok(()),
+            Some("member") if grant.affiliation => {
+                self.set_member(account, &grant.room, false).await?
+            }
+            _ => {}
         }
-        // A later removal from the room must close all its links again.
-        let key = spared_links_key(account.domain(), AccountId(grant.room_id), id);
-        self.storage.meta_remove(&key).await?;
-
-        let is_promoted =
-            grant.affiliation && matches!(affiliation.as_deref(), Some("admin" | "owner"));
-        if grant.bookmark && !is_promoted {
+        if grant.bookmark {
             self.edit_bookmarks(account, id, &mut |list| drop(list.remove(&grant.room)))
                 .await?;
         }

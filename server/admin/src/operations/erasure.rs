@@ -91,8 +91,7 @@ impl Operation for UserErase {
             rooms: context.live().ok().map(|live| live.rooms.clone()),
         };
         let owned = rooms_owned_alone(context, &account).await;
-        let links = eider_storage::KnownLinks::All;
-        super::removed_members::exclude_from_links(context, &account, links).await?;
+        super::removed_members::exclude_from_links(context, &account).await?;
         let (existed, done) = eraser.erase(&context.config, &account, scope).await?;
         if let Ok(live) = context.live() {
             // Shared groups store the account's name until they have removed it from their members' rosters, so wait for that.

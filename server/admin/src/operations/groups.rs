@@ -9,7 +9,7 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::removed_members::{known_links, pause_group_links};
+use super::removed_members::pause_group_links;
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement, host_of};
 use crate::account_status::policy_text;
 use crate::groups;
@@ -83,9 +83,6 @@ inputs! {
         pub shown_to: Option<Vec<String>>,
         /// Whether all accounts of the host see this group.
         pub everybody: Option<bool>,
-        /// Spares the group's invitation links that are newer than the accounts that leave it.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub keep_newer_links: Option<bool>,
     }
 
     /// Removes a shared group, and the contacts that only it made. Its room stays.
@@ -119,7 +116,6 @@ impl GroupSet {
     pub fn of(group: String) -> GroupSet {
         GroupSet {
             group,
-            keep_newer_links: None,
             add: Vec::new(),
             remove: Vec::new(),
             room: None,
@@ -349,8 +345,7 @@ async fn store(
         None => {}
     }
     if let Some(before) = before {
-        let links = known_links(change.keep_newer_links);
-        pause_group_links(context, host, (before, &group), links).await?;
+        pause_group_links(context, host, before, &group).await?;
     }
     context.accounts().save_group(host, before, &group).await?;
     tracing::info!(group = change.group, "shared group changed by command");

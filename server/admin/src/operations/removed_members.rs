@@ -3,33 +3,16 @@
 //! These steps precede the removal, so that a crash cannot leave such a link usable.
 
 use eider_core::account::changes::{Account, Mark};
-use eider_core::peers::FeatureLevel;
 use eider_storage::{DisabledBy, KnownLinks, SharedGroup};
 
 use super::Context;
 use crate::protocol::Failure;
-
-/// The meaning of the argument `keep_newer_links`.
-pub(super) fn known_links(keeps_newer: Option<bool>) -> KnownLinks {
-    match keeps_newer {
-        Some(true) => KnownLinks::UpToSignUp,
-        _ => KnownLinks::All,
-    }
-}
-
-/// The `keep_newer_links` of an import. An older member would refuse the argument.
-pub(super) fn keep_newer_links(context: &Context) -> Option<bool> {
-    let live = context.commands.live.as_ref();
-    live.is_none_or(|live| live.accounts.sessions.peers.all_support(FeatureLevel::V0_7))
-        .then_some(true)
-}
 
 /// The owner of a disabled account was not given the links that were created since. The earlier ones may still be open if its
 /// source has disabled it, because a suspension closes none.
 pub(super) async fn exclude_from_links(
     context: &Context,
     account: &Account,
-    links: KnownLinks,
 ) -> Result<(), Failure> {
     let storage = context.storage();
     let found = storage.account_show(&account.host, &account.localpart);
@@ -39,11 +22,11 @@ pub(super) async fn exclude_from_links(
 
     let links = match found.status.disabled_by {
         Some(DisabledBy::Administrator | DisabledBy::Approval) => return Ok(()),
-        Some(DisabledBy::Source) if links == KnownLinks::All => {
+        Some(DisabledBy::Source) => {
             let since = Mark::Disabled(account).get(storage).await?;
-            since.map_or(links, KnownLinks::UpTo)
+            since.map_or(KnownLinks::All, KnownLinks::UpTo)
         }
-        Some(DisabledBy::Source) | None => links,
+        None => KnownLinks::All,
     };
     Ok(storage.invitation_exclude_account(found.id, links).await?)
 }
@@ -52,16 +35,14 @@ pub(super) async fn exclude_from_links(
 pub(super) async fn pause_group_links(
     context: &Context,
     host: &str,
-    (before, after): (&SharedGroup, &SharedGroup),
-    links: KnownLinks,
+    before: &SharedGroup,
+    after: &SharedGroup,
 ) -> Result<(), Failure> {
     let mut removed = before.members.clone();
     removed.retain(|name| !after.members.contains(name));
     if !removed.is_empty() {
         let (storage, group) = (context.storage(), (host, before.name.as_str()));
-        storage
-            .invitation_pause_for_group(group, &removed, links)
-            .await?;
+        storage.invitation_pause_for_group(group, &removed).await?;
     }
     Ok(())
 }

@@ -3,14 +3,13 @@
 use eider_core::account::changes::{Account, Change};
 use eider_core::account::succession;
 use eider_core::spam::withdraw::withdraw;
-use eider_storage::KnownLinks;
 use eider_storage::{AccountFilter, StatusUpdate};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::archive::time;
-use super::removed_members::{exclude_from_links, known_links};
+use super::removed_members::exclude_from_links;
 use super::{Context, Declaration, Entry, Identity, Needs, Operation, Paging, Placement};
 use crate::account_status::{TrustLevel, parse_disabled, parse_policy, parse_source};
 use crate::accounts;
@@ -65,9 +64,6 @@ inputs! {
         pub account: String,
         /// Whether it may log in.
         pub enabled: bool,
-        /// When disabling it, spares the invitation links of its groups and rooms that are newer than the account.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub keep_newer_links: Option<bool>,
         /// Enables it even if its host must stop offering SCRAM mechanisms for which it has no keys.
         pub withdraw_mechanisms: Option<bool>,
     }
@@ -258,7 +254,7 @@ impl Operation for UserRemove {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
-        exclude_from_links(context, &account, KnownLinks::All).await?;
+        exclude_from_links(context, &account).await?;
         let mut count = 0;
         if self.withdraw_messages == Some(true) {
             // Disable it first, so that it sends no more messages while the waiting ones are emptied.
@@ -338,7 +334,7 @@ impl Operation for UserEnable {
             super::mechanisms::check_enabling(context, &account).await?;
         }
         if !self.enabled {
-            exclude_from_links(context, &account, known_links(self.keep_newer_links)).await?;
+            exclude_from_links(context, &account).await?;
         }
         apply(context, &account, Change::Enable(self.enabled)).await
     }

@@ -92,7 +92,6 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
     }
     if entered.is_on("disable") {
         let disable = UserEnable {
-            keep_newer_links: None,
             account: writer.to_owned(),
             enabled: false,
             withdraw_mechanisms: None,

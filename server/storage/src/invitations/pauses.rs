@@ -1,7 +1,4 @@
 //! The statements that find the links by which a removed member could return, and add their pause rows.
-//!
-//! Somebody who is taken out of a group loses its room later, in the background. If her newer links are to be spared, a key of
-//! `meta` records that until then.
 
 use super::closing;
 use crate::sql::{Dialect, Sql, Statement, statement};
@@ -19,18 +16,15 @@ const SETTINGS: &str = "JOIN shared_group s ON s.host = g.host AND s.name = g.na
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KnownLinks {
     All,
-    /// Only those with which she may have signed up. This spares the links for next year's class.
-    UpToSignUp,
     /// Only those that existed at this time, since when her account has been disabled.
     UpTo(Timestamp),
 }
 
 impl KnownLinks {
-    /// The condition on the link `i` and the account `a`.
+    /// The condition on the link `i`.
     fn condition(self) -> String {
         match self {
             KnownLinks::All => "true".to_owned(),
-            KnownLinks::UpToSignUp => "i.created_at <= a.created_at".to_owned(),
             KnownLinks::UpTo(time) => format!("i.created_at <= {}", time.0),
         }
     }
@@ -57,69 +51,10 @@ pub(super) fn of_group_members(
     dialect: Dialect,
     (host, name): (&str, &str),
     localparts: &[String],
-    links: KnownLinks,
 ) -> Statement {
-    let (is_removed, is_known) = (dialect.is_among("$3"), links.condition());
-    let condition =
-        format!("g.host = $1 AND g.name = $2 AND m.localpart {is_removed} AND {is_known}");
+    let is_removed = dialect.is_among("$3");
+    let condition = format!("g.host = $1 AND g.name = $2 AND m.localpart {is_removed}");
     statement!(pause(MEMBERS, &condition), host, name, localparts)
-}
-
-/// The key of `meta` which says that an account's coming removal from a room spares the links that are newer than the account.
-pub fn spared_links_key(host: &str, room: AccountId, account: AccountId) -> String {
-    format!("name/{host}/spared/{}/{}", room.0, account.0)
-}
-
-/// The [`spared_links_key`] of the account `a`, in the room whose id is the expression `room`.
-fn spared_key(room: &str) -> String {
-    format!("'name/' || a.host || '/spared/' || {room} || '/' || a.id")
-}
-
-/// Sets or removes the [`spared_links_key`] of members who are about to leave a group, and with it its room.
-pub(super) fn record_known_links(
-    dialect: Dialect,
-    (host, name): (&str, &str),
-    localparts: &[String],
-    links: KnownLinks,
-) -> Statement {
-    let (key, is_removed) = (spared_key("g.room_id"), dialect.is_among("$3"));
-    let leavers = format!(
-        "FROM shared_group g {MEMBERS} WHERE g.host = $1 AND g.name = $2 AND g.room_id IS NOT NULL AND m.localpart {is_removed}"
-    );
-    if links != KnownLinks::UpToSignUp {
-        let sql = format!("DELETE FROM meta WHERE key IN (SELECT {key} {leavers})");
-        return statement!(sql, host, name, localparts);
-    }
-
-    // Somebody who keeps the room through another group is not removed from it.
-    let sql = format!(
-        "INSERT INTO meta (key, value) SELECT {key}, $4 {leavers} AND NOT EXISTS
-         (SELECT 1 FROM group_member o JOIN shared_group s ON s.host = o.host AND s.name = o.name
-          WHERE o.account = a.id AND s.room_id = g.room_id AND s.name <> g.name) ON CONFLICT DO NOTHING"
-    );
-    statement!(sql, host, name, localparts, "1".as_bytes())
-}
-
-/// The time of the newest sign-up among the bare JIDs in `removed`, if each of them has a [`spared_links_key`] for this room.
-pub(super) async fn spared_after<S: Sql + ?Sized>(
-    sql: &S,
-    room: AccountId,
-    removed: &[&str],
-) -> Result<Option<Timestamp>, Error> {
-    let (items, key) = (sql.dialect().items("$2"), spared_key("CAST($1 AS bigint)"));
-    let at = format!("{}(item.value, '@')", sql.dialect().find());
-    let text = format!(
-        "SELECT a.created_at FROM {items}
-         JOIN account a ON a.host = substr(item.value, {at} + 1) AND a.localpart = substr(item.value, 0, {at})
-         WHERE EXISTS (SELECT 1 FROM meta m WHERE m.key = {key})"
-    );
-    let jids = Vec::from_iter(removed.iter().map(|jid| (*jid).to_owned()));
-    let query = statement!(text, room, jids.as_slice());
-    let times: Vec<Timestamp> = sql.select(query).await?.all(|row| row.get(0))?;
-    if times.len() < removed.len() {
-        return Ok(None);
-    }
-    Ok(times.into_iter().max())
 }
 
 pub(crate) fn of_room(room: AccountId) -> Statement {

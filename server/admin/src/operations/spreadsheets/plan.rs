@@ -31,7 +31,6 @@ use super::{
 use crate::groups::{self, GROUPS_MAX, MEMBERS_MAX};
 use crate::operations::groups::{GroupAdd, GroupSet};
 use crate::operations::profiles::ProfileSet;
-use crate::operations::removed_members::keep_newer_links;
 use crate::operations::text_limit::TEXT_BYTES_MAX;
 use crate::operations::users::{UserAdd, UserEnable};
 use crate::operations::{Context, Request};
@@ -78,11 +77,11 @@ impl Plan {
             shows_names: context.caller.has_scope("accounts:read"),
         };
         let (mut plan, people) = Self::compare(context, input.clone(), sheet, clashes).await?;
+        plan.result.warn_of_paused_links(input.dry_run);
         for leaver in plan.result.leavers.iter().filter(|one| one.is_confirmed) {
             let disable = UserEnable {
                 account: leaver.account.clone(),
                 enabled: false,
-                keep_newer_links: keep_newer_links(context),
                 withdraw_mechanisms: None,
             };
             plan.requests.push(request(context, disable)?);
@@ -356,7 +355,6 @@ impl Plan {
                 change.rename = Some(group.name.clone());
                 change.add.clone_from(&group.joining);
                 change.remove.clone_from(&group.leaving);
-                change.keep_newer_links = keep_newer_links(context);
             } else {
                 // No group is ready, so the groups exchange their names in a cycle. One of them gets a temporary name such as
                 // `10a (2027)`, which frees its old name, and then waits again under the temporary one.
@@ -393,7 +391,6 @@ impl Plan {
             let address = format!("{}@{}", group.name, host.name);
             let change = if group.stored_name.is_some() {
                 let set = GroupSet {
-                    keep_newer_links: keep_newer_links(context),
                     group: address,
                     add: group.joining.clone(),
                     remove: group.leaving.clone(),

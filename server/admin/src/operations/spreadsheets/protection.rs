@@ -13,7 +13,6 @@ use super::{Group, GroupChangeKind, request};
 use crate::account_status::policy_text;
 use crate::operations::contact_policies::ContactPolicySet;
 use crate::operations::groups::{GroupAdd, GroupSet};
-use crate::operations::removed_members::keep_newer_links;
 use crate::operations::{Context, Request};
 use crate::protocol::Failure;
 
@@ -186,7 +185,6 @@ impl Protection {
         let removal = |(name, members): (&String, &Vec<String>)| {
             let set = GroupSet {
                 remove: members.clone(),
-                keep_newer_links: keep_newer_links(context),
                 ..GroupSet::of(format!("{name}@{host}"))
             };
             request(context, set)

@@ -58,9 +58,7 @@ pub async fn exclude_from_links(
     storage
         .invitation_pause_for_room(room, &jids, has_ban)
         .await?;
-    // A shared group removes its former members without a requester.
-    let may_spare = requester.is_none() && !has_ban;
-    storage.invitation_exclude(room, &removed, may_spare).await
+    storage.invitation_exclude(room, &removed).await
 }
 
 impl AccountChanges {

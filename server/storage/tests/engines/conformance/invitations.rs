@@ -204,7 +204,7 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
         .await
         .unwrap();
 
-    s.invitation_exclude(AccountId(1), &["b@far"], true)
+    s.invitation_exclude(AccountId(1), &["b@far"])
         .await
         .unwrap();
     let left = s
@@ -234,9 +234,7 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
     }
 
     // A ban takes the room out of its links, and out of their pending uses.
-    s.invitation_exclude(AccountId(1), &[], false)
-        .await
-        .unwrap();
+    s.invitation_exclude(AccountId(1), &[]).await.unwrap();
     for (id, room) in [("later", None), ("other", Some(AccountId(2)))] {
         let found = s.invitation_get(id).await.unwrap().unwrap();
         assert_eq!(found.terms.room, room, "{id}");
