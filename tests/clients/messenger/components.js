@@ -1,5 +1,5 @@
 // Reads and operates the example's list and chat.
-import { shows } from "./browser.js";
+import { click, shows } from "./browser.js";
 
 /** Waits until the conversation list starts with these rows: the name, the unread count and the latest message. */
 export const lists = (page, ...rows) =>
@@ -50,6 +50,12 @@ export async function press(page, text, label) {
 export async function choose(page, text, label) {
   await press(page, text, "⋯");
   await press(page, text, label);
+}
+
+/** Answers the open question. */
+export async function answer(page, isConfirmed) {
+  await click(page, `dialog[open] button:${isConfirmed ? "last" : "first"}-child`);
+  await page.waitForFunction(() => !document.querySelector("dialog"));
 }
 
 export const texts = (page) =>

@@ -27,7 +27,8 @@ import {
   shows,
   step,
 } from "./browser.js";
-import { choose, lists, open, press, say, texts } from "./components.js";
+import { answer, choose, lists, open, press, say, texts } from "./components.js";
+import { useEveryDay } from "./everyday.js";
 import { useManualScreen } from "./screen.js";
 
 const TIMEOUT_MS = 90_000;
@@ -154,6 +155,7 @@ await step("messages wait for a user's first login, and count as unread", async 
 
 await step("a deleted message disappears on both sides", async () => {
   await choose(anna, "The door code is <b>1234</b>", "Delete");
+  await answer(anna, true);
   for (const [page, other] of [
     [anna, "Bert"],
     [bert, "Anna"],
@@ -242,6 +244,8 @@ await step("reading a group and changing its flags reach the user's other device
   await click(laptop, "#archive");
   await lists(laptop, "Company||Welcome to Company!");
   await act("Delete chat");
+  await answer(bert, true);
+  await bert.waitForSelector(".chat-view", { hidden: true });
   await laptop.waitForFunction(() => !document.querySelector("nav button"));
   await click(laptop, "#logout");
   await open(bert, "Hiking");
@@ -264,6 +268,8 @@ await step("a member who was offline finds the group, and enables notifications"
   });
   await click(carla, "#notify");
   await carla.waitForSelector("#notify[hidden]");
+  // The reloaded page then stays at the login, like a closed one.
+  await carla.evaluate(() => sessionStorage.clear());
   await carla.reload();
 });
 await checkWindows();
@@ -376,17 +382,33 @@ await step("a user who logs out is offline", async () => {
   await screenshot(anna, "messenger-phone");
 });
 
-if (!members) {
-  await useManualScreen({
-    page: anna,
-    app: APP,
-    api: `http://127.0.0.1:${API_PORT}`,
-    directory,
-    until,
+/** Calls the API of the example's own Eider. */
+async function call(operation, request) {
+  const token = readFileSync(`${directory}/data/api-token`, "utf8").trim();
+  const response = await fetch(`http://127.0.0.1:${API_PORT}/api/v1/${operation}`, {
+    method: "POST",
+    headers: { Authorization: `Bearer ${token}`, "Content-Type": "application/json" },
+    body: JSON.stringify(request),
   });
+  assert.ok(response.ok, await response.text());
+}
+
+if (!members) {
+  await useEveryDay({ bert, carla, app: APP, call, idOf });
+  await useManualScreen({ page: anna, app: APP, call, directory, until });
   await step("the type checker and the linter accept the example and that screen", () =>
     run("npm", "run", "check"),
   );
+  await step("a second start names the taken port", () =>
+    assert.rejects(run("env", `PORT=${PORT}`, "node", "start.ts"), /Set PORT to a free port/),
+  );
+  await step("the start prints only the example's address, and Ctrl-C stops in order", async () => {
+    assert.deepEqual(output.match(/https?:\S+/g), [APP]);
+    // A terminal signals each of the processes.
+    const children = readFileSync(`/proc/${app.pid}/task/${app.pid}/children`, "utf8");
+    for (const pid of [app.pid, ...children.trim().split(" ")]) process.kill(Number(pid), "SIGINT");
+    assert.deepEqual(await appExit, [0, null]);
+  });
 }
 app.kill();
 await appExit;

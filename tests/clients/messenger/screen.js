@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { checkWindows, click, env, screenshot, shows, step, storedData } from "./browser.js";
-import { lists, open, press, say, texts } from "./components.js";
+import { answer, lists, open, press, say, texts } from "./components.js";
 
 const ENTRY = `import { StrictMode } from "react";
 import { hydrateRoot } from "react-dom/client";
@@ -83,35 +83,45 @@ const isAtEnd = (page) =>
     return scrollHeight - scrollTop - clientHeight < 2;
   });
 
-export async function useManualScreen({ page, app, api, directory, until }) {
+export async function useManualScreen({ page, app, call, directory, until }) {
   const photoUrl = await page.$eval(".chat-message img", ({ src }) => src);
   const { chat, conversation } = await logInColleague(directory, app);
   const write = (text, content) =>
     conversation.send({ text, ...content }, { waitUntilStored: true });
 
-  const token = readFileSync(`${directory}/data/api-token`, "utf8").trim();
-  async function call(operation, request) {
-    const response = await fetch(`${api}/api/v1/${operation}`, {
-      method: "POST",
-      headers: { Authorization: `Bearer ${token}`, "Content-Type": "application/json" },
-      body: JSON.stringify(request),
-    });
-    assert.ok(response.ok, await response.text());
-  }
-
   await step("the manual's screen has at most 30 lines, and opens a chat at its end", async () => {
     await buildScreen(directory, app);
-    for (let number = 1; number <= 70; number++) await write(`Line ${number}`);
+    for (let number = 1; number <= 100; number++) await write(`Line ${number}`);
     await page.setViewport({ width: 900, height: 560 });
     await page.goto(app);
-    await lists(page, "Colleague 1|70|Line 70");
+    await lists(page, "Colleague 1|99+|Line 100");
     await open(page, "Colleague 1");
-    await lists(page, "Colleague 1||Line 70");
-    await shows(page, ".chat-message p", "Line 70");
+    await lists(page, "Colleague 1||Line 100");
+    await shows(page, ".chat-message p", "Line 100");
     await isAtEnd(page);
-    await write("Line 71");
-    await shows(page, ".chat-message p", "Line 71");
+  });
+
+  await step("a new message is followed, and renders no other message again", async () => {
+    // Each render of a message formats its time.
+    const start = await page.evaluate(() => {
+      const format = Date.prototype.toLocaleTimeString;
+      window.renderedTimes = [];
+      Date.prototype.toLocaleTimeString = function (...options) {
+        window.renderedTimes.push(this.getTime());
+        return format.apply(this, options);
+      };
+      return Date.now();
+    });
+    await write("Line 101");
+    await shows(page, ".chat-message p", "Line 101");
+    await lists(page, "Colleague 1||Line 101");
     await isAtEnd(page);
+    const times = await page.evaluate(() => window.renderedTimes);
+    assert.ok(times.length > 0);
+    assert.deepEqual(
+      times.filter((time) => time < start),
+      [],
+    );
   });
 
   await step(
@@ -128,14 +138,14 @@ export async function useManualScreen({ page, app, api, directory, until }) {
         {},
         first,
       );
-      await write("Line 72");
-      await shows(page, ".chat-message p", "Line 72");
-      await lists(page, "Colleague 1|1|Line 72");
+      await write("Line 102");
+      await shows(page, ".chat-message p", "Line 102");
+      await lists(page, "Colleague 1|1|Line 102");
       assert.ok(Math.abs((await topOf(page, first)) - top) < 2);
 
       await click(page, ".chat-to-end");
       await isAtEnd(page);
-      await lists(page, "Colleague 1||Line 72");
+      await lists(page, "Colleague 1||Line 102");
     },
   );
 
@@ -168,10 +178,12 @@ export async function useManualScreen({ page, app, api, directory, until }) {
     await chat.people.block(conversation.address);
     await say(page, "Never mind");
     await press(page, "Never mind", "Discard");
+    await answer(page, true);
     await until("the discard", async () => !(await texts(page)).includes("Never mind"));
     await say(page, "Hello?");
     await page.waitForSelector(".chat-failure");
-    await lists(page, "Colleague 1||Not sent: Hello?");
+    await lists(page, "Colleague 1||Hello?");
+    await shows(page, ".chat-unsent", "Not sent");
     await screenshot(page, "messenger-screen");
     await chat.people.unblock(conversation.address);
     await press(page, "Hello?", "Retry");
@@ -257,9 +269,10 @@ export async function useManualScreen({ page, app, api, directory, until }) {
     assert.equal(await widthOf(".chat-list"), 390);
   });
 
-  await step("the list says why a login was refused", async () => {
+  await step("the list says why a login was refused, and hides the chats", async () => {
     await call("user-enable", { account: conversation.address, enabled: false });
     await shows(page, ".chat-list .chat-note", "disabled");
+    assert.equal(await page.$(".chat-list > button"), null);
   });
   await checkWindows();
   await chat.close();

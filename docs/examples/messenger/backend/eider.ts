@@ -13,6 +13,8 @@ export interface Settings {
   apiToken: string;
   /** Eider's web listener, which serves WebSocket and files. */
   webUrl: string;
+  /** The host name in the URLs of uploaded files. */
+  fileHost: string;
   jwtSecret: string;
 }
 
@@ -28,6 +30,7 @@ export class Eider {
   private readonly api: Client<paths>;
   private readonly key: Uint8Array;
   private readonly host: string;
+  readonly fileHost: string;
 
   constructor(settings: Settings) {
     this.api = createClient<paths>({
@@ -36,6 +39,7 @@ export class Eider {
     });
     this.key = new TextEncoder().encode(settings.jwtSecret);
     this.host = settings.host;
+    this.fileHost = settings.fileHost;
   }
 
   address(user: string): string {

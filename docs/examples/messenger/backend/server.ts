@@ -31,7 +31,14 @@ async function answer(
     // Anybody can log in as any user. Replace this with your product's own authentication.
     const user = idOf(searchParams.get("user") ?? "");
     return USERS.has(user)
-      ? [200, { address: eider.address(user), token: await eider.token(user) }]
+      ? [
+          200,
+          {
+            address: eider.address(user),
+            token: await eider.token(user),
+            fileHost: eider.fileHost,
+          },
+        ]
       : [403, "Unknown user"];
   }
   const user = await eider.userOf(request.headers.authorization?.replace("Bearer ", "") ?? "");
@@ -39,7 +46,7 @@ async function answer(
   if (route === "GET /names")
     return [200, [...USERS].map(([id, name]) => [eider.address(id), name])];
   if (route === "POST /groups") {
-    const [name, members] = [searchParams.get("name"), searchParams.getAll("member")];
+    const [name, members] = [searchParams.get("name")?.trim(), searchParams.getAll("member")];
     if (!name || !members.every((member) => USERS.has(member)))
       return [400, "A group needs a name and known members"];
     return [200, await eider.createGroup(user, name, members)];

@@ -3,9 +3,11 @@ import { type Chat, indexedDbStore } from "eider-client";
 import { useChat, useLive } from "eider-client/react";
 import { useEffect, useState } from "react";
 import * as backend from "./backend.ts";
-import { ChatView, ConversationList } from "./components";
+import { ChatView, Confirm, ConversationList } from "./components";
+import { LogOut } from "./LogOut.tsx";
 import { NewGroup } from "./NewGroup.tsx";
-import { Notifications, unsubscribe } from "./Notifications.tsx";
+import { Notifications } from "./Notifications.tsx";
+import { useOpenChat } from "./useOpenChat.ts";
 
 const STATUS = {
   connecting: "Connecting…",
@@ -20,17 +22,19 @@ export function Messenger({
   onLogout,
 }: {
   session: backend.Session;
-  onLogout: () => void;
+  /** Called after a logout in any tab, and with the reason if the server has refused the login. */
+  onLogout: (reason?: string) => void;
 }) {
   const chat = useChat({
     url: `${location.origin.replace("http", "ws")}/ws`,
     address: session.address,
     password: async () => (await backend.logIn(session.user)).token,
     store: indexedDbStore(),
-    rewriteUploadUrl: (url) => backend.filePath(url) ?? url,
+    rewriteUploadUrl: (url) => session.filePath(url) ?? url,
   });
   const status = useLive(chat?.status);
-  const [open, setOpen] = useState<string>();
+  const { open, select, close } = useOpenChat(session.address);
+  const [deleting, setDeleting] = useState<string[]>([]);
   const [showsArchive, setShowsArchive] = useState(false);
 
   useEffect(() => {
@@ -39,14 +43,31 @@ export function Messenger({
     return () => removeEventListener("online", reconnect);
   }, [chat]);
 
+  useEffect(() => {
+    if (status?.state === "logged-out") onLogout(status.error?.message);
+  }, [status, onLogout]);
+
   if (!chat || !status) return null;
-  const logOut = () => Promise.all([chat.logout(), unsubscribe()]).finally(onLogout);
+
+  /** A deletion is not queued. It fails if the server stays unreachable, or has a message that the user has not seen. */
+  const deleteChat = async (address: string) => {
+    setDeleting((all) => [...all, address]);
+    try {
+      await chat.conversation(address).delete();
+      close();
+    } catch (cause) {
+      throw new Error(`The chat was not deleted. ${(cause as Error).message}`, { cause });
+    } finally {
+      setDeleting((all) => all.filter((one) => one !== address));
+    }
+  };
+
   const others = [...session.names.keys()].filter((address) => address !== chat.address);
   return (
     <div id="app">
-      <aside>
+      <div id="side">
         <header>
-          <h1>{session.names.get(chat.address)}</h1>
+          <h2>{session.names.get(chat.address)}</h2>
           <small id="status" role="status">
             {(status.state !== "offline" && status.error?.message) || STATUS[status.state]}
           </small>
@@ -54,29 +75,27 @@ export function Messenger({
         <ConversationList
           chat={chat}
           selected={open}
-          onSelect={setOpen}
+          onSelect={select}
           filter={({ archived }) => archived === showsArchive}
           suggestions={showsArchive ? [] : others}
+          renderExtra={({ address }) => deleting.includes(address) && <em>Deleting the chat…</em>}
         />
         <button id="archive" onClick={() => setShowsArchive(!showsArchive)}>
           {showsArchive ? "Back to the chats" : "Archived chats"}
         </button>
-        <NewGroup session={session} onCreated={setOpen} />
-        <footer>
+        <NewGroup session={session} onCreated={select} />
+        <footer id="account">
           <Notifications chat={chat} />
-          <button id="logout" onClick={logOut}>
-            Log out
-          </button>
+          <LogOut chat={chat} />
         </footer>
-      </aside>
+      </div>
       {open ? (
-        <ChatView
-          chat={chat}
-          address={open}
-          fileUrl={backend.filePath}
-          onClose={() => setOpen(undefined)}
-        >
-          <Actions chat={chat} address={open} onClose={() => setOpen(undefined)} />
+        <ChatView chat={chat} address={open} fileUrl={session.filePath} onClose={close}>
+          {deleting.includes(open) ? (
+            <em role="status">Deleting the chat…</em>
+          ) : (
+            <Actions chat={chat} address={open} onClose={close} onDelete={deleteChat} />
+          )}
         </ChatView>
       ) : (
         <p id="welcome">Choose a conversation</p>
@@ -85,16 +104,24 @@ export function Messenger({
   );
 }
 
-function Actions({ chat, address, onClose }: { chat: Chat; address: string; onClose: () => void }) {
+interface ActionsProps {
+  chat: Chat;
+  address: string;
+  onClose: () => void;
+  onDelete: (address: string) => void;
+}
+
+function Actions({ chat, address, onClose, onDelete }: ActionsProps) {
   const summary = useLive(chat.conversations)?.find((one) => one.address === address);
+  const [asksToDelete, setAsksToDelete] = useState(false);
   if (!summary) return null;
 
-  const { pinned, muted, archived } = summary;
+  const { pinned, muted, archived, isGroup } = summary;
   const conversation = chat.conversation(address);
-  // An open chat would mark itself as read again.
-  const afterClosing = (act: () => Promise<void>) => () => {
+  const markUnread = () => {
+    // An open chat would mark itself as read again.
     onClose();
-    return act();
+    return conversation.setFlags({ markedUnread: true });
   };
   return (
     <div id="actions">
@@ -107,10 +134,22 @@ function Actions({ chat, address, onClose }: { chat: Chat; address: string; onCl
       <button onClick={() => conversation.setFlags({ archived: !archived })}>
         {archived ? "Unarchive" : "Archive"}
       </button>
-      <button onClick={afterClosing(() => conversation.setFlags({ markedUnread: true }))}>
-        Mark unread
+      <button onClick={markUnread}>Mark unread</button>
+      <button id="delete" onClick={() => setAsksToDelete(true)}>
+        Delete chat
       </button>
-      <button onClick={afterClosing(() => conversation.delete())}>Delete chat</button>
+      {asksToDelete && (
+        <Confirm
+          question="Delete this chat?"
+          action="Delete chat"
+          onConfirm={() => onDelete(address)}
+          onClose={() => setAsksToDelete(false)}
+        >
+          Its messages disappear from all your devices, and this cannot be undone. Other people keep
+          their copies.
+          {isGroup && " You remain a member, but the group is hidden until somebody writes in it."}
+        </Confirm>
+      )}
     </div>
   );
 }

@@ -1,10 +1,13 @@
 // One message, with its ticks, its reactions and its menu.
 import type { Message } from "eider-client";
-import { useState } from "react";
+import { memo, useRef, useState } from "react";
 import { Attachment } from "./Attachment";
 import { Avatar } from "./Avatar";
-import { useView } from "./context";
-import { DELETED, previewOf } from "./texts";
+import { Confirm } from "./Confirm";
+import { usePeople, useView } from "./context";
+import { Editor, isEditable } from "./Editor";
+import { LinkedText } from "./LinkedText";
+import { DELETED, deletionOf, previewOf } from "./texts";
 
 const EMOJIS = ["👍", "❤️", "😂", "😮", "🙏"];
 const TICKS = {
@@ -16,24 +19,43 @@ const TICKS = {
   unconfirmed: ["?", "Perhaps not sent"],
 };
 
-export function Bubble({ message }: { message: Message }) {
-  const { isGroup } = useView();
+interface BubbleProps {
+  message: Message;
+  isBeingEdited: boolean;
+}
+
+/** A message remains the same object until it changes, so `memo` skips all the others. */
+export const Bubble = memo(function Bubble({ message, isBeingEdited }: BubbleProps) {
+  const { conversation, isGroup, attempt } = useView();
   const [showsMenu, setShowsMenu] = useState(false);
-  const { isOwn, time, isEdited, retracted } = message;
+  const [asksToDelete, setAsksToDelete] = useState(false);
+  const menuButton = useRef<HTMLButtonElement>(null);
+  const { isOwn, time, isEdited, retracted, pendingChange } = message;
+
+  function closeMenu() {
+    setShowsMenu(false);
+    // The chosen button disappears. Reply has already moved the focus to the field for a new message.
+    if (document.activeElement?.closest(".chat-menu")) menuButton.current?.focus();
+  }
 
   return (
     <li className={isOwn ? "chat-message chat-own" : "chat-message"}>
       {isGroup && !isOwn && <Sender message={message} />}
-      {retracted ? <em>{DELETED}</em> : <Content message={message} />}
+      {retracted ? (
+        <em>{deletionOf(message)}</em>
+      ) : (
+        <Content message={message} isBeingEdited={isBeingEdited} />
+      )}
       <footer>
         {!retracted && <Reactions message={message} />}
         <small>
-          {isEdited && "edited · "}
+          {isEdited && !retracted && "edited · "}
           {new Date(time).toLocaleTimeString([], { timeStyle: "short" })}
         </small>
-        {isOwn && <Ticks message={message} />}
+        {(isOwn || pendingChange) && <Ticks message={message} />}
         {!retracted && (
           <button
+            ref={menuButton}
             aria-label="Options"
             aria-expanded={showsMenu}
             onClick={() => setShowsMenu(!showsMenu)}
@@ -42,14 +64,27 @@ export function Bubble({ message }: { message: Message }) {
           </button>
         )}
       </footer>
-      {showsMenu && !retracted && <Menu message={message} onChoice={() => setShowsMenu(false)} />}
-      <Failure message={message} />
+      {showsMenu && !retracted && (
+        <Menu message={message} onChoice={closeMenu} onDelete={() => setAsksToDelete(true)} />
+      )}
+      {message.error && <Failure message={message} />}
+      {asksToDelete && (
+        <Confirm
+          question="Delete this message?"
+          action="Delete"
+          onConfirm={() => attempt(conversation.retract(message))}
+          onClose={() => setAsksToDelete(false)}
+        >
+          <blockquote>{previewOf(message)}</blockquote>
+          It is deleted for everybody. This cannot be undone.
+        </Confirm>
+      )}
     </li>
   );
-}
+});
 
 function Sender({ message: { sender, nickname } }: { message: Message }) {
-  const { nameOf, pictureUrls } = useView();
+  const { nameOf, pictureUrls } = usePeople();
   const name = nameOf({ address: sender, nickname });
   const url = sender && pictureUrls.get(sender);
   return (
@@ -60,24 +95,26 @@ function Sender({ message: { sender, nickname } }: { message: Message }) {
   );
 }
 
-function Content({ message }: { message: Message }) {
+function Content({ message, isBeingEdited }: BubbleProps) {
   const { renderExtra } = useView();
   const { text, file, moreFiles = [], replyTo, unsupported } = message;
+  const body = isBeingEdited ? <Editor message={message} /> : text && <LinkedText text={text} />;
   return (
     <>
       {replyTo && <blockquote>{replyTo.isRetracted ? DELETED : previewOf(replyTo)}</blockquote>}
       {file && [file, ...moreFiles].map((one, index) => <Attachment key={index} file={one} />)}
-      {unsupported ? <em>This app cannot show this message</em> : text && <p dir="auto">{text}</p>}
+      {unsupported ? <em>This app cannot show this message</em> : body}
       {renderExtra?.(message)}
     </>
   );
 }
 
-function Ticks({ message: { state, readBy } }: { message: Message }) {
-  const { nameOf } = useView();
-  const shown = readBy ? "read" : state;
+function Ticks({ message: { state, readBy, pendingChange } }: { message: Message }) {
+  const { nameOf } = usePeople();
+  const reached = readBy ? "read" : state;
+  const shown = pendingChange ? "queued" : reached;
   const [sign, label] = TICKS[shown];
-  const title = readBy ? `Read by ${readBy.map(nameOf).join(", ")}` : label;
+  const title = readBy && !pendingChange ? `Read by ${readBy.map(nameOf).join(", ")}` : label;
   return (
     <small className="chat-ticks" data-state={shown} role="img" aria-label={title} title={title}>
       {sign}
@@ -96,7 +133,7 @@ function useToggleReaction(message: Message) {
 }
 
 function Reactions({ message }: { message: Message }) {
-  const { nameOf } = useView();
+  const { nameOf } = usePeople();
   const toggle = useToggleReaction(message);
   return message.reactions.map(({ emoji, people = [], isOwn }) => (
     <button
@@ -111,8 +148,14 @@ function Reactions({ message }: { message: Message }) {
   ));
 }
 
-function Menu({ message, onChoice }: { message: Message; onChoice: () => void }) {
-  const { conversation, replyTo, attempt } = useView();
+interface MenuProps {
+  message: Message;
+  onChoice: () => void;
+  onDelete: () => void;
+}
+
+function Menu({ message, onChoice, onDelete }: MenuProps) {
+  const { replyTo, edit } = useView();
   const toggle = useToggleReaction(message);
   const isStored = ["sent", "delivered", "read"].includes(message.state);
   return (
@@ -124,9 +167,8 @@ function Menu({ message, onChoice }: { message: Message; onChoice: () => void })
           </button>
         ))}
       {isStored && <button onClick={() => replyTo(message)}>Reply</button>}
-      {message.isOwn && (
-        <button onClick={() => attempt(conversation.retract(message))}>Delete</button>
-      )}
+      {isEditable(message) && <button onClick={() => edit(message)}>Edit</button>}
+      {message.isOwn && <button onClick={onDelete}>Delete</button>}
     </div>
   );
 }
@@ -134,14 +176,28 @@ function Menu({ message, onChoice }: { message: Message; onChoice: () => void })
 /** The library repeats a message by itself after a lost connection. This is for one that was refused, or is in doubt. */
 function Failure({ message }: { message: Message }) {
   const { conversation, attempt } = useView();
-  if (!message.error) return null;
+  const [asksToDiscard, setAsksToDiscard] = useState(false);
+  const { state, error } = message;
+  // In other states, the message has arrived, and its edit, reaction or deletion has failed.
+  const isUnsent = state === "failed" || state === "unconfirmed";
+  const [, label] = TICKS[state];
   return (
-    <div className="chat-failure" role="alert">
-      <small>
-        {message.state === "unconfirmed" ? "Perhaps not sent" : "Not sent"}: {message.error.message}
+    <div className="chat-failure">
+      <small role="alert">
+        {isUnsent ? label : "Not changed"}: {error?.message}
       </small>
       <button onClick={() => attempt(conversation.retry(message))}>Retry</button>
-      <button onClick={() => attempt(conversation.discard(message))}>Discard</button>
+      <button onClick={() => setAsksToDiscard(true)}>Discard</button>
+      {asksToDiscard && (
+        <Confirm
+          question={isUnsent ? "Discard this message?" : "Discard this change?"}
+          action="Discard"
+          onConfirm={() => attempt(conversation.discard(message))}
+          onClose={() => setAsksToDiscard(false)}
+        >
+          You cannot retry it afterwards.
+        </Confirm>
+      )}
     </div>
   );
 }

@@ -1,12 +1,15 @@
 // One conversation: its title, its messages and the field for a new one.
 import type { Chat, ConversationSummary, Message, Person } from "eider-client";
 import { useLive, useNames, usePictureUrls, useTimeline } from "eider-client/react";
-import { type ReactNode, useState } from "react";
+import { type ReactNode, useMemo, useRef, useState } from "react";
 import { Composer } from "./Composer";
-import { type View, ViewContext } from "./context";
+import { type People, PeopleContext, type View, ViewContext } from "./context";
+import { isEditable } from "./Editor";
 import { History } from "./History";
 import { groupIdOf } from "./texts";
+import { useReply } from "./useReply";
 
+/** Another `fileUrl` or `renderExtra` renders all messages again, so define them outside your component, or use `useCallback`. */
 export interface ChatViewProps {
   chat: Chat;
   address: string;
@@ -22,10 +25,12 @@ export interface ChatViewProps {
   onClose?: () => void;
 }
 
-/** The key keeps a reply and the scroll position from moving to another conversation. */
-export const ChatView = (props: ChatViewProps) => (
-  <OpenChat key={`${props.chat.address} ${props.address}`} {...props} />
-);
+export function ChatView(props: ChatViewProps) {
+  const { state } = useLive(props.chat.status);
+  if (state === "logged-out") return null;
+  // The key keeps an edit and the scroll position from moving to another conversation.
+  return <OpenChat key={`${props.chat.address} ${props.address}`} {...props} />;
+}
 
 const peopleIn = ({ sender, readBy = [], reactions }: Message): Person[] => [
   { address: sender },
@@ -41,45 +46,67 @@ function useLastSummary(chat: Chat, address: string) {
   return current ?? last;
 }
 
+function useNamesAndPictures(chat: Chat, named: Person[], pictured: readonly Message[]): People {
+  const names = useNames(
+    chat,
+    named.map(({ address }) => address),
+  );
+  const pictureUrls = usePictureUrls(
+    chat,
+    pictured.map(({ sender }) => sender),
+  );
+  return useMemo(
+    () => ({
+      nameOf: ({ address, nickname }) => (address ? names.get(address) : nickname) ?? "",
+      pictureUrls,
+    }),
+    [names, pictureUrls],
+  );
+}
+
 function OpenChat(props: ChatViewProps) {
   const { chat, address, fileUrl, renderExtra, renderHeader, children, onClose } = props;
   const conversation = chat.conversation(address);
   const timeline = useTimeline(conversation);
   const summary = useLastSummary(chat, conversation.address);
-  const status = useLive(chat.status);
+  const isOnline = useLive(chat.status).state === "online";
   const typists = useLive(conversation.typists);
-  const [original, setOriginal] = useState<Message>();
+  const [original, setOriginal] = useReply(conversation, timeline);
+  const [editedKey, setEditedKey] = useState<string>();
   const [error, setError] = useState<string>();
+  const field = useRef<HTMLTextAreaElement>(null);
 
-  const people: Person[] = [{ address }, ...typists, ...timeline.messages.flatMap(peopleIn)];
-  const names = useNames(
-    chat,
-    people.map((person) => person.address),
-  );
+  const { messages } = timeline;
   const isGroup = summary?.isGroup ?? false;
-  const pictureUrls = usePictureUrls(
-    chat,
-    isGroup ? timeline.messages.map(({ sender }) => sender) : [],
+  const named = [{ address }, ...typists, ...messages.flatMap(peopleIn)];
+  const people = useNamesAndPictures(chat, named, isGroup ? messages : []);
+  const view = useMemo<View>(
+    () => ({
+      conversation,
+      isGroup,
+      fileUrl,
+      renderExtra,
+      replyTo(message) {
+        setOriginal(message);
+        if (message) field.current?.focus();
+      },
+      edit(message) {
+        setEditedKey(message?.key);
+        if (!message) field.current?.focus();
+      },
+      attempt(work) {
+        setError(undefined);
+        work.catch((reason: Error) => setError(reason.message));
+      },
+    }),
+    [conversation, isGroup, fileUrl, renderExtra, setOriginal],
   );
-  const view: View = {
-    conversation,
-    isGroup,
-    nameOf: ({ address, nickname }) => (address ? names.get(address) : nickname) ?? "",
-    pictureUrls,
-    fileUrl,
-    renderExtra,
-    replyTo: setOriginal,
-    attempt(work) {
-      setError(undefined);
-      work.catch((reason: Error) => setError(reason.message));
-    },
-  };
-  const typing = typists.map(view.nameOf).join(", ");
+  const typing = typists.map(people.nameOf).join(", ");
   const isOutside = summary?.left || timeline.error?.code === "forbidden";
   const problem = error ?? (isOutside ? undefined : timeline.error?.message);
 
   return (
-    <ViewContext.Provider value={view}>
+    <ViewContext value={view}>
       <section className="chat-view">
         <header>
           {onClose && (
@@ -87,16 +114,18 @@ function OpenChat(props: ChatViewProps) {
               ←
             </button>
           )}
-          <h2>{summary?.name ?? (isGroup ? groupIdOf(address) : names.get(address))}</h2>
+          <h2>{summary?.name ?? (isGroup ? groupIdOf(address) : people.nameOf({ address }))}</h2>
           <small className="chat-activity" role="status">
-            {status.state === "online"
+            {isOnline
               ? typing && `${typing} ${typists.length > 1 ? "are" : "is"} typing…`
               : "Not connected"}
           </small>
           {summary && renderHeader?.(summary)}
           {children}
         </header>
-        <History timeline={timeline} />
+        <PeopleContext value={people}>
+          <History timeline={timeline} editedKey={editedKey} isOnline={isOnline} />
+        </PeopleContext>
         {problem && (
           <p className="chat-error" role="alert">
             {problem}
@@ -105,9 +134,13 @@ function OpenChat(props: ChatViewProps) {
         {isOutside ? (
           <p className="chat-note">You are not a member of this group</p>
         ) : (
-          <Composer original={original} />
+          <Composer
+            field={field}
+            original={original}
+            lastEditable={messages.findLast(isEditable)}
+          />
         )}
       </section>
-    </ViewContext.Provider>
+    </ViewContext>
   );
 }

@@ -1,12 +1,10 @@
 // The field for a new message. Its text is the conversation's draft, which outlasts a reload.
 import type { Attachment, Message } from "eider-client";
 import { useLive } from "eider-client/react";
-import { type KeyboardEvent, useEffect, useRef } from "react";
+import { type RefObject, useRef } from "react";
 import { useView } from "./context";
+import { onKeys } from "./keys";
 import { previewOf } from "./texts";
-
-/** The key code of a key that an input method has handled. Safari reports its Enter after the composition has ended. */
-const INPUT_METHOD_KEY = 229;
 
 async function attachmentOf(file: File): Promise<Attachment> {
   const picture = await createImageBitmap(file).catch(() => undefined);
@@ -15,17 +13,26 @@ async function attachmentOf(file: File): Promise<Attachment> {
   return { blob: file, name: file.name, type: file.type || undefined, width, height };
 }
 
-export function Composer({ original }: { original?: Message }) {
-  const { conversation, replyTo, attempt } = useView();
+interface ComposerProps {
+  field: RefObject<HTMLTextAreaElement | null>;
+  /** The message that the user is answering. */
+  original?: Message;
+  /** The message that Arrow Up edits. */
+  lastEditable?: Message;
+}
+
+export function Composer({ field, original, lastEditable }: ComposerProps) {
+  const { conversation, replyTo, edit, attempt } = useView();
   const draft = useLive(conversation.draft);
-  const field = useRef<HTMLTextAreaElement>(null);
   const picker = useRef<HTMLInputElement>(null);
+  const lastSending = useRef<Promise<unknown>>(Promise.resolve());
 
-  useEffect(() => {
-    if (original) field.current?.focus();
-  }, [original]);
+  /** Measuring a photo takes time, and the next message must not pass it meanwhile. */
+  function inTurn(send: () => Promise<unknown>) {
+    return (lastSending.current = lastSending.current.then(send, send));
+  }
 
-  function edit(text: string) {
+  function changeDraft(text: string) {
     attempt(conversation.setDraft(text));
     conversation.setTyping(text !== "");
   }
@@ -36,7 +43,7 @@ export function Composer({ original }: { original?: Message }) {
     attempt(conversation.setDraft(""));
     replyTo(undefined);
     try {
-      await conversation.send({ text, replyTo: original });
+      await inTurn(() => conversation.send({ text, replyTo: original }));
     } catch (error) {
       // The message has not reached the outbox, so the field has its only copy.
       replyTo(original);
@@ -47,19 +54,21 @@ export function Composer({ original }: { original?: Message }) {
 
   async function sendFiles(files: File[]) {
     replyTo(undefined);
-    for (const file of files) {
-      const content = { attachment: await attachmentOf(file), replyTo: original };
-      await conversation.send(content, { mayBeOvertaken: true });
-    }
+    const failures: string[] = [];
+    const sendings = files.map((file) =>
+      inTurn(async () =>
+        conversation.send({ attachment: await attachmentOf(file), replyTo: original }),
+      ).catch((reason: Error) => failures.push(`${file.name} was not sent: ${reason.message}`)),
+    );
+    await Promise.all(sendings);
+    if (failures.length > 0) throw new Error(failures.join(" "));
   }
 
-  function onKeyDown(event: KeyboardEvent) {
-    if (event.nativeEvent.isComposing || event.keyCode === INPUT_METHOD_KEY) return;
-    if (event.key === "Escape") replyTo(undefined);
-    if (event.key !== "Enter" || event.shiftKey) return;
-    event.preventDefault();
-    attempt(sendText());
-  }
+  const onKeyDown = onKeys({
+    Enter: () => attempt(sendText()),
+    Escape: () => replyTo(undefined),
+    ArrowUp: !draft && lastEditable ? () => edit(lastEditable) : undefined,
+  });
 
   return (
     <div className="chat-composer">
@@ -89,7 +98,7 @@ export function Composer({ original }: { original?: Message }) {
         placeholder="Message"
         aria-label="Message"
         value={draft}
-        onChange={(event) => edit(event.currentTarget.value)}
+        onChange={(event) => changeDraft(event.currentTarget.value)}
         onKeyDown={onKeyDown}
       />
       <button onClick={() => attempt(sendText())}>Send</button>

@@ -17,6 +17,11 @@ export interface ConversationListProps {
   renderExtra?: (summary: ConversationSummary) => ReactNode;
 }
 
+/** The server counts no further. */
+const UNREAD_MAX = 100;
+
+const UNSENT = { queued: "Sending…", failed: "Not sent", unconfirmed: "Perhaps not sent" };
+
 type Row = Partial<ConversationSummary> & { address: string; extra?: ReactNode };
 
 const pictureOf = ({ data, pictureUrl }: Row) =>
@@ -42,8 +47,9 @@ export function ConversationList(props: ConversationListProps) {
     contacts.filter(({ presence }) => presence !== "offline").map(({ address }) => address),
   );
 
+  const isLoggedOut = status.state === "logged-out";
   let note;
-  if (status.state === "logged-out") note = status.error?.message ?? "Logged out";
+  if (isLoggedOut) note = status.error?.message ?? "Logged out";
   else if (!summaries) note = status.error?.message ?? "Loading…";
   else if (rows.length === 0) note = "No conversations";
 
@@ -55,8 +61,11 @@ export function ConversationList(props: ConversationListProps) {
         </p>
       )}
       {summaries &&
+        !isLoggedOut &&
         rows.map((row) => {
-          const { address, isGroup, unread, latest, pinned, muted, extra } = row;
+          const { address, isGroup, unread = 0, latest, unsentState, pinned, muted, extra } = row;
+          // A remote server can refuse a message after it has left the outbox.
+          const unsent = latest?.state === "failed" ? "failed" : unsentState;
           const name = row.name ?? (isGroup ? groupIdOf(address) : names.get(address));
           return (
             <button
@@ -67,11 +76,15 @@ export function ConversationList(props: ConversationListProps) {
             >
               <Avatar name={name} url={pictureOf(row)} />
               <strong className={online.has(address) ? "chat-online" : undefined}>{name}</strong>
-              <span className="chat-unread">{unread || ""}</span>
+              <span className="chat-unread">{unread >= UNREAD_MAX ? "99+" : unread || ""}</span>
               <small className={pinned ? "chat-pinned" : undefined}>
-                {latest?.state === "failed" && "Not sent: "}
                 {latest ? previewOf(latest) : "No messages yet"}
               </small>
+              {unsent && (
+                <em className="chat-unsent" data-state={unsent}>
+                  {UNSENT[unsent]}
+                </em>
+              )}
               {extra}
             </button>
           );

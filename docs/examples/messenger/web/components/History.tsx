@@ -19,7 +19,13 @@ const useIsPageVisible = () =>
 
 const dayOf = (time: number) => new Date(time).toDateString();
 
-export function History({ timeline }: { timeline: ReturnType<typeof useTimeline> }) {
+interface HistoryProps {
+  timeline: ReturnType<typeof useTimeline>;
+  editedKey?: string;
+  isOnline: boolean;
+}
+
+export function History({ timeline, editedKey, isOnline }: HistoryProps) {
   const { messages, isLoading, hasOlder, loadOlder } = timeline;
   const { conversation, attempt } = useView();
   const { scroller, list, isAtEnd, onScroll, scrollToEnd } = useScrolling();
@@ -56,7 +62,11 @@ export function History({ timeline }: { timeline: ReturnType<typeof useTimeline>
     <div className="chat-history">
       <div ref={scroller} className="chat-scroller" tabIndex={0} onScroll={onScroll}>
         <ol ref={list} aria-label="Messages" aria-busy={isLoading}>
-          {isLoading && <li className="chat-note">Loading…</li>}
+          {isLoading && (
+            <li className="chat-note">
+              {isOnline ? "Loading…" : "Earlier messages appear once you are connected"}
+            </li>
+          )}
           {hasOlder && (
             <li className="chat-note">
               <button ref={older} onClick={() => attempt(loadOlder())}>
@@ -71,7 +81,7 @@ export function History({ timeline }: { timeline: ReturnType<typeof useTimeline>
                   {new Date(message.time).toLocaleDateString([], { dateStyle: "medium" })}
                 </li>
               )}
-              <Bubble message={message} />
+              <Bubble message={message} isBeingEdited={message.key === editedKey} />
             </Fragment>
           ))}
         </ol>

@@ -1,23 +1,31 @@
-// The values that the parts of one ChatView share.
+// The values that the parts of one ChatView share. A new value renders all of its readers again, so neither follows the messages.
 import type { Conversation, Message, Person } from "eider-client";
 import { createContext, type ReactNode, useContext } from "react";
 
 export interface View {
   conversation: Conversation;
   isGroup: boolean;
-  nameOf: (person: Person) => string;
-  pictureUrls: ReadonlyMap<string, string>;
   fileUrl: (url: string) => string | undefined;
   renderExtra?: (message: Message) => ReactNode;
   replyTo: (message: Message | undefined) => void;
+  edit: (message: Message | undefined) => void;
   /** Shows the error if the work fails. */
   attempt: (work: Promise<unknown>) => void;
 }
 
-export const ViewContext = createContext<View | undefined>(undefined);
-
-export function useView(): View {
-  const view = useContext(ViewContext);
-  if (!view) throw new Error("This component works only inside ChatView");
-  return view;
+/** This changes whenever another person appears in the chat, so only the small parts that show names read it. */
+export interface People {
+  nameOf: (person: Person) => string;
+  pictureUrls: ReadonlyMap<string, string>;
 }
+
+export const ViewContext = createContext<View | undefined>(undefined);
+export const PeopleContext = createContext<People | undefined>(undefined);
+
+function provided<T>(value: T | undefined): T {
+  if (!value) throw new Error("This component works only inside ChatView");
+  return value;
+}
+
+export const useView = () => provided(useContext(ViewContext));
+export const usePeople = () => provided(useContext(PeopleContext));
