@@ -249,6 +249,52 @@ async fn the_contacts_of_a_directory_group_still_end_after_a_move() -> Result<()
 }
 
 #[tokio::test]
+async fn somebody_who_left_a_directory_group_during_a_move_loses_its_room() -> Result<()> {
+    let mut slapd = Slapd::start("")?;
+    for name in ["anna", "bert", "carl"] {
+        slapd.add_user(name, PASSWORD)?;
+    }
+    let member = |name: &str| format!("member: {}\n", Slapd::dn(name));
+    let (anna, bert, carl) = (member("anna"), member("bert"), member("carl"));
+    slapd.change(&format!(
+        "dn: {TEAM}\nobjectClass: groupOfNames\n{anna}{bert}\n\
+         dn: cn=Other,ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\n{bert}{carl}"
+    ))?;
+    let give_room = format!("group set Team@localhost --room {ROOM}");
+    let members = |server: &Server| {
+        let shown = server.json_rows(&["room", "show", ROOM])?;
+        anyhow::Ok(shown[0]["members"].to_string().replace("@localhost", ""))
+    };
+    let old = Server::start(Kind::Eider, &with_directory(&slapd))?;
+    run(&old, "group sync localhost", "").await?;
+    run(&old, &give_room, "").await?;
+    until_applied(&old).await?;
+    // The room has admitted him, not the group.
+    let admit = format!("room set {ROOM} --member carl@localhost");
+    run(&old, &admit, "").await?;
+    let export = old.directory.join("export").display().to_string();
+    run(&old, &format!("export {export}"), "").await?;
+    slapd.change(&format!(
+        "dn: {TEAM}\nchangetype: modify\ndelete: member\n{bert}"
+    ))?;
+
+    let new = Server::plan(Kind::Eider, &with_directory(&slapd))?;
+    run(&new, &format!("import {export}"), "").await?;
+    new.run()?;
+    until_applied(&new).await?;
+    run(&new, "group sync localhost", "").await?;
+    slapd.kill();
+    run(&new, &give_room, "").await?;
+    refused(&new, "group sync localhost", "left unchanged").await?;
+    assert_eq!(members(&new)?, r#"["anna","bert","carl"]"#);
+
+    slapd.run()?;
+    run(&new, "group sync localhost", "").await?;
+    assert_eq!(members(&new)?, r#"["anna","carl"]"#);
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_second_directory_group_of_the_same_name_does_not_freeze_the_first() -> Result<()> {
     let slapd = Slapd::start("")?;
     for name in ["anna", "bert", "carl"] {

@@ -56,7 +56,7 @@ pub struct GroupProgress {
     /// Identifies the name and photo that were last published: the value given to [`crate::Profiles::profile_published`].
     pub published: Option<String>,
     /// A JSON array of *grants*: the affiliations and bookmarks that groups gave the account. Queries read only their keys
-    /// `channel`, the id of a channel for everybody, and `is_admitted`.
+    /// `channel`, the id of a channel for everybody, `is_admitted`, and `room_id`, which is 0 after an import.
     pub rooms: String,
 }
 
@@ -318,6 +318,35 @@ pub trait Groups: Sql {
             .map(|(account, rooms)| statement!(sql, *account, rooms.as_str()))
             .collect();
         self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
+    /// A host's accounts after `after` that have an imported grant, each with its `rooms`, in the order of their keys.
+    async fn group_imported_grants(
+        &self,
+        host: &str,
+        after: AccountId,
+        limit: u32,
+    ) -> Result<Vec<(AccountId, String)>, Error> {
+        let is_imported = has_grant(self.dialect(), "CAST(value ->> 'room_id' AS bigint) = 0");
+        let sql = format!(
+            "SELECT g.account, g.rooms FROM group_account g JOIN account a ON a.id = g.account
+             WHERE a.host = $1 AND g.account > $2 AND {is_imported} ORDER BY g.account LIMIT $3"
+        );
+        let query = statement!(sql, host, after, limit);
+        let rows = self.select_as(Workload::Maintenance, query).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
+    /// Replaces an account's `rooms` and makes it due, unless they are no longer `old`.
+    async fn group_progress_replace_rooms(
+        &self,
+        account: AccountId,
+        old: &str,
+        new: &str,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE group_account SET changed = changed + 1, rooms = $3 WHERE account = $1 AND rooms = $2";
+        let update = statement!(sql, account, old, new);
+        self.execute(update).await.map(drop)
     }
 
     /// The names of a host's groups whose rooms have banned this bare JID.

@@ -9,12 +9,14 @@ use std::time::Duration;
 
 use eider_core::automatic;
 use eider_sources::{HostSource, SourceGroup, Steps};
-use eider_storage::SharedGroup;
+use eider_storage::{AccountId, SharedGroup};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::rooms::{IMPORTED, decode_text, encode};
 use super::{
-    GROUPS_MAX, MEMBERS_MAX, POLL_INTERVAL, SharedGroups, find, is_name, list, lock_editing,
+    ACCOUNTS_PER_QUERY, GROUPS_MAX, MEMBERS_MAX, POLL_INTERVAL, SharedGroups, find, is_name, list,
+    lock_editing,
 };
 use crate::protocol::{Failure, FailureKind};
 
@@ -114,6 +116,21 @@ fn size_problem(entry: &SourceGroup) -> Option<String> {
     (entry.members.len() > MEMBERS_MAX).then(|| format!("it has more than {MEMBERS_MAX} members"))
 }
 
+/// Whether a stored group has all its members after these entries were copied.
+fn is_complete(group: &SharedGroup, entries: &[SourceGroup]) -> bool {
+    match entry_of(group, entries) {
+        Some(entry) => size_problem(entry).is_none(),
+        None => {
+            let mut named = entries.iter().filter(|entry| entry.name == group.name);
+            named.all(|entry| {
+                entry.id == group.entry_id
+                    && name_problem(entry, entries, &[]).is_none()
+                    && size_problem(entry).is_none()
+            })
+        }
+    }
+}
+
 /// The first of a directory's groups that cannot be copied as it is, whatever is stored, with the reason.
 pub(crate) fn first_problem(entries: &[SourceGroup]) -> Option<String> {
     if entries.len() > GROUPS_MAX {
@@ -198,9 +215,64 @@ impl SharedGroups {
                     .map_err(unchanged)?;
             }
         }
-        match &listing.groups {
-            Some(entries) => self.copy_groups(&source, entries).await.map(Some),
-            None => Ok(Some(Vec::new())),
+        let Some(entries) = &listing.groups else {
+            return Ok(Some(Vec::new()));
+        };
+        let warnings = self.copy_groups(&source, entries).await?;
+        self.bind_imported_grants(host, entries).await?;
+        Ok(Some(warnings))
+    }
+
+    /// Gives the imported grants for the rooms of the directory's groups their rooms' ids. The next round then revokes them if
+    /// their accounts are in no group with that room, because they have left it since the export.
+    async fn bind_imported_grants(
+        &self,
+        host: &str,
+        entries: &[SourceGroup],
+    ) -> Result<(), Failure> {
+        let storage = &*self.storage;
+        let mut groups = list(storage, host, "", usize::MAX).await?;
+        groups.retain(|group| group.from_directory && group.room.is_some());
+        let mut rooms: HashMap<String, AccountId> =
+            groups.iter().filter_map(|one| one.room.clone()).collect();
+        for group in &groups {
+            if let Some((room, _)) = &group.room
+                && !is_complete(group, entries)
+            {
+                rooms.remove(room);
+            }
+        }
+        if rooms.is_empty() {
+            return Ok(());
+        }
+
+        let mut after = AccountId(0);
+        loop {
+            let page = storage.group_imported_grants(host, after, ACCOUNTS_PER_QUERY);
+            let page = page.await?;
+            let Some((last, _)) = page.last() else {
+                return Ok(());
+            };
+            after = *last;
+            for (account, old) in &page {
+                let mut grants = decode_text(old);
+                let mut has_changed = false;
+                for grant in &mut grants {
+                    if grant.room_id == IMPORTED
+                        && let Some(id) = rooms.get(&grant.room)
+                    {
+                        grant.room_id = id.0;
+                        has_changed = true;
+                    }
+                }
+                // If the account is updated at the same time, the next listing repeats this.
+                if has_changed {
+                    let new = encode(&grants);
+                    storage
+                        .group_progress_replace_rooms(*account, old, &new)
+                        .await?;
+                }
+            }
         }
     }
 
@@ -467,7 +539,6 @@ mod tests {
     use std::sync::Arc;
 
     use eider_sources::Person;
-    use eider_storage::AccountId;
 
     use super::*;
 
@@ -494,5 +565,6 @@ mod tests {
         let listed = listed_names(&stored[0], &entries);
         assert_eq!(listed, Some(HashSet::from(["anna"])));
         assert_eq!(listed_names(&stored[0], &[]), None);
+        assert!(!is_complete(&stored[0], &entries));
     }
 }

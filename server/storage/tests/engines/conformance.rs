@@ -244,7 +244,7 @@ macro_rules! conformance {
             stored_hosts::erasing_spares_other_hosts,
             groups::members_stay_due_until_the_last_change_is_applied, groups::a_batch_gives_each_roster_change_its_version,
             groups::a_search_finds_the_listed_and_fellow_members, groups::a_channel_finds_the_accounts_that_it_lacks,
-            groups::an_edit_keeps_invited_members_and_a_rename_keeps_references,
+            groups::an_edit_keeps_invited_members_and_a_rename_keeps_references, groups::imported_grants_are_found_and_replaced,
             groups::the_strictest_default_policy_applies, profiles::accounts_are_found_by_the_words_of_their_names,
             profiles::assigned_names_are_found_by_their_key,
             accounts::enabled_accounts_that_lack_keys_are_counted,

@@ -242,6 +242,29 @@ pub async fn the_strictest_default_policy_applies(bench: &mut Bench) {
     assert_eq!(policy(s, alice).await, (ContactPolicy::Host, true));
 }
 
+pub async fn imported_grants_are_found_and_replaced(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (alice, bob) = (account(s, "alice").await, account(s, "bob").await);
+    let (imported, bound) = (r#"[{"room_id":5},{"room_id":0}]"#, r#"[{"room_id":5}]"#);
+    s.group_progress_set_rooms(alice, imported).await.unwrap();
+    s.group_progress_set_rooms(bob, bound).await.unwrap();
+    let found =
+        async |host: &str, after: AccountId| s.group_imported_grants(host, after, 9).await.unwrap();
+    let start = AccountId(0);
+    assert_eq!(found(HOST, start).await, [(alice, imported.to_owned())]);
+    assert!(found(HOST, alice).await.is_empty());
+    assert!(found("other.example", start).await.is_empty());
+
+    let before = s.group_progress(alice).await.unwrap().unwrap();
+    for (old, rooms, changes) in [("[]", imported, 0), (imported, bound, 1)] {
+        let replaced = s.group_progress_replace_rooms(alice, old, bound);
+        replaced.await.unwrap();
+        let after = s.group_progress(alice).await.unwrap().unwrap();
+        assert_eq!(after.rooms, rooms);
+        assert_eq!(after.changed, before.changed + changes);
+    }
+}
+
 pub async fn a_channel_finds_the_accounts_that_it_lacks(bench: &mut Bench) {
     let s = &bench.storage;
     let (alice, bob) = (account(s, "alice").await, account(s, "bob").await);

@@ -72,6 +72,8 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("group_put", "administrators only"),
     ("group_due", "internal"),
     ("channel_grants", "internal"),
+    ("group_imported_grants", "internal"),
+    ("group_progress_replace_rooms", "internal"),
     ("group_progress_set_all", "internal"),
     ("channel_list", "internal"),
     ("channel_newcomers", "internal"),
