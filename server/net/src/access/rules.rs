@@ -61,6 +61,10 @@ impl Selector {
         };
         listed(&self.accounts, subject.account) && listed(&self.hosts, subject.host)
     }
+
+    fn selects_accounts(&self) -> bool {
+        !self.accounts.is_empty() || !self.hosts.is_empty()
+    }
 }
 
 /// Whether an address is in one of the networks. An IPv4-mapped address counts as IPv4.
@@ -76,6 +80,14 @@ struct Rule {
     selector: Selector,
     /// Empty for all listeners. Only a rule for `connect` can have entries.
     listeners: Vec<ListenerKind>,
+}
+
+impl Rule {
+    /// Whether it applies to an account that is not connected. A rule that denies only some networks does not, because the account
+    /// could connect from another one.
+    fn applies_from_any_network(&self, subject: &Subject<'_>) -> bool {
+        self.selector.matches_account(subject) && (self.allow || self.selector.networks.is_empty())
+    }
 }
 
 /// The rule that denies a connection.
@@ -135,27 +147,27 @@ impl Rules {
     }
 
     /// Whether the action is allowed. The first matching rule decides. Without one, everyone may log in, register and send to
-    /// remote domains, and only a host's `admins` may administer. For `connect`, use [`Rules::denial`].
+    /// remote domains. `administer` stands for the subject's own host; see [`Rules::may_administer`]. For `connect`, use
+    /// [`Rules::denial`].
     pub fn allows(&self, action: Action, subject: &Subject<'_>) -> bool {
+        if action == Action::Administer {
+            return self.may_administer(subject.host.unwrap_or_default(), subject, false);
+        }
         let rule = self
             .rules
             .iter()
             .find(|rule| rule.actions.contains(&action) && rule.selector.matches(subject));
-        match (rule, action) {
-            (Some(rule), _) => rule.allow,
-            (None, Action::Administer) => self.is_admin(subject),
-            (None, _) => true,
-        }
+        rule.is_none_or(|rule| rule.allow)
     }
 
-    /// Whether a connected account may administer `host`. The first rule that matches the account and its own host decides. Without
-    /// one, the account must be among the `admins` of `host`, or its source must have made it an administrator of its own host.
-    /// Anonymous users never may.
+    /// Whether a connected account may administer `host`. It may not if the first rule that matches the account and its own host
+    /// denies that. Otherwise the account must be among the `admins` of `host`, its source must have made it an administrator of
+    /// its own host, or the first matching rule with `accounts` or `hosts` must allow it. Anonymous users never may.
     pub fn may_administer(&self, host: &str, subject: &Subject<'_>, is_source_admin: bool) -> bool {
-        let rule = self
+        let rules = self
             .admin_rules()
-            .find(|rule| rule.selector.matches(subject));
-        self.decide(rule, host, subject, is_source_admin)
+            .filter(|rule| rule.selector.matches(subject));
+        self.decide(rules, host, subject, is_source_admin)
     }
 
     /// Like [`Rules::may_administer`], but from any network, for an account that is not connected. `host` is `None` for the whole
@@ -167,11 +179,13 @@ impl Rules {
         is_source_admin: bool,
     ) -> bool {
         let subject = Subject::absent(account);
-        let rule = self.rule_from_any_network(Action::Administer, &subject);
+        let rules = self
+            .admin_rules()
+            .filter(|rule| rule.applies_from_any_network(&subject));
         // Only `admin.accounts` can administer the whole server. A rule can take that right away, but cannot grant it.
         (host.is_some() || self.server_admins.contains(account.as_str()))
             && self.decide(
-                rule,
+                rules,
                 host.unwrap_or(account.domain()),
                 &subject,
                 is_source_admin,
@@ -180,33 +194,34 @@ impl Rules {
 
     /// Whether an account may log in from at least one network.
     pub(super) fn may_log_in(&self, account: &BareJid) -> bool {
-        let rule = self.rule_from_any_network(Action::Login, &Subject::absent(account));
+        let subject = Subject::absent(account);
+        let rule = self.rules.iter().find(|rule| {
+            rule.actions.contains(&Action::Login) && rule.applies_from_any_network(&subject)
+        });
         rule.is_none_or(|rule| rule.allow)
     }
 
-    /// Skips a rule that denies only some networks, because the account could connect from another one.
-    fn rule_from_any_network(&self, action: Action, subject: &Subject<'_>) -> Option<&Rule> {
-        self.rules.iter().find(|rule| {
-            rule.actions.contains(&action)
-                && rule.selector.matches_account(subject)
-                && (rule.allow || rule.selector.networks.is_empty())
-        })
-    }
-
-    fn decide(
+    /// `rules` are the `administer` rules that match the subject, in order.
+    fn decide<'a>(
         &self,
-        rule: Option<&Rule>,
+        rules: impl Iterator<Item = &'a Rule>,
         host: &str,
         subject: &Subject<'_>,
         is_source_admin: bool,
     ) -> bool {
-        match (subject.account, rule) {
-            (None, _) => false,
-            (Some(_), Some(rule)) => rule.allow,
-            (Some(account), None) => {
-                self.is_listed(account, host) || (is_source_admin && subject.host == Some(host))
-            }
+        let Some(account) = subject.account else {
+            return false;
+        };
+        let mut rules = rules.peekable();
+        if rules.peek().is_some_and(|first| !first.allow) {
+            return false;
         }
+
+        // A rule for everyone, or for everyone in a network, only admits those who are administrators anyway.
+        let selecting = rules.find(|rule| rule.selector.selects_accounts());
+        selecting.is_some_and(|rule| rule.allow)
+            || self.is_listed(account, host)
+            || (is_source_admin && subject.host == Some(host))
     }
 
     /// The hosts besides its own over which an address has rights; `None` stands for the whole server. Only somebody who administers
@@ -215,12 +230,11 @@ impl Rules {
         if self.server_admins.contains(account.as_str()) {
             return vec![None];
         }
-        // An `administer` rule that selects this account or its host applies to all hosts. A rule that matches everyone does not
-        // count, because it gives this account nothing that its host's administrators lack.
+        // An `administer` rule that selects this account or its host applies to all hosts. Other rules grant nothing.
         let is_named_by_rule = self.admin_rules().any(|rule| {
             rule.allow
                 && rule.selector.matches_account(&Subject::absent(account))
-                && !rule.selector.matches_account(&Subject::default())
+                && rule.selector.selects_accounts()
         });
         let others = self.admins.keys().filter(|host| *host != account.domain());
         others
@@ -397,11 +411,53 @@ mod tests {
             rule(false, &[]),
             rule(true, &["10.0.0.0/8"])
         ]));
-        let everybody = Rules::new(&config(vec![rule(true, &[])]));
+        let named = AccessRule {
+            accounts: vec!["root@a.example".to_owned()],
+            ..rule(true, &[])
+        };
         assert!(
-            !everybody.administers(&root, None, false),
+            !Rules::new(&config(vec![named])).administers(&root, None, false),
             "no rule gives the whole server"
         );
+    }
+
+    #[test]
+    fn a_rule_without_accounts_or_hosts_makes_nobody_an_administrator() {
+        let rule = |allow: bool, from: &[&str]| AccessRule {
+            actions: vec![Action::Administer],
+            allow,
+            networks: networks(from),
+            ..AccessRule::default()
+        };
+        let named = AccessRule {
+            accounts: vec!["named@a.example".to_owned()],
+            ..rule(true, &[])
+        };
+        let office = vec![rule(true, &["10.0.0.0/8"]), rule(false, &[]), named];
+        let rules = Rules::new(&config(office));
+        for (account, is_source_admin, is_admin) in [
+            ("root@a.example", false, true),
+            ("named@a.example", false, true),
+            ("user@a.example", true, true),
+            ("user@a.example", false, false),
+            ("user@b.example", true, false),
+        ] {
+            let from = |address: &str| {
+                let subject = subject(Some(account), address);
+                rules.may_administer("a.example", &subject, is_source_admin)
+            };
+            assert_eq!(from("10.1.2.3"), is_admin, "{account}");
+            assert!(!from("192.0.2.1"), "{account}");
+            let jid = BareJid::parse(account).expect("a JID");
+            let administers = rules.administers(&jid, Some("a.example"), is_source_admin);
+            assert_eq!(administers, is_admin, "{account}");
+        }
+        assert!(rules.may_administer_from("10.1.2.3".parse().expect("an address")));
+        assert!(!rules.may_administer_from("192.0.2.1".parse().expect("an address")));
+
+        let everybody = Rules::new(&config(vec![rule(true, &[])]));
+        let user = subject(Some("user@a.example"), "192.0.2.1");
+        assert!(!everybody.allows(Action::Administer, &user));
     }
 
     #[test]
