@@ -175,9 +175,15 @@ describe("unread messages", () => {
       this.needs = needs;
 
       const bottom = Math.min(this.top + 9, Number(messages.at(-1).key));
-      const seen = isAttentive && this.unread.see(`${bottom}`);
+      const seen = isAttentive && this.unread.see(`${bottom}`, `${this.top}`);
       if (seen) this.read = Number(seen.message.key) + 1;
       return this;
+    }
+
+    /** Shows a search result or a quoted message. */
+    jump(top) {
+      this.unread.hold();
+      return this.draw(top);
     }
 
     get state() {
@@ -194,6 +200,32 @@ describe("unread messages", () => {
     assert(screen.unread.isLineBelow("9"));
     assert.equal(screen.unread.unseen[0].key, "35");
     assert.deepEqual(screen.draw(50).state, { line: "20", top: 50, read: 60 });
+  });
+
+  test("a jump reads nothing until the view is at the first unread message or goes to the end", () => {
+    const jumped = (top) => Object.assign(new Screen().add(100), { read: 10 }).jump(top);
+    assert.deepEqual(jumped(60).draw(70).draw(30).state, { line: "10", top: 30, read: 10 });
+    assert.equal(jumped(60).draw(8).draw(15).read, 25);
+    assert.equal(jumped(60).draw(90).read, 100);
+    assert.equal(jumped(0).draw(5).read, 15);
+
+    const atEnd = jumped(90).draw().add(1).draw();
+    assert.deepEqual(atEnd.state, { line: "10", top: 91, read: 10 });
+    atEnd.unread.release();
+    assert.equal(atEnd.draw().read, 101);
+  });
+
+  test("no jump skips a message, wherever it leads, and however late the list is", () => {
+    for (let read = 0; read < 40; read += 3) {
+      for (let top = 0; top <= 30; top++) {
+        for (const listed of [read, read + 5, Infinity]) {
+          const screen = Object.assign(new Screen().add(40), { read, listed }).jump(top).draw();
+          screen.listed = Infinity;
+          const isAdjacent = top <= read;
+          assert.equal(screen.draw().read, isAdjacent ? Math.max(read, top + 10) : read);
+        }
+      }
+    }
   });
 
   test("the line survives a look into another chat, and goes after a long absence or a reply", () => {

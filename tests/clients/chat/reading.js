@@ -1,8 +1,8 @@
 // Ida reads in /chat: her place and the unread line, the keyboard, Back and Escape, mutes, mentions, sounds and folded rows.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { checkWindows, env, finish, step } from "./browser.js";
-import { CHATS, MESSAGES, items, login } from "./chat.js";
+import { checkWindows, env, finish, step, watch } from "./browser.js";
+import { CHATS, MESSAGES, items, login, visit } from "./chat.js";
 import { address, person, xml } from "./people.js";
 
 // This file runs as a copy in another directory.
@@ -374,6 +374,83 @@ await step(
     await ida.inspect("reading-events");
   },
 );
+await step("a search result near the end leaves the earlier messages unread", async () => {
+  await chatter("song", 40);
+  await ida.fill("Search", "song 38");
+  await ida.open(NAMES.bert, "Messages");
+  await until("the result is on the screen", async () => (await inView()).includes("song 38"));
+  await ida.press("Clear");
+  await bert.say(IDA, "Encore");
+  await ida.sees(CHATS, NAMES.bert, "Encore", "41 unread");
+  await ida.inspect("reading-result");
+  await ida.press("Go to the newest message");
+  await ida.lacks(CHATS, NAMES.bert, "Encore", "unread");
+});
+await step("a forward and a deletion show as done only once the server has them", async () => {
+  await ida.say("Wrong chat");
+  await ida.reads("Wrong chat", "Sent");
+  await ida.onMessage("Wrong chat", "Forward", NAMES.carla);
+  // This holds back the copy, and all that follows it.
+  await page.evaluate(() => {
+    const { send } = WebSocket.prototype;
+    window.copies = [];
+    WebSocket.prototype.send = function (frame) {
+      if (window.copies?.length || (window.copies && frame.includes("<copy ")))
+        window.copies.push(() => this.readyState === WebSocket.OPEN && send.call(this, frame));
+      else send.call(this, frame);
+    };
+  });
+  await ida.isTold("Forwarding…", () => ida.press("Send"));
+  await ida.sees(CHATS, NAMES.carla, "Wrong chat", "Waiting");
+  await until("the copy is held back", () => page.evaluate(() => window.copies.length));
+  await ida.onMessage("Wrong chat", "Delete", "Delete for everyone");
+  await ida.reads("Deleting…", "Waiting");
+  await ida.sees(CHATS, NAMES.bert, "Deleting…", "Waiting");
+  await ida.lacks(".toast", "Forwarded");
+  await ida.inspect("reading-unfinished");
+
+  await ida.isTold("Forwarded", () =>
+    page.evaluate(() => {
+      for (const send of window.copies) send();
+      window.copies = undefined;
+    }),
+  );
+  await carla.hears("Wrong chat");
+  await ida.reads("This message was deleted");
+  await ida.lacks(CHATS, "Waiting");
+});
+await step("a message that arrives behind the dialog stops the deletion of its chat", async () => {
+  await ida.press(`Options for ${NAMES.carla}`, "Delete chat");
+  await carla.say(IDA, "One more thing");
+  await hasTitle("(1) Chat");
+  await ida.press("Delete chat");
+  await ida.sees("[role=alert]", "the chat was not deleted");
+  await ida.inspect("reading-not-deleted");
+  await ida.press("Delete chat");
+  await ida.lacks(CHATS, "One more thing");
+});
+await step("a logout reaches the untrusted tabs, and asks in one with unsent work", async () => {
+  const tabs = [];
+  for (let count = 0; count < 3; count++) {
+    const context = tabs[0]?.page.browserContext();
+    const tab = await visit(context && watch(await context.newPage()));
+    await tab.press("This is a trusted device");
+    await tab.logIn("reading-ida");
+    tabs.push(tab);
+  }
+  const [idle, busy, leaving] = tabs;
+  await busy.page.bringToFront();
+  await busy.open(NAMES.bert);
+  await busy.reads("Encore");
+  await busy.page.evaluate(() => (WebSocket.prototype.send = () => {}));
+  await busy.say("Not yet");
+  await busy.reads("Not yet", "Waiting");
+  await leaving.page.bringToFront();
+  await Promise.all([idle.page.waitForNavigation(), leaving.logOut()]);
+  await idle.control("Username");
+  await busy.sees("p", "You have unsent messages");
+  await idle.page.browserContext().close();
+});
 await checkWindows();
 await succeed("group", "remove", CLASS);
 await finish();

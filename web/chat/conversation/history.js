@@ -65,7 +65,7 @@ export function MessageHistory({ summary, place, onShowNewest }) {
         const key = nearestKey(permitted.messages, place.destination);
         // The match may be in the folded part of a long message.
         place.unfolded.add(key);
-        scroller.goTo(key, true);
+        jumpTo(key);
         place.destination = undefined;
     }
     const reading = useReading(place, summary, permitted);
@@ -79,6 +79,12 @@ export function MessageHistory({ summary, place, onShowNewest }) {
     );
     const paging = usePaging(timeline, state, scroller, reading.markSeen);
 
+    /** @param {string} key */
+    function jumpTo(key) {
+        unread.hold();
+        scroller.goTo(key, true);
+    }
+
     /** Going straight to the end would read the messages between. */
     function goDown() {
         if (!unread.isLineBelow(scroller.bottomKey)) return onShowNewest();
@@ -90,8 +96,10 @@ export function MessageHistory({ summary, place, onShowNewest }) {
     function aimAtMention() {
         const conversation = client().conversation(summary.address);
         const mention = unread.unseen.find((message) => conversation.mentionsUser(message));
-        if (mention) scroller.goTo(mention.key, true);
-        return Boolean(mention);
+        if (!mention) return false;
+        unread.release();
+        scroller.goTo(mention.key, true);
+        return true;
     }
 
     function goToMention() {
@@ -108,9 +116,7 @@ export function MessageHistory({ summary, place, onShowNewest }) {
 
     const onShowOriginal = useMemo(
         () => (/** @type {Message} */ reply) => {
-            attempt(findOriginal(timeline, reply).then((key) => scroller.goTo(key, true))).then(
-                redraw,
-            );
+            attempt(findOriginal(timeline, reply).then(jumpTo)).then(redraw);
         },
         [],
     );
@@ -153,7 +159,7 @@ export function MessageHistory({ summary, place, onShowNewest }) {
             </div>
             ${paging.day && html`<p ref=${dayLabel} class="day floating" aria-hidden="true">${paging.day}</p>`}
             ${
-                !scroller.isAtEnd &&
+                (!scroller.isAtEnd || (unread.isHeld && summary.unread > 0)) &&
                 html`
                 ${
                     summary.mentioned &&

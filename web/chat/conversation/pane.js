@@ -82,6 +82,7 @@ export function ChatPane({ summary, around }) {
             forgetPlace(address);
             return openChat(address);
         }
+        place.unread.release();
         scroller.goToEnd();
         redraw();
     }

@@ -95,7 +95,7 @@ export function useReading({ timeline, scroller, unread }, summary, state) {
     }, [needs, needs === 'older' && state]);
 
     function markSeen() {
-        const seen = isAttentive && unread.see(scroller.bottomKey);
+        const seen = isAttentive && unread.see(scroller.bottomKey, scroller.anchorKey);
         if (seen) mark(seen);
     }
 

@@ -39,6 +39,8 @@ export class Unread {
     #history = { messages: [], hasNewer: false };
     /** The indexes of the unread messages, or nothing while they are unknown. @type {number[] | undefined} */
     #unread;
+    /** A list without the chat cannot tell which messages are read. */
+    #isListed = false;
     #isSearching = false;
     #isOpening = true;
     /** Whether all has been seen since the line was last drawn. */
@@ -48,9 +50,27 @@ export class Unread {
     #seen = { key: '', url: /** @type {string | undefined} */ (undefined) };
     /** @type {string | undefined} */
     #newestKey;
+    /** Set from a jump, which may have skipped unread messages. @type {{wasAboveEnd: boolean} | undefined} */
+    #hold;
 
     get isOpening() {
         return this.#isOpening;
+    }
+
+    get isHeld() {
+        return Boolean(this.#hold);
+    }
+
+    /** For a jump to a message. Nothing is read until the view is back at the first unread one, or the user goes to the end. */
+    hold() {
+        this.#hold = { wasAboveEnd: false };
+        this.#isOpening = false;
+        this.#isWaiting = false;
+    }
+
+    /** The user has chosen to skip messages. */
+    release() {
+        this.#hold = undefined;
     }
 
     /** @param {boolean} keepsLine Whether the line stays although its messages have been read. */
@@ -68,6 +88,7 @@ export class Unread {
     update(history, summary, view) {
         const found = history.isLoading ? undefined : this.#find(history, summary, view.mayLoad);
         this.#history = history;
+        this.#isListed = Boolean(summary.latest);
         this.#isSearching = history.isLoading || typeof found === 'string';
         this.#unread = Array.isArray(found) ? found : undefined;
         if (typeof found === 'string') return { needs: found };
@@ -75,10 +96,11 @@ export class Unread {
     }
 
     /**
-     * Notes the lowest message on the screen. Returns the message to mark as read, if that has changed.
+     * Notes the lowest and the topmost message on the screen. Returns the message to mark as read, if that has changed.
      * @param {string | undefined} bottomKey
+     * @param {string | undefined} topKey
      */
-    see(bottomKey) {
+    see(bottomKey, topKey) {
         if (this.#isSearching) return undefined;
         this.#isWaiting = false;
 
@@ -87,6 +109,15 @@ export class Unread {
         const bottom = this.#indexOf(bottomKey);
         const index = bottom < 0 ? -1 : incoming.lastIndexOf(true, bottom);
         const isNewest = !hasNewer && index === incoming.lastIndexOf(true);
+        if (this.#hold && bottom >= 0) {
+            const top = this.#indexOf(topKey);
+            const isKnown = this.#isListed && !hasNewer && top >= 0;
+            const skipsNone = isKnown && this.#unread?.every((one) => one >= top);
+            if (skipsNone || (isNewest && this.#hold.wasAboveEnd)) this.release();
+            else this.#hold.wasAboveEnd ||= index < incoming.lastIndexOf(true);
+        }
+        if (this.#hold) return undefined;
+
         // Scrolling through what was read long ago must not move the position back.
         const isUnread = this.#unread?.some((unread) => unread <= index);
         if (index < 0 || !(isNewest || isUnread)) return undefined;
