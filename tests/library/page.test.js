@@ -397,4 +397,11 @@ test("a deletion warns of the administrators' copy if one of the accounts' hosts
   assert(!warns(false, true, ["anna@example.org", "bert@example.org"]));
   assert(warns(false, true, ["anna@example.org", "carl@other.example.org"]));
   assert(!warns(false, false, ["carl@other.example.org"]));
+
+  session.set({ chat: { address: "anna@example.org" } });
+  t.after(() => session.set(undefined));
+  assert(!settings.mayKeepGroup("club@conference.far.example"));
+  settings.serverSettings.keeps_remote_groups = true;
+  assert(settings.mayKeepGroup("club@conference.far.example"));
+  assert(!settings.mayKeepGroup("club@conference.example.org"));
 });

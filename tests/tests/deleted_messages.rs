@@ -123,6 +123,10 @@ async fn only_the_contacts_copy_of_a_deleted_chat_stays() -> Result<()> {
         assert_eq!(copies(&server, "mistake")?, 0, "{config}");
         assert_eq!(copies(&server, "hello")?, 1, "{config}");
         expect_page_to_warn(&server, false).await?;
+        // `erase_retracted` does not apply to the messages of remote rooms.
+        let flag = format!("\"keeps_remote_groups\":{}", config == erasing);
+        let settings = get(&server, "/chat/server.json", "Host: localhost\r\n").await?;
+        settings.expect(200, &[&flag]);
     }
     Ok(())
 }

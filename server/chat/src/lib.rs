@@ -67,6 +67,7 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
         "calls": host.is_some_and(|host| config.chat_has_calls(host)),
         "keeps_deleted": host.is_some_and(|host| config.keeps_deleted_text(host)),
         "any_keeps_deleted": config.hosts.iter().any(|host| config.keeps_deleted_text(host)),
+        "keeps_remote_groups": config.hosts.iter().any(Host::archives_everything),
         "domain": host.map(|host| &host.name),
         "registration": config.registration.enabled && host.is_some_and(registration),
     });

@@ -4,7 +4,7 @@ import { confirmLeave } from '../groups/leaving.js';
 import { nameOf } from '../state/profiles.js';
 import { closeChat, route } from '../state/route.js';
 import { client, isListed, summaryOf } from '../state/session.js';
-import { mayKeepDeleted } from '../state/settings.js';
+import { mayKeepDeleted, mayKeepGroup } from '../state/settings.js';
 import { codeOf, ExplainedError } from '../texts/errors.js';
 import { fill, texts } from '../texts/texts.js';
 import { confirmAction } from '../ui/dialog.js';
@@ -32,7 +32,7 @@ export function chatActions(summary) {
 
     function confirmDelete() {
         const hint = fill(texts.deleteChatHint, { name: nameOf(address, name) });
-        const isKept = !isGroup && mayKeepDeleted([client().address]);
+        const isKept = isGroup ? mayKeepGroup(address) : mayKeepDeleted([client().address]);
         const consequence = isKept ? `${hint} ${texts.keptForAdmins}` : hint;
         let seen = latest;
         confirmAction(texts.deleteChat, consequence, async () => {

@@ -7,7 +7,7 @@ import { startSelection } from '../selection/selection.js';
 import { authorOf, mayReactIn, obstacleIn, rightsOf } from '../state/members.js';
 import { openChat } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
-import { mayKeepDeleted } from '../state/settings.js';
+import { mayKeepDeleted, mayKeepGroup } from '../state/settings.js';
 import { texts } from '../texts/texts.js';
 import { confirmAction, showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
@@ -182,7 +182,8 @@ export function showMessageMenu(event, message, caption, viewed) {
 
 /** Adds to `hint` that administrators keep the text, if they do. @param {string} hint @param {Message} message */
 export function deletionHint(hint, { conversation }) {
-    const isKept =
-        !summaryOf(conversation).isGroup && mayKeepDeleted([client().address, conversation]);
+    const isKept = summaryOf(conversation).isGroup
+        ? mayKeepGroup(conversation)
+        : mayKeepDeleted([client().address, conversation]);
     return isKept ? `${hint} ${texts.keptForAdmins}` : hint;
 }
