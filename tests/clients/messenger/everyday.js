@@ -94,6 +94,8 @@ export async function useEveryDay({ bert, carla, app, call, idOf }) {
     await shows(carla, ".chat-message:has([data-state=queued]) em", "Deleting…");
     await shows(carla, ".chat-unsent", "Sending");
     await click(carla, "#logout");
+    await carla.setViewport({ width: 390, height: 760 });
+    await carla.waitForSelector("dialog", { visible: true });
     await inspect(carla, "messenger-logout", "Log out anyway?");
     await answer(carla, false);
   });
