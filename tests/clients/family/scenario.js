@@ -214,6 +214,107 @@ await step(
     await (await login("Bert Berg")).page.close();
   },
 );
+await step("the list names a group's writer by his profile, and not by his nickname", async () => {
+  await phone.press("Back");
+  const bert = await person("bert.berg");
+  await bert.join(room, "Bertie");
+  await bert.say(room, "Who drives?", "groupchat");
+  await phone.sees(CHATS, "Who drives?");
+  await phone.hasLayers(0);
+  await phone.page.reload();
+  await phone.sees(CHATS, "Bert Berg: Who drives?");
+  await phone.fill("Search", "rives");
+  await phone.sees(".placeholder", "Nothing found", "from their beginning");
+  await inspect("family-nothing-found");
+  await phone.press("Clear");
+});
+await step("two members with the same name can be told apart", async () => {
+  const clara = await person("clara.berg");
+  await clara.client.iqCaller.set(xml("vCard", "vcard-temp", xml("FN", {}, "Anna Berg")));
+  await phone.press("New chat", "New group");
+  await phone.fill("Name of the group", "Picnic");
+  await phone.press("Create group");
+  await phone.sees("h2 button", "Picnic");
+  const chat = () => new URLSearchParams(location.hash.slice(1)).get("chat");
+  const picnic = await (await phone.page.waitForFunction(chat, { polling: 50 })).jsonValue();
+  for (const name of ["anna.berg", "clara.berg"])
+    await succeed("room", "affiliate", picnic, "--member", address(name));
+  await phone.page.reload();
+  await phone.sees("h2 button", "Anna Berg, Anna Berg");
+  await clara.join(picnic, "Clara");
+
+  await phone.fill("Message", "@Anna");
+  await phone.sees("[role=option]", "Anna Berg", "anna.berg");
+  await inspect("family-namesakes");
+  await (
+    await phone.sees("[role=option]", "Anna Berg", "clara.berg")
+  ).evaluate((one) => one.click());
+  await phone.sees('.growing[data-text="@clara.berg "]');
+  await phone.press("Send");
+  const { uri } = (await clara.hears("@clara.berg")).getChild("reference").attrs;
+  assert.equal(uri, `xmpp:${address("clara.berg")}`);
+
+  await phone.press("Chat options", "Leave group");
+  await phone.sees("select", `Anna Berg (${address("clara.berg")})`);
+  await inspect("family-successor");
+  await phone.press("Cancel");
+});
+await step("an album's caption is selected by itself, and an empty edit deletes it", async () => {
+  const path = `${env.HOME}/sunday.png`;
+  await admin.page.screenshot({ path, clip: { x: 0, y: 0, width: 200, height: 200 } });
+  for (const count of [1, 2, 3]) {
+    await phone.chooseFile("Attach a photo or file", path);
+    await phone.sees(`${items("Attachments")}:nth-child(${count}) img`);
+  }
+  await phone.say("All from Sunday");
+  await phone.reads("All from Sunday", "Sent");
+  await phone.page.$$eval(".album [aria-haspopup]", (menus) => menus.at(-1).click());
+  await phone.press("Select");
+  await phone.sees("h2", "1 selected");
+  await inspect("family-selection");
+  await phone.press("Delete", "Delete for everyone");
+  await phone.lacks(".select");
+  await phone.lacks("dialog");
+  await phone.reads("All from Sunday");
+
+  await phone.chooseFile("Attach a photo or file", path);
+  await phone.sees(`${items("Attachments")} img`);
+  await phone.say("One more");
+  await phone.reads("One more", "Sent");
+  await phone.onMessage("One more", "Edit");
+  await phone.sees(".intent");
+  await phone.fill("Message", "");
+  await phone.press("Save");
+  await phone.sees("p", "the file stays");
+  await inspect("family-empty-edit");
+  await phone.press("Delete for everyone");
+  await phone.lacks(MESSAGES, "One more");
+  await phone.lacks(".intent");
+  assert.equal((await phone.texts(`${MESSAGES} .frame`)).length, 3);
+});
+await step("a group that she leaves on another device stays a group on her phone", async () => {
+  const desktop = await login("erika.berg");
+  await desktop.open("Picnic");
+  await desktop.press("Chat options", "Leave group");
+  await desktop.sees("select");
+  await desktop.press("Leave group");
+  await phone.lacks(CHATS, "Picnic");
+  await phone.sees(".chat", "Picnic", "no longer in this group");
+  await phone.page.reload();
+  await phone.sees(".chat", "Picnic", "no longer in this group");
+  await phone.lacks(".chat button", "Call");
+  await inspect("family-left");
+  await desktop.page.close();
+});
+await step("a deleted group says so", async () => {
+  await phone.press("Back");
+  await phone.open("Family");
+  await succeed("room", "destroy", room);
+  await phone.sees(".read-only", "has been deleted");
+  await inspect("family-deleted");
+  await phone.press("Back");
+  await phone.sees(CHATS, "Family", "has been deleted");
+});
 await discard(phone?.page.browser());
 await checkWindows();
 await step("the link does not admit a sixth person", async () => {

@@ -376,7 +376,7 @@ await step(
     await juliet.press("Close");
     await romeo.reads("Jules", "I will wait");
     await romeo.press("Chat options", "Group info", "Delete group", "Delete group");
-    await juliet.sees("[role=status]", "no longer in this group");
+    await juliet.sees("[role=status]", "has been deleted");
     await juliet.lacks(MESSAGES);
   },
 );
