@@ -145,7 +145,7 @@ export function MessageHistory({ summary, place, onShowNewest }) {
             >
                 <div class="log-content">
                     ${state.hasOlder && html`<${Edge} ...${paging} />`}
-                    <${HistoryNotice} state=${state} left=${summary.left} />
+                    <${HistoryNotice} state=${state} summary=${summary} />
                     ${rows(state.messages, paging, unread.line, shared)}
                     ${
                         members.length === 1 &&
@@ -198,9 +198,10 @@ function Edge({ hasFailed, retry }) {
     `;
 }
 
-/** @param {{state: TimelineState, left: boolean}} props */
-function HistoryNotice({ state: { isLoading, error, messages }, left }) {
+/** @param {{state: TimelineState, summary: ConversationSummary}} props */
+function HistoryNotice({ state: { isLoading, error, messages }, summary: { left, isGone } }) {
     const isOffline = useLive(client().status).state === 'offline';
+    if (isGone) return null;
     if (isLoading)
         return isOffline
             ? html`<${Placeholder} icon="WifiOff" text=${texts.historyOffline} />`
