@@ -309,8 +309,9 @@ export class List {
         const hasLeft = Boolean(
             entry?.left || (group?.bookmark && !group.wantsJoin && !group.isSubscribed),
         );
-        // A bookmark keeps the name from the time of joining.
-        const lastName = entry ? undefined : this.#groupNames.get(address);
+        // A bookmark keeps the name from the time of joining, which all devices of a removed member show.
+        const isNamedByBookmark = isOutside && !group?.isGone && group?.bookmark?.attrs.name;
+        const lastName = entry || isNamedByBookmark ? undefined : this.#groupNames.get(address);
         const ownName = group
             ? (group.info && !isOutside ? group.info.name : lastName) || group.bookmark?.attrs.name
             : names.of(address) || entry?.profileName;
