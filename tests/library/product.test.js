@@ -310,7 +310,11 @@ test("ordinary messages and their marks cause no request for an entry", async (t
   await backend.say(shop, anna.address, "First");
   /** Whatever is stale is read together with this entry, or before it. */
   async function settle(pinned) {
+    const earlier = anna.sent.length;
     await backend.change("conversation-set", { account: anna.address, with: shop, pinned });
+    // Until the entry has been read for the first time, the flag shows without a request.
+    const isRequest = (frame) => frame.includes("<inbox") && frame.includes(`jid="${shop}"`);
+    await eventually(() => anna.sent.slice(earlier).some(isRequest));
     await equals(() => anna.summary(shop)?.pinned, pinned);
   }
   await equals(() => anna.chat.unread.get(), 3);
