@@ -78,6 +78,8 @@ export interface Reason {
     message: string;
     /** With `upload-failed`, if the account's quota is full: the bytes that its files take, and may take. */
     quota?: { used: number; max: number };
+    /** With `upload-failed`, if a forward's file was deleted before it was copied. A retry cannot succeed. */
+    isFileGone?: boolean;
 }
 
 export class ChatError extends Error implements Reason {
@@ -97,6 +99,8 @@ export interface Chat {
     readonly status: Live<Status>;
     /** The pinned ones first, and otherwise the newest. It starts with the last list in the store, or is undefined. */
     readonly conversations: Live<readonly ConversationSummary[] | undefined>;
+    /** The item of `conversations`. It also describes a group that is not listed, for example after the user has left it. */
+    summary(address: string): ConversationSummary | undefined;
     /** False while `conversations` may be outdated: before the server has confirmed the stored list, and while offline. */
     readonly isListCurrent: Live<boolean>;
     /** The sum of their `unread`, without the muted ones. It is the number for the app's badge. */
@@ -189,6 +193,8 @@ export interface ConversationSummary extends Flags {
     isPublic: boolean;
     /** Whether it is a group that the user has left, or cannot enter any more. */
     left: boolean;
+    /** Whether she cannot enter it because it is known to have been deleted. */
+    isGone?: boolean;
     /** Whether she has left it, but is still a member, so that `groups.join` will work. */
     mayRejoin?: boolean;
     /** At most 100. */
@@ -197,6 +203,8 @@ export interface ConversationSummary extends Flags {
     mentioned?: boolean;
     /** Somebody's reaction to one of the user's messages, until the next message. */
     reaction?: ReactionNotice;
+    /** Set while the outbox has a message or a change for it. A failure comes before `queued`. */
+    unsentState?: 'queued' | 'failed' | 'unconfirmed';
     /** A preview, without reactions and read state. In an anonymous group, it names others only by `nickname`. */
     latest?: Message;
 }
@@ -230,7 +238,10 @@ export interface SendOptions {
      * fails, and with `closed` if the client is closed before. The message then remains in the outbox.
      */
     waitUntilStored?: boolean;
-    /** Lets later messages without a file be sent while this one's file is uploading. By default, they wait. */
+    /**
+     * Lets a text be sent before this message, if this client had been uploading its file for three seconds when the text was
+     * written. Changes of other messages pass at any time. By default, all wait.
+     */
     mayBeOvertaken?: boolean;
     /**
      * Sends a file and its text as two messages, because other XMPP apps would show only a link. The key is that of the first.
@@ -298,7 +309,10 @@ export interface Conversation {
         emojis: readonly string[],
         options?: { mayBeUnencrypted?: boolean },
     ): Promise<void>;
-    /** The server then also deletes the message's file, unless another of the user's messages has it. */
+    /**
+     * The server then also deletes the message's file, unless another of the user's messages has it. The retraction waits until
+     * her forwards have copied that file. If one has failed, only the file stays, until that forward is sent or discarded.
+     */
     retract(message: Message): Promise<void>;
     /** Queues a message that has an `error` again, or its failed changes. */
     retry(message: Message): Promise<void>;
@@ -321,7 +335,10 @@ export interface Conversation {
      * A message that arrives before the server has the change ends `archived` and `markedUnread`, and stays unread.
      */
     setFlags(flags: Partial<Flags>): Promise<void>;
-    /** Deletes this user's copy of a chat, or hides a group's history from her, permanently. */
+    /**
+     * Deletes this user's copy of a chat, or hides a group's history from her, permanently, and clears the draft. It rejects with
+     * `conflict`, and deletes nothing, if the conversation has a later message than the client had at the call.
+     */
     delete(): Promise<void>;
 
     readonly draft: Live<string>;
@@ -416,6 +433,11 @@ export interface Message {
     /** Only in `onMessage`: it was sent while this client was away, so a push notification may have announced it. */
     isDelayed?: boolean;
     retracted?: { by: 'sender' | 'moderator'; reason?: string };
+    /**
+     * The user's change of it is still in the outbox, so show it as unfinished. A timeline has already applied the change, for
+     * example in `retracted`, and a preview has not.
+     */
+    pendingChange?: 'edit' | 'reactions' | 'retraction';
     /** The group to which this message invites. Its text can be empty. */
     invitesTo?: string;
     /** Whether it is the server's notice that the sender has created her account with the user's link. Its text is English. */
@@ -625,7 +647,7 @@ export interface Groups {
         member: Pick<Member, 'address' | 'nickname'>,
         isMuted: boolean,
     ): Promise<void>;
-    /** Retracts somebody else's message, as a moderator. */
+    /** Retracts somebody else's message, as a moderator. It waits until the user's forwards have copied its files. */
     moderate(message: Message, reason?: string): Promise<void>;
 }
 

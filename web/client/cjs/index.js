@@ -18,31 +18,31 @@ var __copyProps = (to, from, except, desc) => {
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
 var index_exports = {};
 __export(index_exports, {
-  ChatError: () => import_chunk_2F3SHQQW.ChatError,
-  createChat: () => import_chunk_KPFXQL6A.createChat,
+  ChatError: () => import_chunk_WYRSUOJD.ChatError,
+  createChat: () => import_chunk_U7MMJIMG.createChat,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_KPFXQL6A.memoryStore,
+  memoryStore: () => import_chunk_U7MMJIMG.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_KPFXQL6A = require("./chunk-KPFXQL6A.js");
-var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
-var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
-var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
-var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
+var import_chunk_U7MMJIMG = require("./chunk-U7MMJIMG.js");
+var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
+var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
+var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_KPFXQL6A.Connection((0, import_chunk_KPFXQL6A.checkOptions)(options));
-  const host = (0, import_chunk_S323OLRF.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.REGISTER }, content), host);
+  const connection = new import_chunk_U7MMJIMG.Connection((0, import_chunk_U7MMJIMG.checkOptions)(options));
+  const host = (0, import_chunk_PPWE7WTQ.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_S323OLRF.form)({
-        FORM_TYPE: import_chunk_2F3SHQQW.REGISTER,
-        username: (0, import_chunk_S323OLRF.userOf)(connection.account),
+      (0, import_chunk_PPWE7WTQ.form)({
+        FORM_TYPE: import_chunk_WYRSUOJD.REGISTER,
+        username: (0, import_chunk_PPWE7WTQ.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -52,19 +52,19 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_S323OLRF.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_PPWE7WTQ.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
-    throw new import_chunk_2F3SHQQW.ChatError(
+    throw new import_chunk_WYRSUOJD.ChatError(
       "unsupported",
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_S323OLRF.export_xml)("ping", { xmlns: import_chunk_2F3SHQQW.PING }), (0, import_chunk_S323OLRF.domainOf)(connection.account)).catch(import_chunk_2F3SHQQW.logUnexpected);
+    connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), (0, import_chunk_PPWE7WTQ.domainOf)(connection.account)).catch(import_chunk_WYRSUOJD.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_S323OLRF.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_PPWE7WTQ.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };
@@ -90,7 +90,7 @@ function indexedDbStore(name = "eider-client") {
     lock: (key, work) => navigator.locks.request(`${name} ${key}`, work),
     async share(account, onChange) {
       if (!globalThis.indexedDB || !globalThis.navigator?.locks) {
-        throw new import_chunk_2F3SHQQW.ChatError(
+        throw new import_chunk_WYRSUOJD.ChatError(
           "unsupported",
           "indexedDbStore needs a browser, and a page from HTTPS or localhost."
         );

@@ -21,13 +21,13 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
-var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
-var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
-var toBase64 = (bytes) => btoa((0, import_chunk_S323OLRF.binary)(bytes));
+var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
+var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
+var toBase64 = (bytes) => btoa((0, import_chunk_PPWE7WTQ.binary)(bytes));
 function fromBase64(text) {
   try {
-    return (0, import_chunk_S323OLRF.fromBinary)(atob(text ?? ""));
+    return (0, import_chunk_PPWE7WTQ.fromBinary)(atob(text ?? ""));
   } catch {
     return new Uint8Array();
   }
@@ -61,27 +61,27 @@ function readEnvelope(element, recipient) {
     payload: payload && fromBase64(payload.text()),
     keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
       device: Number(recipient),
-      isExchange: (0, import_chunk_S323OLRF.isTrue)(key.attrs.prekey),
+      isExchange: (0, import_chunk_PPWE7WTQ.isTrue)(key.attrs.prekey),
       bytes: fromBase64(key.text())
     }))
   };
 }
 function writeEnvelope({ device, iv, payload, keys }) {
   const written = keys.map(
-    (key) => (0, import_chunk_S323OLRF.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
+    (key) => (0, import_chunk_PPWE7WTQ.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
   );
-  const header = (0, import_chunk_S323OLRF.export_xml)("header", { sid: device }, written, (0, import_chunk_S323OLRF.export_xml)("iv", {}, toBase64(iv)));
-  return (0, import_chunk_S323OLRF.export_xml)(
+  const header = (0, import_chunk_PPWE7WTQ.export_xml)("header", { sid: device }, written, (0, import_chunk_PPWE7WTQ.export_xml)("iv", {}, toBase64(iv)));
+  return (0, import_chunk_PPWE7WTQ.export_xml)(
     "encrypted",
     { xmlns: OMEMO },
     header,
-    payload && (0, import_chunk_S323OLRF.export_xml)("payload", {}, toBase64(payload))
+    payload && (0, import_chunk_PPWE7WTQ.export_xml)("payload", {}, toBase64(payload))
   );
 }
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
-  const context = (0, import_chunk_S323OLRF.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
+  const context = (0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_NZEJEYFX.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_VNMAU4XW.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
@@ -95,7 +95,7 @@ var emptyContent = () => ({ key: randomBytes(KEY_BYTES), iv: randomBytes(IV_BYTE
 async function encryptText(text) {
   const key = randomBytes(KEY_BYTES);
   const iv = randomBytes(IV_BYTES);
-  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_S323OLRF.utf8)(text));
+  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_PPWE7WTQ.utf8)(text));
   return {
     key: concat(key, encrypted.subarray(-TAG_BYTES)),
     iv,
@@ -108,7 +108,7 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     key.slice(0, KEY_BYTES),
     iv,
     concat(payload, key.subarray(KEY_BYTES))
-  ).then(import_chunk_S323OLRF.fromUtf8, () => void 0);
+  ).then(import_chunk_PPWE7WTQ.fromUtf8, () => void 0);
 }
 var CONVERSATIONS_MAX = 5e3;
 var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
@@ -146,7 +146,7 @@ var Conversations = class {
       return this.isEncrypted(address);
     const group = groups.find(address);
     await group?.ready(connection);
-    if ((0, import_chunk_S323OLRF.resourceOf)(address) || group && !canEncrypt(group)) return false;
+    if ((0, import_chunk_PPWE7WTQ.resourceOf)(address) || group && !canEncrypt(group)) return false;
     const page = await new tools.Archive(connection, groups, address).rawPage({ before: "" }).catch(tools.ignoreRefusal);
     const includesOwn = !this.get(address);
     for (const { record, stanza } of page?.rows ?? []) {
@@ -160,7 +160,7 @@ var Conversations = class {
     const { groups, vault, isOff } = this.#base;
     const encrypted = stanza.getChild("encrypted", OMEMO);
     const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
-    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_S323OLRF.resourceOf)(conversation))
+    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_PPWE7WTQ.resourceOf)(conversation))
       return;
     const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
     if (!isNews(this.get(conversation))) return;
@@ -273,15 +273,15 @@ function readBundle(element) {
 }
 function writeBundle({ identity, signature, signedPreKey, preKeys }) {
   const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_S323OLRF.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+    ({ id, key }) => (0, import_chunk_PPWE7WTQ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
   );
-  return (0, import_chunk_S323OLRF.export_xml)(
+  return (0, import_chunk_PPWE7WTQ.export_xml)(
     "bundle",
     { xmlns: OMEMO },
-    (0, import_chunk_S323OLRF.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_S323OLRF.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_S323OLRF.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_S323OLRF.export_xml)("prekeys", {}, listed)
+    (0, import_chunk_PPWE7WTQ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_PPWE7WTQ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_PPWE7WTQ.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_PPWE7WTQ.export_xml)("prekeys", {}, listed)
   );
 }
 var Directory = class {
@@ -303,8 +303,8 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number[]} ids */
   setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_S323OLRF.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_S323OLRF.export_xml)("list", { xmlns: OMEMO }, devices));
+    const devices = ids.map((id) => (0, import_chunk_PPWE7WTQ.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_PPWE7WTQ.export_xml)("list", { xmlns: OMEMO }, devices));
   }
   /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
   setBundle(connection, id, bundle) {
@@ -323,12 +323,12 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number} id */
   async deleteBundle(connection, id) {
-    await connection.request("set", asOwner((0, import_chunk_S323OLRF.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+    await connection.request("set", asOwner((0, import_chunk_PPWE7WTQ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
   }
   /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
   async #read(connection, address, node, name) {
     const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("items", { node, max_items: 1 }));
+    const request = (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node, max_items: 1 }));
     const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
     return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
   }
@@ -339,35 +339,35 @@ var Directory = class {
    * @param {Element} payload
    */
   async #publish(connection, node, payload) {
-    const open = (type) => (0, import_chunk_S323OLRF.form)({ FORM_TYPE: `${import_chunk_2F3SHQQW.PUBSUB}#${type}`, "pubsub#access_model": "open" });
-    const publication = (0, import_chunk_S323OLRF.export_xml)("publish", { node }, (0, import_chunk_S323OLRF.export_xml)("item", { id: "current" }, payload));
-    const request = (0, import_chunk_NZEJEYFX.pubsub)(publication, (0, import_chunk_S323OLRF.export_xml)("publish-options", {}, open("publish-options")));
+    const open = (type) => (0, import_chunk_PPWE7WTQ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`, "pubsub#access_model": "open" });
+    const publication = (0, import_chunk_PPWE7WTQ.export_xml)("publish", { node }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id: "current" }, payload));
+    const request = (0, import_chunk_VNMAU4XW.pubsub)(publication, (0, import_chunk_PPWE7WTQ.export_xml)("publish-options", {}, open("publish-options")));
     await connection.request("set", request).catch(async (error) => {
       if (error.code !== "conflict") throw error;
       await connection.request(
         "set",
-        asOwner((0, import_chunk_S323OLRF.export_xml)("configure", { node }, open("node_config")))
+        asOwner((0, import_chunk_PPWE7WTQ.export_xml)("configure", { node }, open("node_config")))
       );
       await connection.request("set", request);
     });
   }
 };
-var asOwner = (action) => (0, import_chunk_S323OLRF.export_xml)("pubsub", { xmlns: `${import_chunk_2F3SHQQW.PUBSUB}#owner` }, action);
+var asOwner = (action) => (0, import_chunk_PPWE7WTQ.export_xml)("pubsub", { xmlns: `${import_chunk_WYRSUOJD.PUBSUB}#owner` }, action);
 var AFFILIATIONS = ["owner", "admin", "member"];
 async function audienceOf({ groups, tools }, connection, address) {
   const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
-  if ((0, import_chunk_S323OLRF.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
+  if ((0, import_chunk_PPWE7WTQ.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
   const group = groups.find(address);
   if (!group) return [.../* @__PURE__ */ new Set([connection.account, address])];
   await group.ready(connection);
   if (!canEncrypt(group))
     throw refusal("Only a private group that shows its members' addresses can be encrypted.");
   const lists = AFFILIATIONS.map(
-    (affiliation) => connection.request("get", (0, import_chunk_S323OLRF.adminQuery)({ affiliation }), address)
+    (affiliation) => connection.request("get", (0, import_chunk_PPWE7WTQ.adminQuery)({ affiliation }), address)
   );
   const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
   if (!results) throw refusal("The group does not show its members to this user.");
-  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_S323OLRF.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
+  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_PPWE7WTQ.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
   return [.../* @__PURE__ */ new Set([connection.account, ...members])];
 }
 var PAGE_ROWS = 250;
@@ -377,11 +377,11 @@ var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
 var byName = (positions) => new Map(positions.map((position) => [position[0], position]));
 var CatchUp = class {
   /** No archive has a message left. @type {Signal<void>} */
-  completed = new import_chunk_S323OLRF.Signal();
+  completed = new import_chunk_PPWE7WTQ.Signal();
   #base;
   #handle;
   /** Whether this connection has compared the list, and read what differs. */
-  #isListRead = new import_chunk_S323OLRF.Value(false);
+  #isListRead = new import_chunk_PPWE7WTQ.Value(false);
   /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
   #run;
   /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
@@ -422,7 +422,7 @@ var CatchUp = class {
     const { vault, groups, entries, tools, session, picomemo } = this.#base;
     if (addresses.length > 0) {
       const isOver = () => this.#isListRead.get() || !session.connection;
-      await (0, import_chunk_S323OLRF.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
+      await (0, import_chunk_PPWE7WTQ.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
     }
     const keys = await vault.keys.load().catch(() => null);
     if (!keys || !picomemo.isLoaded) return void 0;
@@ -473,7 +473,7 @@ var CatchUp = class {
   async #assertReachable(connection, address) {
     const { groups, remoteServers, tools } = this.#base;
     if (groups.find(address)?.isLocal !== false) return;
-    const ping = connection.request("get", (0, import_chunk_S323OLRF.export_xml)("ping", { xmlns: import_chunk_2F3SHQQW.PING }), address).catch(tools.ignoreRefusal);
+    const ping = connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), address).catch(tools.ignoreRefusal);
     if (!await remoteServers.ask(connection, address, ping, { isRefresh: false }))
       throw new tools.ChatError(
         "remote-server-timeout",
@@ -518,7 +518,7 @@ var KEY_BYTES2 = 32;
 var DETAILS_BYTES = 256;
 var DETAILS = (
   /** @type {const} */
-  ["name", ...import_chunk_S323OLRF.NUMBERS]
+  ["name", ...import_chunk_PPWE7WTQ.NUMBERS]
 );
 var BYTES_MAX = 2e8;
 var LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
@@ -545,7 +545,7 @@ var TYPES = new Map([
 ]);
 var extensionOf = (name) => /\.([a-z\d]{1,8})$/i.exec(name)?.[1].toLowerCase();
 function describe(link) {
-  const file = (0, import_chunk_S323OLRF.fileOf)(void 0, link);
+  const file = (0, import_chunk_PPWE7WTQ.fileOf)(void 0, link);
   const type = TYPES.get(extensionOf(file.name) ?? "");
   return { ...file, ...type && { type } };
 }
@@ -558,21 +558,21 @@ function splitLink(body) {
 async function writeDetails(link, file) {
   const key = LINK.exec(link)?.[2];
   if (!key) return void 0;
-  const json = (0, import_chunk_S323OLRF.utf8)(JSON.stringify(file, [...DETAILS]));
-  const padded = concat(json, (0, import_chunk_S323OLRF.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
+  const json = (0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify(file, [...DETAILS]));
+  const padded = concat(json, (0, import_chunk_PPWE7WTQ.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
   const iv = randomBytes(IV_BYTES);
   const encrypted = await gcm("encrypt", fromHex(key), iv, padded);
-  return (0, import_chunk_S323OLRF.export_xml)("file-details", { xmlns: import_chunk_2F3SHQQW.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
+  return (0, import_chunk_PPWE7WTQ.export_xml)("file-details", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
 }
 async function withDetails(file, stanza) {
-  const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_2F3SHQQW.EIDER_CLIENT));
+  const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_WYRSUOJD.EIDER_CLIENT));
   if (bytes.length === 0) return file;
   try {
     const key = fromHex(LINK.exec(file.url ?? "")?.[2] ?? "");
     const json = await gcm("decrypt", key, bytes.slice(0, IV_BYTES), bytes.slice(IV_BYTES));
-    const details = JSON.parse((0, import_chunk_S323OLRF.fromUtf8)(json));
-    const fields = DETAILS.map((name) => (0, import_chunk_S323OLRF.export_xml)(name, {}, `${details[name] ?? ""}`));
-    return { ...file, ...(0, import_chunk_S323OLRF.fileOf)((0, import_chunk_S323OLRF.export_xml)("file", {}, fields), file.url) };
+    const details = JSON.parse((0, import_chunk_PPWE7WTQ.fromUtf8)(json));
+    const fields = DETAILS.map((name) => (0, import_chunk_PPWE7WTQ.export_xml)(name, {}, `${details[name] ?? ""}`));
+    return { ...file, ...(0, import_chunk_PPWE7WTQ.fileOf)((0, import_chunk_PPWE7WTQ.export_xml)("file", {}, fields), file.url) };
   } catch {
     return file;
   }
@@ -592,7 +592,7 @@ function decryptFile(link, encrypted) {
 }
 async function download(link, { rewrite, signal, onProgress }) {
   if (!LINK.test(link)) throw new Error("It is not the link of an encrypted file.");
-  const url = (0, import_chunk_S323OLRF.webUrlOf)(link);
+  const url = (0, import_chunk_PPWE7WTQ.webUrlOf)(link);
   const response = await fetch(rewrite?.(url) ?? url, {
     credentials: "omit",
     referrerPolicy: "no-referrer",
@@ -814,14 +814,14 @@ var CLOCK_ERROR_MS = 2e3;
 var APP_NAME = /^[a-z][a-z -]{2,30}(?=[./])/i;
 var QUOTATION = /^(>[^\n]*\n+)+$/;
 function describesText(element) {
-  if (element.is("fallback", import_chunk_2F3SHQQW.FALLBACK)) return element.attrs.for === import_chunk_2F3SHQQW.REPLY;
-  return [import_chunk_2F3SHQQW.REPLY, import_chunk_2F3SHQQW.CORRECT, import_chunk_2F3SHQQW.STYLING, import_chunk_2F3SHQQW.EIDER_CLIENT].includes(element.getNS() ?? "");
+  if (element.is("fallback", import_chunk_WYRSUOJD.FALLBACK)) return element.attrs.for === import_chunk_WYRSUOJD.REPLY;
+  return [import_chunk_WYRSUOJD.REPLY, import_chunk_WYRSUOJD.CORRECT, import_chunk_WYRSUOJD.STYLING, import_chunk_WYRSUOJD.EIDER_CLIENT].includes(element.getNS() ?? "");
 }
 var Receiver = class {
   /** @type {Signal<import('./empty-messages.js').Request>} */
-  needsEmptyMessage = new import_chunk_S323OLRF.Signal();
+  needsEmptyMessage = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a conversation with a message that has no key for this device. @type {Signal<string>} */
-  leftOut = new import_chunk_S323OLRF.Signal();
+  leftOut = new import_chunk_PPWE7WTQ.Signal();
   catchUp;
   #history;
   #connectedAt = 0;
@@ -956,7 +956,7 @@ var Receiver = class {
       keys?.id
     );
     const time = Math.min(stated, session.clock.now());
-    const resource = sender === session.account && !isGroup && (0, import_chunk_S323OLRF.resourceOf)(stanza.attrs.from ?? "");
+    const resource = sender === session.account && !isGroup && (0, import_chunk_PPWE7WTQ.resourceOf)(stanza.attrs.from ?? "");
     return {
       name: nameOf(conversation, sender, envelope),
       conversation,
@@ -1080,10 +1080,10 @@ var Receiver = class {
 };
 var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
 async function withText(record, stanza, body, encryption) {
-  const { text } = (0, import_chunk_S323OLRF.splitReply)(stanza, body);
+  const { text } = (0, import_chunk_PPWE7WTQ.splitReply)(stanza, body);
   const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
   const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
-  const payload = (0, import_chunk_S323OLRF.readPayload)((0, import_chunk_S323OLRF.export_xml)("message", {}, (0, import_chunk_S323OLRF.export_xml)("body", {}, body), elements));
+  const payload = (0, import_chunk_PPWE7WTQ.readPayload)((0, import_chunk_PPWE7WTQ.export_xml)("message", {}, (0, import_chunk_PPWE7WTQ.export_xml)("body", {}, body), elements));
   if (payload.kind !== "message") return record;
   const split = splitLink(payload.content.text);
   const file = split.file && await withDetails(split.file, stanza);
@@ -1187,9 +1187,9 @@ var EmptyMessages = class {
     const children = [
       writeEnvelope(envelope),
       content.element,
-      (0, import_chunk_S323OLRF.export_xml)("store", { xmlns: import_chunk_2F3SHQQW.HINTS })
+      (0, import_chunk_PPWE7WTQ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS })
     ];
-    connection.send((0, import_chunk_S323OLRF.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_S323OLRF.randomId)() }, children));
+    connection.send((0, import_chunk_PPWE7WTQ.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_PPWE7WTQ.randomId)() }, children));
     return true;
   }
   /** @param {Connection} connection */
@@ -1208,7 +1208,7 @@ var EmptyMessages = class {
       const isRested = clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS[reason];
       return time >= (current?.time ?? 0) && isRested;
     };
-    if ((0, import_chunk_S323OLRF.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
+    if ((0, import_chunk_PPWE7WTQ.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
     if (reason === "left-out" && !await this.#isAccepted(connection, conversation)) return;
     await this.send(connection, person, {
       isDue: (device) => device.id === id && isDue(device),
@@ -1248,8 +1248,8 @@ var EmptyMessages = class {
     const { contacts, groups, session } = this.#base;
     if (person === session.account) return false;
     const group = groups.find(conversation);
-    const isLocal = group?.isLocal && (0, import_chunk_S323OLRF.domainOf)(person) === (0, import_chunk_S323OLRF.domainOf)(session.account);
-    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_S323OLRF.isTrue)(group.bookmark?.attrs.autojoin));
+    const isLocal = group?.isLocal && (0, import_chunk_PPWE7WTQ.domainOf)(person) === (0, import_chunk_PPWE7WTQ.domainOf)(session.account);
+    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_PPWE7WTQ.isTrue)(group.bookmark?.attrs.autojoin));
   }
   /**
    * An empty message shows that the user is online, which neither a stranger nor a stranger's group may learn.
@@ -1290,7 +1290,7 @@ function readKeys(text, account) {
   }
 }
 var History = class {
-  incoming = new import_chunk_S323OLRF.Value(
+  incoming = new import_chunk_PPWE7WTQ.Value(
     /** @type {HistoryTransfer | undefined} */
     void 0
   );
@@ -1320,12 +1320,12 @@ var History = class {
       account: session.account,
       keys: Object.fromEntries(entries)
     };
-    return new Blob([(0, import_chunk_S323OLRF.utf8)(JSON.stringify(file))], { type: "application/json" });
+    return new Blob([(0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify(file))], { type: "application/json" });
   }
   /** Returns the number of keys that were new. @param {Blob} file */
   async import(file) {
     const { vault, session, tools } = this.#base;
-    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_S323OLRF.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
+    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_PPWE7WTQ.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
     const entries = readKeys(text, session.account);
     if (!entries)
       throw new tools.ChatError(
@@ -1355,7 +1355,7 @@ var History = class {
     const expiresAt = session.clock.now() + UPLOAD_LIFETIME_MS;
     const link = file.link(await tools.putFile(session, connection, { ...file, expiresAt }));
     const { key, iv, payload } = await encryptText(link);
-    const element = (0, import_chunk_S323OLRF.export_xml)("history", { xmlns: import_chunk_2F3SHQQW.EIDER_CLIENT }, toBase64(payload));
+    const element = (0, import_chunk_PPWE7WTQ.export_xml)("history", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(payload));
     if (await emptyMessages.send(connection, session.account, {
       isDue,
       content: { key, iv, element }
@@ -1371,7 +1371,7 @@ var History = class {
    */
   async receive(stanza, { name, key, iv }) {
     const { transfers } = this.#base.vault;
-    const payload = fromBase64(stanza.getChildText("history", import_chunk_2F3SHQQW.EIDER_CLIENT));
+    const payload = fromBase64(stanza.getChildText("history", import_chunk_WYRSUOJD.EIDER_CLIENT));
     const link = payload.length > 0 && await decryptText(key, { iv, payload });
     if (!link) return;
     await transfers.update(
@@ -1437,7 +1437,7 @@ var People = class {
     this.#base = base;
     session.online.on(() => this.#lists.clear());
     session.stanzas.on((stanza) => {
-      if ((0, import_chunk_NZEJEYFX.eventOf)(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
+      if ((0, import_chunk_VNMAU4XW.eventOf)(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
     });
   }
   /** The next look-up reads the list again. @param {string} address */
@@ -2391,12 +2391,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_NZEJEYFX.hmac)(import_chunk_NZEJEYFX.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_VNMAU4XW.hmac)(import_chunk_VNMAU4XW.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_NZEJEYFX.hkdf)(
-          import_chunk_NZEJEYFX.sha256,
+        (0, import_chunk_VNMAU4XW.hkdf)(
+          import_chunk_VNMAU4XW.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -2425,7 +2425,7 @@ var PROBE_AFTER_MS = 30 * DAY_MS;
 var ABANDONED_MS = 90 * DAY_MS;
 var NAME_CHARACTERS = 100;
 async function readUsage(connection) {
-  const items = await (0, import_chunk_NZEJEYFX.itemsOf)(connection.request("get", (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("items", { node: NODE }))));
+  const items = await (0, import_chunk_VNMAU4XW.itemsOf)(connection.request("get", (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node: NODE }))));
   return new Map(
     items.map((item) => {
       const { name, bundle, ...times } = item.getChild("device", NODE)?.attrs ?? {};
@@ -2439,12 +2439,12 @@ async function readUsage(connection) {
     })
   );
 }
-var writeUsage = (connection, id, record) => (0, import_chunk_NZEJEYFX.publishPrivate)(
+var writeUsage = (connection, id, record) => (0, import_chunk_VNMAU4XW.publishPrivate)(
   connection,
   NODE,
-  (0, import_chunk_S323OLRF.export_xml)("item", { id }, (0, import_chunk_S323OLRF.export_xml)("device", { xmlns: NODE, ...record }))
+  (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }, (0, import_chunk_PPWE7WTQ.export_xml)("device", { xmlns: NODE, ...record }))
 );
-var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("retract", { node: NODE }, (0, import_chunk_S323OLRF.export_xml)("item", { id }))));
+var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("retract", { node: NODE }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }))));
 var Usage = class {
   #base;
   #people;
@@ -2513,7 +2513,7 @@ var Usage = class {
     const { directory, session } = this.#base;
     const now = session.clock.now();
     const published = await directory.bundle(connection, session.account, id);
-    const bundle = published ? toBase64((0, import_chunk_NZEJEYFX.sha256)((0, import_chunk_S323OLRF.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
+    const bundle = published ? toBase64((0, import_chunk_VNMAU4XW.sha256)((0, import_chunk_PPWE7WTQ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
     const { found = now, used = 0, probed } = record;
     const usedNow = Math.max(
       used,
@@ -2551,13 +2551,13 @@ function idsOf({ fullAddress }) {
   );
 }
 var OwnDevice = class {
-  published = new import_chunk_S323OLRF.Value(
+  published = new import_chunk_PPWE7WTQ.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
   #base;
   #job;
-  #inTurn = (0, import_chunk_2F3SHQQW.serial)();
+  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
   /** @type {Connection | undefined} */
   #checkedOn;
   /** Keys that another tab's logout has deleted must not be replaced. */
@@ -2579,7 +2579,7 @@ var OwnDevice = class {
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_NZEJEYFX.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_VNMAU4XW.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -2610,7 +2610,7 @@ var OwnDevice = class {
     const usedPreKeys = [...keys.usedPreKeys, ...added].map(
       (used) => used.id === id ? { ...used, claims: withClaim(used.claims, claim) } : used
     ).slice(-USED_PRE_KEYS_MAX);
-    if ((0, import_chunk_S323OLRF.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
+    if ((0, import_chunk_PPWE7WTQ.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
     await vault.keys.update(() => ({
       ...keys,
       store: replaced?.store ?? keys.store,
@@ -2739,8 +2739,8 @@ var RemoteServers = class {
    * @returns {Promise<{value: T} | undefined>}
    */
   ask(connection, address, request, { isRefresh }) {
-    const domain = (0, import_chunk_S323OLRF.domainOf)(address);
-    if (domain === (0, import_chunk_S323OLRF.domainOf)(connection.account)) return request.then((value) => ({ value }));
+    const domain = (0, import_chunk_PPWE7WTQ.domainOf)(address);
+    if (domain === (0, import_chunk_PPWE7WTQ.domainOf)(connection.account)) return request.then((value) => ({ value }));
     const state = this.#states.get(domain);
     const startedAt = performance.now();
     return new Promise((resolve, reject) => {
@@ -2769,7 +2769,7 @@ var RemoteServers = class {
   }
 };
 var FALLBACK2 = "This message is encrypted with OMEMO, which your app does not support.";
-var HARMLESS = [import_chunk_2F3SHQQW.RECEIPTS, import_chunk_2F3SHQQW.MARKERS, import_chunk_2F3SHQQW.CHAT_STATES, import_chunk_2F3SHQQW.STANZA_ID, import_chunk_2F3SHQQW.HINTS];
+var HARMLESS = [import_chunk_WYRSUOJD.RECEIPTS, import_chunk_WYRSUOJD.MARKERS, import_chunk_WYRSUOJD.CHAT_STATES, import_chunk_WYRSUOJD.STANZA_ID, import_chunk_WYRSUOJD.HINTS];
 var SMALL_GROUP = 20;
 var Sender = class {
   #base;
@@ -2795,13 +2795,13 @@ var Sender = class {
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
     if (!await this.mustEncrypt(connection, entry)) {
-      if ((0, import_chunk_S323OLRF.isEncryptedUrl)(entry.url))
+      if ((0, import_chunk_PPWE7WTQ.isEncryptedUrl)(entry.url))
         throw this.#refusal("The file's link has its key, so it must be encrypted.");
       return void 0;
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_S323OLRF.compose)(entry, isGroup);
+    const plain = (0, import_chunk_PPWE7WTQ.compose)(entry, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
     const envelope = await vault.locked(async (own) => {
@@ -2832,13 +2832,13 @@ var Sender = class {
       ]);
       return sealed;
     });
-    return (0, import_chunk_S323OLRF.export_xml)(
+    return (0, import_chunk_PPWE7WTQ.export_xml)(
       "message",
       { ...plain.attrs },
       writeEnvelope(envelope),
       entry.url && entry.file && await writeDetails(entry.url, entry.file),
-      (0, import_chunk_S323OLRF.export_xml)("encryption", { xmlns: import_chunk_2F3SHQQW.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
-      (0, import_chunk_S323OLRF.export_xml)("body", {}, FALLBACK2),
+      (0, import_chunk_PPWE7WTQ.export_xml)("encryption", { xmlns: import_chunk_WYRSUOJD.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
+      (0, import_chunk_PPWE7WTQ.export_xml)("body", {}, FALLBACK2),
       plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? ""))
     );
   }
@@ -2933,7 +2933,7 @@ var Table = class {
   }
   /** @param {string} key */
   #numberOf(key) {
-    return (0, import_chunk_NZEJEYFX.sha256)((0, import_chunk_S323OLRF.utf8)(key))[0] % this.#parts;
+    return (0, import_chunk_VNMAU4XW.sha256)((0, import_chunk_PPWE7WTQ.utf8)(key))[0] % this.#parts;
   }
   /** @param {string} key */
   #partOf(key) {
@@ -2998,7 +2998,7 @@ async function openVault(session, { ChatError }, onFailure) {
   const people = new Table(storage, "omemo/people", 64);
   const messageKeys = new Table(storage, "omemo/messages", 256, MESSAGE_KEYS_PER_PART);
   const deleted = () => new ChatError("closed", "The keys of this device have been deleted.");
-  const inTurn = (0, import_chunk_2F3SHQQW.serial)();
+  const inTurn = (0, import_chunk_WYRSUOJD.serial)();
   const exclusively = (work) => inTurn(() => storage.lock("omemo", work));
   session.savers.push(() => inTurn(async () => {
   }));
@@ -3058,7 +3058,7 @@ async function features(own) {
   const names = [...own, `${DEVICE_LIST}+notify`].sort();
   const hash = await crypto.subtle.digest(
     "SHA-1",
-    (0, import_chunk_S323OLRF.utf8)(["client/web//", ...names, ""].join("<"))
+    (0, import_chunk_PPWE7WTQ.utf8)(["client/web//", ...names, ""].join("<"))
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
@@ -3075,7 +3075,7 @@ async function openBase({ session, groups, entries, contacts }, tools, isOff) {
       "invalid",
       "With encryption, a store that has `share` needs `lock`."
     );
-  const problem = new import_chunk_S323OLRF.Value(
+  const problem = new import_chunk_PPWE7WTQ.Value(
     /** @type {Reason | undefined} */
     void 0
   );
@@ -3135,7 +3135,7 @@ async function assemble(parts, tools, isOff) {
   catchUp.completed.on(() => own.deleteOldKeys().catch(tools.logUnexpected));
   followRevisions(parts, base);
   const cipher = {
-    features: await features(parts.session.features.names),
+    features,
     isEncrypted: (address) => conversations.isEncrypted(address),
     wasEncrypted: async (connection, address) => Boolean(conversations.get(address)) || conversations.isEncryptedByNow(connection, address),
     decrypt: (record, stanza, source) => receiver.decrypt(record, stanza, source),
@@ -3155,23 +3155,23 @@ function omemo({ isOff = false } = {}) {
 }
 var Omemo = class {
   protocol = OMEMO;
-  device = new import_chunk_S323OLRF.Value(
+  device = new import_chunk_PPWE7WTQ.Value(
     /** @type {ReturnType<api.Omemo['device']['get']>} */
     void 0
   );
-  conversations = new import_chunk_S323OLRF.Value(
+  conversations = new import_chunk_PPWE7WTQ.Value(
     /** @type {api.EncryptedConversation[]} */
     []
   );
-  notices = new import_chunk_S323OLRF.Value(
+  notices = new import_chunk_PPWE7WTQ.Value(
     /** @type {api.DeviceNotice[]} */
     []
   );
-  problem = new import_chunk_S323OLRF.Value(
+  problem = new import_chunk_PPWE7WTQ.Value(
     /** @type {ReturnType<api.Omemo['problem']['get']>} */
     void 0
   );
-  incomingHistory = new import_chunk_S323OLRF.Value(
+  incomingHistory = new import_chunk_PPWE7WTQ.Value(
     /** @type {api.HistoryTransfer | undefined} */
     void 0
   );
@@ -3224,7 +3224,7 @@ var Omemo = class {
       throw new tools.ChatError("invalid", "isEncrypted must be true or false.");
     if (isEncrypted2 && this.#isOff)
       throw new tools.ChatError("cannot-encrypt", "Encryption is turned off.");
-    await conversations.change((0, import_chunk_S323OLRF.normalise)(conversation), () => ({
+    await conversations.change((0, import_chunk_PPWE7WTQ.normalise)(conversation), () => ({
       isEncrypted: isEncrypted2,
       offAt: session.clock.now()
     }));
@@ -3236,18 +3236,18 @@ var Omemo = class {
   /** @param {string} conversation */
   async missingKeys(conversation) {
     const { sender, session } = await this.#parts;
-    return sender.withoutKeys(await session.connected(), (0, import_chunk_S323OLRF.normalise)(conversation));
+    return sender.withoutKeys(await session.connected(), (0, import_chunk_PPWE7WTQ.normalise)(conversation));
   }
   /** @param {string} group @param {readonly string[]} people */
   async leaveOut(group, people) {
     const { conversations } = await this.#parts;
-    const leftOut = people.map(import_chunk_S323OLRF.normalise);
-    await conversations.change((0, import_chunk_S323OLRF.normalise)(group), () => ({ leftOut }));
+    const leftOut = people.map(import_chunk_PPWE7WTQ.normalise);
+    await conversations.change((0, import_chunk_PPWE7WTQ.normalise)(group), () => ({ leftOut }));
   }
   /** @param {string} given */
   async devices(given) {
     const { own, people, session, vault } = await this.#parts;
-    const address = (0, import_chunk_S323OLRF.bare)((0, import_chunk_S323OLRF.normalise)(given));
+    const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(given));
     const connection = await session.connected();
     const published = await people.lookUp(connection, await own.ready(connection), address, {
       readsAll: true
@@ -3301,7 +3301,7 @@ var Omemo = class {
   /** @type {api.Omemo['setTrust']} */
   async setTrust(given, { id, fingerprint }, trust) {
     const { people, tools, vault } = await this.#parts;
-    const address = (0, import_chunk_S323OLRF.bare)((0, import_chunk_S323OLRF.normalise)(given));
+    const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(given));
     if (!CHOICES.includes(trust))
       throw new tools.ChatError("invalid", `The trust must be one of ${CHOICES.join(", ")}.`);
     await vault.locked(async () => {
@@ -3319,7 +3319,7 @@ var Omemo = class {
   /** @param {string} given */
   async dismiss(given) {
     const { session, vault } = await this.#parts;
-    const address = (0, import_chunk_S323OLRF.bare)((0, import_chunk_S323OLRF.normalise)(given));
+    const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(given));
     session.assertRunning();
     await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
   }

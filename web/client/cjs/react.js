@@ -25,11 +25,11 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_KPFXQL6A = require("./chunk-KPFXQL6A.js");
-var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
-var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
-var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
-var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
+var import_chunk_U7MMJIMG = require("./chunk-U7MMJIMG.js");
+var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
+var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
+var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var import_react = require("react");
 var NO_VALUE = { get: () => void 0, subscribe: () => () => {
 } };
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_KPFXQL6A.createChat)(
+      chat = (0, import_chunk_U7MMJIMG.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });
@@ -69,7 +69,7 @@ function useChat(options) {
       isWanted = false;
       setResult(void 0);
       if (chat)
-        closing = Promise.all([closing, chat.close().catch(import_chunk_2F3SHQQW.logUnexpected)]).then(doNothing);
+        closing = Promise.all([closing, chat.close().catch(import_chunk_WYRSUOJD.logUnexpected)]).then(doNothing);
     };
   }, [login]);
   if (result?.error) throw result.error;
@@ -125,7 +125,7 @@ function usePeople(chat, addresses, lookUp) {
     const load = async () => {
       const attempt = ++newest;
       const loaded = await lookUp(chat, wanted).catch((error) => {
-        if (!(error instanceof import_chunk_2F3SHQQW.ChatError)) (0, import_chunk_2F3SHQQW.logUnexpected)(error);
+        if (!(error instanceof import_chunk_WYRSUOJD.ChatError)) (0, import_chunk_WYRSUOJD.logUnexpected)(error);
       });
       if (!loaded || attempt !== newest) return;
       const content = JSON.stringify([...loaded]);

@@ -16,18 +16,18 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_KPFXQL6A_exports = {};
-__export(chunk_KPFXQL6A_exports, {
+var chunk_U7MMJIMG_exports = {};
+__export(chunk_U7MMJIMG_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_KPFXQL6A_exports);
-var import_chunk_NZEJEYFX = require("./chunk-NZEJEYFX.js");
-var import_chunk_IIJC3GKC = require("./chunk-IIJC3GKC.js");
-var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
-var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
+module.exports = __toCommonJS(chunk_U7MMJIMG_exports);
+var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
+var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
+var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 function memoryStore() {
   const values = /* @__PURE__ */ new Map();
   return {
@@ -49,11 +49,11 @@ var Draft = class {
   constructor(session, address) {
     this.#session = session;
     this.#address = address;
-    const stored = (0, import_chunk_S323OLRF.derive)(
+    const stored = (0, import_chunk_PPWE7WTQ.derive)(
       session.storage.drafts,
       (all) => all.find((draft) => draft.conversation === address)?.text ?? ""
     );
-    this.text = new import_chunk_S323OLRF.Value(stored.get());
+    this.text = new import_chunk_PPWE7WTQ.Value(stored.get());
     stored.subscribe((text) => this.#writes > 0 || this.text.set(text));
   }
   /** @param {string} text */
@@ -79,223 +79,6 @@ var Draft = class {
     return written;
   }
 };
-function readReaction(entry, isGroup) {
-  const reaction = entry?.getChild("reaction", import_chunk_2F3SHQQW.CONVERSATIONS);
-  const { id = "", from = "", jid } = reaction?.attrs ?? {};
-  const author = isGroup ? { nickname: (0, import_chunk_S323OLRF.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_S323OLRF.bare)(from) };
-  return reaction && {
-    id,
-    ...author,
-    emojis: reaction.getChildren("emoji").map((emoji) => emoji.text())
-  };
-}
-function findReaction(records, messages) {
-  const replaced = /* @__PURE__ */ new Set();
-  for (const record of [...records].reverse()) {
-    if (record.kind === "message" && !record.target) return void 0;
-    if (record.kind !== "reactions" || record.author === import_chunk_S323OLRF.OWN) continue;
-    const { author, target, emojis, ids, isGroup, nickname, sender } = record;
-    const message = messages.find((one) => Object.values(one.ids).includes(target));
-    const isCurrent = emojis.length > 0 && !replaced.has(`${author} ${target}`);
-    if (isCurrent && message?.isOwn && !message.retracted)
-      return {
-        id: ids.stanza ?? ids.id ?? "",
-        ...isGroup ? { nickname } : { sender },
-        emojis
-      };
-    replaced.add(`${author} ${target}`);
-  }
-}
-var PAGE_ENTRIES = 500;
-function readFlags(state) {
-  const attrs = state?.attrs ?? {};
-  const flags = {};
-  for (
-    const name of
-    /** @type {const} */
-    ["pinned", "muted", "archived"]
-  ) {
-    if (attrs[name]) flags[name] = (0, import_chunk_S323OLRF.isTrue)(attrs[name]);
-  }
-  if (attrs.muted) flags.mutedUntil = Date.parse(attrs["muted-until"] ?? "") || void 0;
-  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_S323OLRF.isTrue)(attrs["mentions-only"]);
-  if (attrs.read) flags.markedUnread = !(0, import_chunk_S323OLRF.isTrue)(attrs.read);
-  return flags;
-}
-function changeRequest(jid, flags) {
-  const { pinned, muted, mutedUntil, mentionsOnly, archived, markedUnread, deleted } = flags;
-  const read = markedUnread === void 0 ? void 0 : !markedUnread;
-  return (0, import_chunk_S323OLRF.export_xml)("conversation", {
-    xmlns: import_chunk_2F3SHQQW.CONVERSATIONS,
-    groups: "all",
-    jid,
-    pinned,
-    muted,
-    "muted-until": mutedUntil === void 0 ? void 0 : new Date(mutedUntil).toISOString(),
-    "mentions-only": mentionsOnly,
-    archived,
-    read,
-    deleted
-  });
-}
-async function readMuted(session, connection) {
-  const list = await session.cache.get(connection, (0, import_chunk_S323OLRF.export_xml)("mute", { xmlns: import_chunk_2F3SHQQW.EIDER_PUSH })).catch(import_chunk_2F3SHQQW.ignoreRefusal);
-  return new Map(
-    list?.getChildren("chat").map(({ attrs: { jid = "", until: until2 = "" } }) => [
-      jid,
-      { muted: true, mutedUntil: Date.parse(until2) || void 0 }
-    ])
-  );
-}
-async function inboxPage(connection, { after, addresses = [] } = {}) {
-  const paging = (0, import_chunk_S323OLRF.export_xml)(
-    "set",
-    { xmlns: import_chunk_2F3SHQQW.RSM },
-    (0, import_chunk_S323OLRF.export_xml)("max", {}, `${PAGE_ENTRIES}`),
-    after && (0, import_chunk_S323OLRF.export_xml)("after", {}, after)
-  );
-  const items = addresses.map((jid) => (0, import_chunk_S323OLRF.export_xml)("item", { jid }));
-  const totals = items.length > 0 ? "false" : void 0;
-  const request = (0, import_chunk_S323OLRF.export_xml)(
-    "inbox",
-    { xmlns: import_chunk_2F3SHQQW.INBOX },
-    (0, import_chunk_S323OLRF.export_xml)("select", { xmlns: import_chunk_2F3SHQQW.CONVERSATIONS, groups: "all", totals }, items),
-    paging
-  );
-  const { results, fin } = await (0, import_chunk_IIJC3GKC.collect)(connection, "get", connection.account, () => request);
-  return {
-    results,
-    isComplete: fin?.attrs.complete !== "false",
-    /** The number of selected conversations on all pages. */
-    count: Number(fin?.getChild("set")?.getChildText("count") ?? Infinity),
-    total: Number(fin?.attrs.total)
-  };
-}
-async function readLatest(result, groups) {
-  const row = (0, import_chunk_IIJC3GKC.readRow)(result, groups);
-  try {
-    const [{ record }] = await (0, import_chunk_IIJC3GKC.decryptRows)(groups.cipher, [row], "list");
-    return record;
-  } catch (error) {
-    if (error instanceof import_chunk_2F3SHQQW.ChatError) throw error;
-    (0, import_chunk_2F3SHQQW.logUnexpected)(error);
-    return row.record;
-  }
-}
-function readGroup(group, state) {
-  const { nick, open, anonymous, unarchived } = group.attrs;
-  return {
-    subscribedAs: nick,
-    isAddedByOperator: group.attrs["added-by"] === "operator",
-    isPublic: (0, import_chunk_S323OLRF.isTrue)(open),
-    showsAddresses: !(0, import_chunk_S323OLRF.isTrue)(anonymous),
-    hasArchive: !(0, import_chunk_S323OLRF.isTrue)(unarchived),
-    isDeleted: (0, import_chunk_S323OLRF.isTrue)(state?.attrs.deleted),
-    data: (0, import_chunk_S323OLRF.readData)(group)
-  };
-}
-async function readEntries(connection, { results }, groups) {
-  await groups.noteList(connection, true);
-  const entries = /* @__PURE__ */ new Map();
-  for (const result of results) {
-    const entry = result.getChild("entry", import_chunk_2F3SHQQW.INBOX);
-    const address = entry?.attrs.jid ?? "";
-    const state = entry?.getChild("conversation", import_chunk_2F3SHQQW.CONVERSATIONS);
-    const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
-    const group = entry?.getChild("group", import_chunk_2F3SHQQW.CONVERSATIONS);
-    const version = entry?.getChild("version", import_chunk_2F3SHQQW.CONVERSATIONS);
-    const isGroup = Boolean(group) || message?.attrs.type === "groupchat";
-    if (isGroup) groups.get(address);
-    const latest = await readLatest(result, groups);
-    const fields = {
-      ...readFlags(state),
-      version: version?.text(),
-      archiveVersion: version?.attrs.archive,
-      name: state?.attrs.name,
-      pictureUrl: state?.attrs.picture,
-      isGroup,
-      group: group && readGroup(group, state),
-      isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_2F3SHQQW.MUC_USER)?.getChild("invite")),
-      left: (0, import_chunk_S323OLRF.isTrue)(state?.attrs.left),
-      isAddedByUser: state?.attrs["added-by"] === "user" || void 0,
-      mentioned: (0, import_chunk_S323OLRF.isTrue)(state?.attrs.mentioned) || void 0,
-      reaction: readReaction(entry, isGroup),
-      unread: Number(entry?.attrs.unread) || 0,
-      latest
-    };
-    entries.set(address, JSON.parse(JSON.stringify(fields)));
-  }
-  return entries;
-}
-async function readInbox(connection, groups, firstPage = inboxPage(connection)) {
-  const entries = /* @__PURE__ */ new Map();
-  let isComplete = true;
-  for (let pages = 1, request = firstPage; ; pages++) {
-    const { total, ...page } = await request;
-    const found = await readEntries(connection, page, groups);
-    for (const [address, entry] of found) entries.set(address, entry);
-    isComplete &&= page.isComplete;
-    const after = [...found.keys()].at(-1);
-    if (!after || entries.size >= total) return { entries, isComplete, pages };
-    request = inboxPage(connection, { after });
-  }
-}
-async function changeFlags(parts, address, change) {
-  const connection = await parts.session.connected();
-  const group = parts.groups.find(address);
-  let isListed = group?.isLocal;
-  try {
-    await connection.request("set", changeRequest(address, change));
-  } catch (error) {
-    if (!group?.bookmark || !(error instanceof import_chunk_2F3SHQQW.ChatError) || error.code !== "item-not-found")
-      throw error;
-    isListed = false;
-    const pinned = change.deleted ? false : change.pinned;
-    const { muted, mutedUntil, mentionsOnly } = change;
-    const rest = { pinned, muted, mutedUntil, mentionsOnly };
-    if (Object.values(rest).some((value) => value !== void 0))
-      await connection.request("set", changeRequest(address, rest));
-  }
-  const changesMarks = (change.archived ?? change.markedUnread ?? change.deleted) !== void 0;
-  if (!group?.bookmark || !changesMarks || isListed && !group.marks) return;
-  await storeMarks(parts, connection, group, await marksFor(parts, connection, group, change));
-  const { latest } = parts.unlisted.summary(address);
-  if (latest && change.markedUnread === false) parts.markers.markRead([latest]);
-}
-async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted }) {
-  const last = unlisted.lastId(group.address);
-  if (deleted) {
-    const page = await new import_chunk_IIJC3GKC.Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_2F3SHQQW.ignoreRefusal);
-    const row = page?.rows[0];
-    const unarchived = group.hasArchive ? {} : { deleted: last };
-    const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
-    return { archived: void 0, unread: void 0, ...end };
-  }
-  return {
-    ...archived !== void 0 && { archived: archived ? last : void 0 },
-    ...markedUnread !== void 0 && { unread: markedUnread ? last : void 0 }
-  };
-}
-async function storeMarks({ groups }, connection, { address }, changed) {
-  const stored = (await (0, import_chunk_NZEJEYFX.readPrivate)(connection, import_chunk_2F3SHQQW.BOOKMARKS, address))?.getChild(
-    "conference",
-    import_chunk_2F3SHQQW.BOOKMARKS
-  );
-  if (!stored) return;
-  const extensions = stored.getChild("extensions");
-  const old = extensions?.getChild("marks", import_chunk_2F3SHQQW.EIDER_CLIENT);
-  const marks = (0, import_chunk_S323OLRF.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_2F3SHQQW.EIDER_CLIENT });
-  const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
-  const settings = stored.getChildElements().filter((child) => child !== extensions);
-  const bookmark = (0, import_chunk_S323OLRF.export_xml)(
-    "conference",
-    stored.attrs,
-    settings,
-    (0, import_chunk_S323OLRF.export_xml)("extensions", {}, otherExtensions, marks)
-  );
-  await (0, import_chunk_NZEJEYFX.publishPrivate)(connection, import_chunk_2F3SHQQW.BOOKMARKS, (0, import_chunk_S323OLRF.export_xml)("item", { id: address }, bookmark));
-  groups.setBookmark(address, bookmark);
-}
 var READERS_MAX = 32;
 function keyOf({ author, ids, time }) {
   if (ids.origin) return `${author} ${ids.origin}`;
@@ -304,12 +87,13 @@ function keyOf({ author, ids, time }) {
 function fold(records, { hasOlder = false } = {}) {
   return withReadState([...foldEach(records, hasOlder).values()]);
 }
+var isSent = ({ state }) => state === "sent" || state === "delivered";
 function withReadState(all) {
   if (all.some((folded) => folded.readers)) return withReaders(all);
   const readUpTo2 = all.map((folded) => folded.hasReadMarker).lastIndexOf(true);
   return all.map((folded, position) => {
     const { message } = folded;
-    if (position > readUpTo2 || !message.isOwn || message.state === "failed") return message;
+    if (position > readUpTo2 || !message.isOwn || !isSent(message)) return message;
     return folded.asRead ??= { ...message, state: "read" };
   });
 }
@@ -325,8 +109,8 @@ function withReaders(all) {
     const { message, author } = folded;
     const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => one === author ? [] : reader);
     lists.set(author, readBy);
-    if (readBy.length === 0 || (0, import_chunk_S323OLRF.isEvent)(message)) return message;
-    if (!folded.asRead || !(0, import_chunk_S323OLRF.isEqual)(folded.asRead.readBy, readBy))
+    if (readBy.length === 0 || (0, import_chunk_PPWE7WTQ.isEvent)(message) || !isSent(message)) return message;
+    if (!folded.asRead || !(0, import_chunk_PPWE7WTQ.isEqual)(folded.asRead.readBy, readBy))
       folded.asRead = { ...message, readBy };
     return folded.asRead;
   });
@@ -347,8 +131,8 @@ function foldEach(records, hasOlder) {
     if (record.kind === "retraction") retract(index, record);
     if (record.kind === "reactions") react(index, record);
     if (record.kind === "read" && record.isGroup) addReader(index, record);
-    if (record.isGroup || record.author === import_chunk_S323OLRF.OWN || !("target" in record)) continue;
-    const own = index.sentBy(import_chunk_S323OLRF.OWN, record.target);
+    if (record.isGroup || record.author === import_chunk_PPWE7WTQ.OWN || !("target" in record)) continue;
+    const own = index.sentBy(import_chunk_PPWE7WTQ.OWN, record.target);
     if (!own || own.record.unsent) continue;
     if (record.kind === "read") own.hasReadMarker = true;
     if (record.kind === "delivered") own.state = "delivered";
@@ -378,7 +162,7 @@ function withCallOutcomes(items, records) {
     const { content, record } = item;
     if (!content?.call) return true;
     const { id } = content.call;
-    const call = (0, import_chunk_S323OLRF.withOutcome)(
+    const call = (0, import_chunk_PPWE7WTQ.withOutcome)(
       content.call,
       record,
       steps.filter(({ target }) => target === id)
@@ -469,12 +253,14 @@ var Index = class {
   referredToBy(record, id) {
     const earlier = this.#earlierTargets.get(record);
     if (earlier) return earlier;
-    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_S323OLRF.OWN, id) ?? this.sentBy("peer", id);
+    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_PPWE7WTQ.OWN, id) ?? this.sentBy("peer", id);
   }
 };
-function noteFailure(item, change) {
-  item.error ??= change.unsent?.error;
-  return Boolean(change.unsent?.error);
+function noteChange(item, { unsent }, kind) {
+  item.error ??= unsent?.error;
+  if (unsent?.state === "queued" && item.pendingChange !== "retraction")
+    item.pendingChange = kind;
+  return !unsent?.error;
 }
 function addMessage(index, record, hasOlder) {
   const { author, content, target } = record;
@@ -482,7 +268,7 @@ function addMessage(index, record, hasOlder) {
   if (announcement) return addSources(index, announcement, record);
   if (!target || record.isUnverified) return void index.add(record, { content });
   const original = index.sentBy(author, target);
-  if (original && !noteFailure(original, record)) {
+  if (original && noteChange(original, record, "edit")) {
     const { reply, captionOf, isForwarded } = original.content ?? {};
     original.content = { ...content, reply: content.reply ?? reply, captionOf, isForwarded };
     if (content.reply) original.replyEdit = record;
@@ -498,7 +284,7 @@ function addMessage(index, record, hasOlder) {
 function addSources(index, item, record) {
   const { sources } = record.content;
   if (item.content && sources)
-    item.content = { ...item.content, ...(0, import_chunk_S323OLRF.withSources)(item.content, sources) };
+    item.content = { ...item.content, ...(0, import_chunk_PPWE7WTQ.withSources)(item.content, sources) };
   item.sourceId ??= record.ids.stanza;
   index.addVersion(item, record);
 }
@@ -512,13 +298,13 @@ function retract(index, record) {
   const item = index.retractedBy(record);
   if (!item && !record.isUnverified && !record.unsent?.error)
     index.retractedElsewhere.add(record.target);
-  if (!item || record.isUnverified || noteFailure(item, record)) return;
-  if (record.author === import_chunk_S323OLRF.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
+  if (!item || record.isUnverified || !noteChange(item, record, "retraction")) return;
+  if (record.author === import_chunk_PPWE7WTQ.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
   else if (record.author === item.record.author) item.retracted ??= { by: "sender" };
 }
 function react(index, record) {
   const item = index.referredToBy(record, record.target);
-  if (!item || noteFailure(item, record)) return;
+  if (!item || !noteChange(item, record, "reactions")) return;
   item.reactions ??= /* @__PURE__ */ new Map();
   item.reactions.set(record.author, {
     person: { address: record.sender, nickname: record.nickname },
@@ -528,7 +314,7 @@ function react(index, record) {
 function addReader(index, record) {
   const { author, sender, nickname } = record;
   const item = index.referredToBy(record, record.target);
-  if (!item || author === import_chunk_S323OLRF.OWN || author === import_chunk_S323OLRF.ROOM) return;
+  if (!item || author === import_chunk_PPWE7WTQ.OWN || author === import_chunk_PPWE7WTQ.ROOM) return;
   item.readers ??= /* @__PURE__ */ new Map();
   item.readers.set(author, { address: sender, nickname });
 }
@@ -545,7 +331,7 @@ function summariseReactions({ reactions }) {
       };
       summary.senders.push(person.nickname ?? person.address ?? "");
       summary.people.push(person);
-      summary.isOwn ||= author === import_chunk_S323OLRF.OWN;
+      summary.isOwn ||= author === import_chunk_PPWE7WTQ.OWN;
       summaries.set(emoji, summary);
     }
   }
@@ -586,7 +372,7 @@ function toMessage(item, index) {
   } = content ?? {};
   const moreFiles = content?.moreFiles?.filter(({ url }) => url);
   const captioned = index.sentBy(record.author, content?.captionOf);
-  const isOwn = record.author === import_chunk_S323OLRF.OWN;
+  const isOwn = record.author === import_chunk_PPWE7WTQ.OWN;
   return {
     key: keyOf(record),
     conversation,
@@ -610,6 +396,7 @@ function toMessage(item, index) {
     ...content?.data && { data: content.data },
     ...encryption && { encryption },
     ...content?.acceptsInvitation && { acceptsInvitation: true },
+    ...item.pendingChange && { pendingChange: item.pendingChange },
     retracted,
     error,
     ids: item.sourceId ? { ...ids, source: item.sourceId } : ids,
@@ -618,6 +405,248 @@ function toMessage(item, index) {
     isEdited: Boolean(item.isEdited) && !retracted,
     state
   };
+}
+function readReaction(entry, isGroup) {
+  const reaction = entry?.getChild("reaction", import_chunk_WYRSUOJD.CONVERSATIONS);
+  const { id = "", from = "", jid } = reaction?.attrs ?? {};
+  const author = isGroup ? { nickname: (0, import_chunk_PPWE7WTQ.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_PPWE7WTQ.bare)(from) };
+  return reaction && {
+    id,
+    ...author,
+    emojis: reaction.getChildren("emoji").map((emoji) => emoji.text())
+  };
+}
+function findReaction(records, messages) {
+  const replaced = /* @__PURE__ */ new Set();
+  for (const record of [...records].reverse()) {
+    if (record.kind === "message" && !record.target) return void 0;
+    if (record.kind !== "reactions" || record.author === import_chunk_PPWE7WTQ.OWN) continue;
+    const { author, target, emojis, ids, isGroup, nickname, sender } = record;
+    const message = messages.find((one) => Object.values(one.ids).includes(target));
+    const isCurrent = emojis.length > 0 && !replaced.has(`${author} ${target}`);
+    if (isCurrent && message?.isOwn && !message.retracted)
+      return {
+        id: ids.stanza ?? ids.id ?? "",
+        ...isGroup ? { nickname } : { sender },
+        emojis
+      };
+    replaced.add(`${author} ${target}`);
+  }
+}
+var PAGE_ENTRIES = 500;
+function readFlags(state) {
+  const attrs = state?.attrs ?? {};
+  const flags = {};
+  for (
+    const name of
+    /** @type {const} */
+    ["pinned", "muted", "archived"]
+  ) {
+    if (attrs[name]) flags[name] = (0, import_chunk_PPWE7WTQ.isTrue)(attrs[name]);
+  }
+  if (attrs.muted) flags.mutedUntil = Date.parse(attrs["muted-until"] ?? "") || void 0;
+  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_PPWE7WTQ.isTrue)(attrs["mentions-only"]);
+  if (attrs.read) flags.markedUnread = !(0, import_chunk_PPWE7WTQ.isTrue)(attrs.read);
+  return flags;
+}
+function changeRequest(jid, flags) {
+  const { pinned, muted, mutedUntil, mentionsOnly, archived, markedUnread, deleted } = flags;
+  const read = markedUnread === void 0 ? void 0 : !markedUnread;
+  return (0, import_chunk_PPWE7WTQ.export_xml)("conversation", {
+    xmlns: import_chunk_WYRSUOJD.CONVERSATIONS,
+    groups: "all",
+    jid,
+    pinned,
+    muted,
+    "muted-until": mutedUntil === void 0 ? void 0 : new Date(mutedUntil).toISOString(),
+    "mentions-only": mentionsOnly,
+    archived,
+    read,
+    deleted
+  });
+}
+async function readMuted(session, connection) {
+  const list = await session.cache.get(connection, (0, import_chunk_PPWE7WTQ.export_xml)("mute", { xmlns: import_chunk_WYRSUOJD.EIDER_PUSH })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  return new Map(
+    list?.getChildren("chat").map(({ attrs: { jid = "", until: until2 = "" } }) => [
+      jid,
+      { muted: true, mutedUntil: Date.parse(until2) || void 0 }
+    ])
+  );
+}
+async function inboxPage(connection, { after, addresses = [] } = {}) {
+  const paging = (0, import_chunk_PPWE7WTQ.export_xml)(
+    "set",
+    { xmlns: import_chunk_WYRSUOJD.RSM },
+    (0, import_chunk_PPWE7WTQ.export_xml)("max", {}, `${PAGE_ENTRIES}`),
+    after && (0, import_chunk_PPWE7WTQ.export_xml)("after", {}, after)
+  );
+  const items = addresses.map((jid) => (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid }));
+  const totals = items.length > 0 ? "false" : void 0;
+  const request = (0, import_chunk_PPWE7WTQ.export_xml)(
+    "inbox",
+    { xmlns: import_chunk_WYRSUOJD.INBOX },
+    (0, import_chunk_PPWE7WTQ.export_xml)("select", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS, groups: "all", totals }, items),
+    paging
+  );
+  const { results, fin } = await (0, import_chunk_G4KOXLFT.collect)(connection, "get", connection.account, () => request);
+  return {
+    results,
+    isComplete: fin?.attrs.complete !== "false",
+    /** The number of selected conversations on all pages. */
+    count: Number(fin?.getChild("set")?.getChildText("count") ?? Infinity),
+    total: Number(fin?.attrs.total)
+  };
+}
+async function readLatest(result, groups) {
+  const row = (0, import_chunk_G4KOXLFT.readRow)(result, groups);
+  try {
+    const [{ record }] = await (0, import_chunk_G4KOXLFT.decryptRows)(groups.cipher, [row], "list");
+    return record;
+  } catch (error) {
+    if (error instanceof import_chunk_WYRSUOJD.ChatError) throw error;
+    (0, import_chunk_WYRSUOJD.logUnexpected)(error);
+    return row.record;
+  }
+}
+function readGroup(group, state) {
+  const { nick, open, anonymous, unarchived } = group.attrs;
+  return {
+    subscribedAs: nick,
+    isAddedByOperator: group.attrs["added-by"] === "operator",
+    isPublic: (0, import_chunk_PPWE7WTQ.isTrue)(open),
+    showsAddresses: !(0, import_chunk_PPWE7WTQ.isTrue)(anonymous),
+    hasArchive: !(0, import_chunk_PPWE7WTQ.isTrue)(unarchived),
+    isDeleted: (0, import_chunk_PPWE7WTQ.isTrue)(state?.attrs.deleted),
+    data: (0, import_chunk_PPWE7WTQ.readData)(group)
+  };
+}
+async function readEntries(connection, { results }, groups) {
+  await groups.noteList(connection, true);
+  const entries = /* @__PURE__ */ new Map();
+  for (const result of results) {
+    const entry = result.getChild("entry", import_chunk_WYRSUOJD.INBOX);
+    const address = entry?.attrs.jid ?? "";
+    const state = entry?.getChild("conversation", import_chunk_WYRSUOJD.CONVERSATIONS);
+    const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
+    const group = entry?.getChild("group", import_chunk_WYRSUOJD.CONVERSATIONS);
+    const version = entry?.getChild("version", import_chunk_WYRSUOJD.CONVERSATIONS);
+    const isGroup = Boolean(group) || message?.attrs.type === "groupchat";
+    if (isGroup) groups.get(address);
+    const latest = await readLatest(result, groups);
+    const fields = {
+      ...readFlags(state),
+      version: version?.text(),
+      archiveVersion: version?.attrs.archive,
+      name: state?.attrs.name,
+      pictureUrl: state?.attrs.picture,
+      isGroup,
+      group: group && readGroup(group, state),
+      isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("invite")),
+      left: (0, import_chunk_PPWE7WTQ.isTrue)(state?.attrs.left),
+      isAddedByUser: state?.attrs["added-by"] === "user" || void 0,
+      mentioned: (0, import_chunk_PPWE7WTQ.isTrue)(state?.attrs.mentioned) || void 0,
+      reaction: readReaction(entry, isGroup),
+      unread: Number(entry?.attrs.unread) || 0,
+      latest
+    };
+    entries.set(address, JSON.parse(JSON.stringify(fields)));
+  }
+  return entries;
+}
+async function readInbox(connection, groups, firstPage = inboxPage(connection)) {
+  const entries = /* @__PURE__ */ new Map();
+  let isComplete = true;
+  for (let pages = 1, request = firstPage; ; pages++) {
+    const { total, ...page } = await request;
+    const found = await readEntries(connection, page, groups);
+    for (const [address, entry] of found) entries.set(address, entry);
+    isComplete &&= page.isComplete;
+    const after = [...found.keys()].at(-1);
+    if (!after || entries.size >= total) return { entries, isComplete, pages };
+    request = inboxPage(connection, { after });
+  }
+}
+async function changeFlags(parts, address, change) {
+  const connection = await parts.session.connected();
+  const group = parts.groups.find(address);
+  let isListed = group?.isLocal;
+  try {
+    await connection.request("set", changeRequest(address, change));
+  } catch (error) {
+    if (!group?.bookmark || !(error instanceof import_chunk_WYRSUOJD.ChatError) || error.code !== "item-not-found")
+      throw error;
+    isListed = false;
+    const pinned = change.deleted ? false : change.pinned;
+    const { muted, mutedUntil, mentionsOnly } = change;
+    const rest = { pinned, muted, mutedUntil, mentionsOnly };
+    if (Object.values(rest).some((value) => value !== void 0))
+      await connection.request("set", changeRequest(address, rest));
+  }
+  const changesMarks = (change.archived ?? change.markedUnread ?? change.deleted) !== void 0;
+  if (!group?.bookmark || !changesMarks || isListed && !group.marks) return;
+  await storeMarks(parts, connection, group, await marksFor(parts, connection, group, change));
+  const { latest } = parts.unlisted.summary(address);
+  if (latest && change.markedUnread === false) parts.markers.markRead([latest]);
+}
+async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted }) {
+  const last = unlisted.lastId(group.address);
+  if (deleted) {
+    const page = await new import_chunk_G4KOXLFT.Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    const row = page?.rows[0];
+    const unarchived = group.hasArchive ? {} : { deleted: last };
+    const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
+    return { archived: void 0, unread: void 0, ...end };
+  }
+  return {
+    ...archived !== void 0 && { archived: archived ? last : void 0 },
+    ...markedUnread !== void 0 && { unread: markedUnread ? last : void 0 }
+  };
+}
+async function storeMarks({ groups }, connection, { address }, changed) {
+  const stored = (await (0, import_chunk_VNMAU4XW.readPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, address))?.getChild(
+    "conference",
+    import_chunk_WYRSUOJD.BOOKMARKS
+  );
+  if (!stored) return;
+  const extensions = stored.getChild("extensions");
+  const old = extensions?.getChild("marks", import_chunk_WYRSUOJD.EIDER_CLIENT);
+  const marks = (0, import_chunk_PPWE7WTQ.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT });
+  const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
+  const settings = stored.getChildElements().filter((child) => child !== extensions);
+  const bookmark = (0, import_chunk_PPWE7WTQ.export_xml)(
+    "conference",
+    stored.attrs,
+    settings,
+    (0, import_chunk_PPWE7WTQ.export_xml)("extensions", {}, otherExtensions, marks)
+  );
+  await (0, import_chunk_VNMAU4XW.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id: address }, bookmark));
+  groups.setBookmark(address, bookmark);
+}
+var ROWS_MAX = 1e3;
+async function deleteSeen(parts, address, seen) {
+  const { session, entries, unlisted } = parts;
+  const since = entries.all ? -Infinity : session.clock.now();
+  const keys = new Set(seen.map(({ key }) => key));
+  const ids = new Set(seen.flatMap((message) => message.ids.stanza ?? []));
+  const isNew = (message) => message && message.time > since && !(message.retracted || (0, import_chunk_PPWE7WTQ.isEvent)(message)) && !(keys.has(message.key) || ids.has(message.ids.stanza ?? ""));
+  const connection = await session.connected();
+  const later = await archivedAfter(parts, connection, address, ids, since);
+  if (connection.error) throw connection.error;
+  if ([...later, unlisted.summary(address).latest].some(isNew))
+    throw new import_chunk_WYRSUOJD.ChatError("conflict", "A new message has arrived, so nothing was deleted.");
+  await changeFlags(parts, address, { deleted: true });
+}
+async function archivedAfter({ groups }, connection, address, ids, since) {
+  const group = groups.find(address);
+  if (!group || group.isLocal) {
+    const page = await inboxPage(connection, { addresses: [address] }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    const result = page?.results[0]?.getChild("result", import_chunk_WYRSUOJD.MAM);
+    if (result && (!result.attrs.id || ids.has(result.attrs.id))) return [];
+  }
+  if (group?.membership === "removed") return [];
+  const found = await new import_chunk_G4KOXLFT.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  return fold((0, import_chunk_G4KOXLFT.recordsOf)(found?.rows ?? []), { hasOlder: true });
 }
 var CLOCK_ERROR_MS = 1e4;
 function furthest(message, known2, isPosition) {
@@ -629,9 +658,9 @@ function furthest(message, known2, isPosition) {
 }
 function readUpTo(message, timeline, unread) {
   if (!timeline)
-    return (0, import_chunk_S323OLRF.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
+    return (0, import_chunk_PPWE7WTQ.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
   const end = timeline.findIndex(({ key }) => key === message.key) + 1;
-  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_S323OLRF.isEvent)(one));
+  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_PPWE7WTQ.isEvent)(one));
   const start = messages.map((one) => !one.isOwn && isReadable(one)).lastIndexOf(true);
   const skipped = messages.slice(start + 1).filter(({ isOwn }) => !isOwn).length;
   if (skipped === 0) return start < 0 ? messages.slice(-1) : messages.slice(start);
@@ -650,9 +679,9 @@ async function laterChanges(archive, records, last) {
     const versions = remaining.splice(0, MESSAGES_PER_QUERY);
     for (let pages = 0, after = last; pages < PAGES_MAX; pages++) {
       const ids = new Set(versions.flatMap(idsOf));
-      const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+      const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
       if (!page) return changes;
-      const found = (0, import_chunk_IIJC3GKC.recordsOf)(page.rows);
+      const found = (0, import_chunk_G4KOXLFT.recordsOf)(page.rows);
       changes.push(...found);
       if (page.isComplete) break;
       versions.push(...found.filter(isMessage));
@@ -771,7 +800,7 @@ var hasFile = (record) => record.kind === "message" && Boolean(record.content.fi
 var concernsFiles = (record) => record.kind === "retraction" || record.kind === "message" && Boolean(record.content.file || record.content.captionOf || record.target);
 var noChanges = () => ({ records: [], covered: /* @__PURE__ */ new Set() });
 var Timeline = class {
-  #state = new import_chunk_S323OLRF.Value(
+  #state = new import_chunk_PPWE7WTQ.Value(
     /** @type {api.TimelineState} */
     {
       messages: [],
@@ -803,7 +832,7 @@ var Timeline = class {
   /** @type {Omit<api.TimelineState, 'messages'>} */
   #window = { isLoading: true, hasOlder: false, hasNewer: false };
   #folder = new Folder();
-  #inTurn = (0, import_chunk_2F3SHQQW.serial)();
+  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
   #sync;
   /** Most changes of the outbox do not affect this timeline, and keep these objects. */
   #unsent;
@@ -822,11 +851,11 @@ var Timeline = class {
     this.#showsEvents = events;
     this.#showsRenames = renames;
     this.#onlyFiles = onlyFiles;
-    this.#sync = new import_chunk_2F3SHQQW.Job(
+    this.#sync = new import_chunk_WYRSUOJD.Job(
       session,
       (connection) => this.#inTurn(() => this.#synchronise(connection))
     );
-    this.#unsent = new import_chunk_S323OLRF.Value(outbox.records(address));
+    this.#unsent = new import_chunk_PPWE7WTQ.Value(outbox.records(address));
     this.#subscriptions = [
       onClose,
       session.online.on(() => this.#sync.schedule()),
@@ -896,8 +925,8 @@ var Timeline = class {
   /** @param {Connection} connection */
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
-    if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_2F3SHQQW.ignoreRefusal);
-    return new import_chunk_IIJC3GKC.Archive(connection, this.#parts.groups, this.#address, {
+    if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    return new import_chunk_G4KOXLFT.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
       withReaders: true
     });
@@ -916,8 +945,8 @@ var Timeline = class {
       await this.#loadChanges(archive);
       this.#window.error = void 0;
     } catch (error) {
-      (0, import_chunk_2F3SHQQW.ignoreRefusal)(error);
-      this.#window.error = (0, import_chunk_2F3SHQQW.reasonOf)(error);
+      (0, import_chunk_WYRSUOJD.ignoreRefusal)(error);
+      this.#window.error = (0, import_chunk_WYRSUOJD.reasonOf)(error);
     }
     this.#window.isLoading = false;
     this.#publish();
@@ -929,7 +958,7 @@ var Timeline = class {
   async #mayHaveChanged(archive) {
     const [first, second] = this.#rows;
     if (!second || this.#window.hasNewer) return Boolean(first) && this.#window.hasNewer;
-    const page = await archive.page({ before: second.id, max: 1 }).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    const page = await archive.page({ before: second.id, max: 1 }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return page?.rows[0]?.id !== first.id;
   }
   /** Reads the rows again, and shows the old ones meanwhile. @param {Archive} archive */
@@ -951,7 +980,7 @@ var Timeline = class {
       this.#live.splice(0, covered);
       this.#later = noChanges();
     } catch (error) {
-      if (hasNewer && (0, import_chunk_2F3SHQQW.reasonOf)(error).code === "item-not-found")
+      if (hasNewer && (0, import_chunk_WYRSUOJD.reasonOf)(error).code === "item-not-found")
         return this.#jumpToEnd(archive);
       this.#isOutdated = true;
       throw error;
@@ -1026,14 +1055,14 @@ var Timeline = class {
     for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && messages < STEP_MESSAGES; pages++) {
       const query = isOlder ? { before: this.#rows[0]?.id ?? "" } : { after: this.#rows.at(-1)?.id };
       const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
-      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_IIJC3GKC.PAGE_ROWS : import_chunk_IIJC3GKC.PAGE_ROWS_MAX;
+      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_G4KOXLFT.PAGE_ROWS : import_chunk_G4KOXLFT.PAGE_ROWS_MAX;
       const { rows, readers, isComplete } = await archive.page({ ...query, max });
       this.#addReaders(readers);
       if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
       this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
       this.#window[side] = !isComplete;
       if (isComplete) return;
-      messages += (0, import_chunk_IIJC3GKC.recordsOf)(rows).filter(
+      messages += (0, import_chunk_G4KOXLFT.recordsOf)(rows).filter(
         (record) => this.#onlyFiles ? hasFile(record) : record.kind === "message" && !record.target
       ).length;
     }
@@ -1041,7 +1070,7 @@ var Timeline = class {
   /** @param {Row[]} rows */
   #noteMissed(rows) {
     const live = new Set(this.#live.map((record) => record.ids.stanza));
-    this.#parts.feed.noteMissed((0, import_chunk_IIJC3GKC.recordsOf)(rows.filter((row) => !live.has(row.id))));
+    this.#parts.feed.noteMissed((0, import_chunk_G4KOXLFT.recordsOf)(rows.filter((row) => !live.has(row.id))));
   }
   /** @param {Archive} archive */
   async #loadChanges(archive) {
@@ -1049,25 +1078,29 @@ var Timeline = class {
       return;
     const { records, covered } = this.#later;
     const rows = this.#rows.filter((row) => !covered.has(row));
-    records.push(...await laterChanges(archive, (0, import_chunk_IIJC3GKC.recordsOf)(rows), this.#rows.at(-1)?.id));
+    records.push(...await laterChanges(archive, (0, import_chunk_G4KOXLFT.recordsOf)(rows), this.#rows.at(-1)?.id));
     records.sort((one, other) => one.time - other.time);
     for (const row of rows) covered.add(row);
   }
   #publish() {
     const { feed, outbox } = this.#parts;
-    const archived = (0, import_chunk_IIJC3GKC.recordsOf)(this.#rows);
+    const archived = (0, import_chunk_G4KOXLFT.recordsOf)(this.#rows);
     const unarchived = feed.unarchived(this.#address);
-    const unsent = (0, import_chunk_S323OLRF.reuse)(
+    const unsent = (0, import_chunk_PPWE7WTQ.reuse)(
       this.#unsent.get(),
       outbox.records(this.#address),
       (record) => record.ids.id ?? ""
     );
     const { hasOlder, hasNewer, isLoading } = this.#window;
     const stored = archived.concat(hasNewer ? this.#later.records : [], this.#live);
-    const records = interleave(stored, unarchived).concat(
+    const sent = interleave(stored, unarchived);
+    const failed = unsent.filter(
+      (record) => record.unsent?.error && record.kind === "message" && !record.target && !sent.some(({ kind, ids }) => kind !== "error" && ids.origin === record.ids.origin)
+    );
+    const records = interleave(sent, failed).concat(
       [...this.#readers.values()],
       feed.steps(this.#address),
-      unsent
+      unsent.filter((record) => !failed.includes(record))
     );
     let messages = this.#folder.fold(records, { hasOlder: hasOlder || hasNewer || isLoading });
     if (hasNewer) {
@@ -1079,18 +1112,18 @@ var Timeline = class {
     if (this.#onlyFiles) messages = messages.filter(({ file, captionOf }) => file || captionOf);
     this.#state.set({
       ...this.#window,
-      messages: (0, import_chunk_S323OLRF.reuse)(this.get().messages, messages, (message) => message.key)
+      messages: (0, import_chunk_PPWE7WTQ.reuse)(this.get().messages, messages, (message) => message.key)
     });
   }
 };
 var REPEAT_MS = 1e4;
 var EXPIRY_MS = 3e4;
 var Typing = class {
-  people = new import_chunk_S323OLRF.Value(
+  people = new import_chunk_PPWE7WTQ.Value(
     /** @type {Person[]} */
     []
   );
-  names = (0, import_chunk_S323OLRF.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
+  names = (0, import_chunk_PPWE7WTQ.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
   #parts;
   #address;
   /** By name. @type {Map<string, {person: Person, cancelExpiry(): void}>} */
@@ -1105,8 +1138,8 @@ var Typing = class {
     );
     parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
       if (record.conversation !== address || isDelayed || record.kind === "error") return;
-      const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_2F3SHQQW.CHAT_STATES);
-      if (record.author === import_chunk_S323OLRF.OWN) {
+      const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_WYRSUOJD.CHAT_STATES);
+      if (record.author === import_chunk_PPWE7WTQ.OWN) {
         if (record.kind === "message") this.#announcedAt = 0;
       } else if (state || record.kind === "message") {
         const { sender, nickname } = record;
@@ -1119,8 +1152,8 @@ var Typing = class {
     if (isTyping ? Date.now() - this.#announcedAt < REPEAT_MS : !this.#announcedAt) return;
     this.#announcedAt = isTyping ? Date.now() : 0;
     const type = this.#parts.groups.find(this.#address) ? "groupchat" : "chat";
-    const state = (0, import_chunk_S323OLRF.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_2F3SHQQW.CHAT_STATES });
-    this.#parts.session.connection?.send((0, import_chunk_S323OLRF.export_xml)("message", { to: this.#address, type }, state));
+    const state = (0, import_chunk_PPWE7WTQ.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_WYRSUOJD.CHAT_STATES });
+    this.#parts.session.connection?.send((0, import_chunk_PPWE7WTQ.export_xml)("message", { to: this.#address, type }, state));
   }
   /** @param {Person} person */
   #nameOf({ nickname }) {
@@ -1144,17 +1177,17 @@ var PAGES_MAX2 = 4;
 async function firstUnread({ session, groups, markers }, address) {
   const connection = await session.connected();
   await Promise.all([
-    groups.find(address)?.ready(connection).catch(import_chunk_2F3SHQQW.ignoreRefusal),
+    groups.find(address)?.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal),
     markers.loadPosition(connection, address)
   ]);
-  const archive = new import_chunk_IIJC3GKC.Archive(connection, groups, address);
+  const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, address);
   const marked = /* @__PURE__ */ new Set();
   let first;
   for (let pages = 0, before = ""; pages < PAGES_MAX2; pages++) {
-    const { rows, isComplete } = await archive.page({ before, max: import_chunk_IIJC3GKC.PAGE_ROWS_MAX });
-    for (const record of (0, import_chunk_IIJC3GKC.recordsOf)(rows).reverse()) {
+    const { rows, isComplete } = await archive.page({ before, max: import_chunk_G4KOXLFT.PAGE_ROWS_MAX });
+    for (const record of (0, import_chunk_G4KOXLFT.recordsOf)(rows).reverse()) {
       if (record.kind === "event" && record.event?.address === session.account) return first;
-      if (record.kind === "read" && record.author === import_chunk_S323OLRF.OWN) marked.add(record.target);
+      if (record.kind === "read" && record.author === import_chunk_PPWE7WTQ.OWN) marked.add(record.target);
       if (record.kind !== "message" || record.target || record.content.sources) continue;
       const [message] = fold([record]);
       const isRead = message.isOwn ? !record.isAutomatic : markers.isAt(message) || Object.values(message.ids).some((id) => marked.has(id));
@@ -1168,31 +1201,31 @@ async function firstUnread({ session, groups, markers }, address) {
 }
 function checkAttachment({ file, attachment }) {
   if (file && attachment)
-    throw (0, import_chunk_2F3SHQQW.invalid)("A message can have a file or an attachment, but not both.");
+    throw (0, import_chunk_WYRSUOJD.invalid)("A message can have a file or an attachment, but not both.");
   const given = file ? { name: file.name, blob: file } : attachment;
   if (!given) return {};
   const { name, blob, uri, url } = given;
-  if (!name || typeof name !== "string") throw (0, import_chunk_2F3SHQQW.invalid)("The file must have a name.");
+  if (!name || typeof name !== "string") throw (0, import_chunk_WYRSUOJD.invalid)("The file must have a name.");
   if ([blob, uri, url].filter(Boolean).length !== 1)
-    throw (0, import_chunk_2F3SHQQW.invalid)("An attachment needs one of blob, uri and url.");
+    throw (0, import_chunk_WYRSUOJD.invalid)("An attachment needs one of blob, uri and url.");
   if (blob && typeof blob.arrayBuffer !== "function") {
-    throw (0, import_chunk_2F3SHQQW.invalid)(
+    throw (0, import_chunk_WYRSUOJD.invalid)(
       "The file must be a File or a Blob. In React Native, send an attachment with a uri."
     );
   }
-  if (blob?.size === 0) throw (0, import_chunk_2F3SHQQW.invalid)("The file is empty.");
-  if (uri && typeof uri !== "string") throw (0, import_chunk_2F3SHQQW.invalid)("The uri must be a string.");
-  if (url && (typeof url !== "string" || !(0, import_chunk_S323OLRF.isWebUrl)(url)))
-    throw (0, import_chunk_2F3SHQQW.invalid)("The url must start with https:// or http://.");
-  const info = (0, import_chunk_S323OLRF.infoOf)({
+  if (blob?.size === 0) throw (0, import_chunk_WYRSUOJD.invalid)("The file is empty.");
+  if (uri && typeof uri !== "string") throw (0, import_chunk_WYRSUOJD.invalid)("The uri must be a string.");
+  if (url && (typeof url !== "string" || !(0, import_chunk_PPWE7WTQ.isWebUrl)(url)))
+    throw (0, import_chunk_WYRSUOJD.invalid)("The url must start with https:// or http://.");
+  const info = (0, import_chunk_PPWE7WTQ.infoOf)({
     ...given,
     type: given.type || blob?.type,
     size: blob?.size ?? given.size
   });
-  for (const field of import_chunk_S323OLRF.NUMBERS) {
+  for (const field of import_chunk_PPWE7WTQ.NUMBERS) {
     const value = info[field] ?? 0;
     if (!Number.isSafeInteger(value) || value < 0)
-      throw (0, import_chunk_2F3SHQQW.invalid)(`The file's ${field} must be a whole number.`);
+      throw (0, import_chunk_WYRSUOJD.invalid)(`The file's ${field} must be a whole number.`);
   }
   return { file: info, blob, uri, url };
 }
@@ -1217,15 +1250,15 @@ function withText(message, text) {
     text: quote(replyTo),
     isEncrypted: replyTo.isEncrypted
   };
-  const mentions = (0, import_chunk_S323OLRF.keepMentions)(message, text);
+  const mentions = (0, import_chunk_PPWE7WTQ.keepMentions)(message, text);
   const isEncrypted2 = message.encryption && true;
   return {
     text,
-    file: file && (0, import_chunk_S323OLRF.infoOf)(file),
+    file: file && (0, import_chunk_PPWE7WTQ.infoOf)(file),
     url: file?.url,
     reply,
     mentions,
-    elements: (0, import_chunk_S323OLRF.elementsOf)(message),
+    elements: (0, import_chunk_PPWE7WTQ.elementsOf)(message),
     isForwarded,
     isEncrypted: isEncrypted2
   };
@@ -1238,7 +1271,7 @@ var Conversation = class {
   /** The open ones that have all messages. @type {Set<Timeline>} */
   #timelines = /* @__PURE__ */ new Set();
   /** Calls enter the outbox in their order, although a file takes longer to store. */
-  #inTurn = (0, import_chunk_2F3SHQQW.serial)();
+  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
   /**
    * @param {import('./chat.js').Parts} parts
    * @param {import('./list/pending.js').PendingFlags} flags
@@ -1268,14 +1301,14 @@ var Conversation = class {
   /** @param {api.Content} content @param {api.SendOptions} options */
   async send(content, options = {}) {
     const { text, replyTo, mentions, data } = content;
-    const elements = (0, import_chunk_S323OLRF.elementsOf)(content);
+    const elements = (0, import_chunk_PPWE7WTQ.elementsOf)(content);
     if (text !== void 0 && typeof text !== "string")
-      throw (0, import_chunk_2F3SHQQW.invalid)("The text must be a string.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("The text must be a string.");
     const { blob, ...attachment } = checkAttachment(content);
     if (!text && !attachment.file && !elements?.length)
-      throw (0, import_chunk_2F3SHQQW.invalid)("A message needs a text, a file, data or elements.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("A message needs a text, a file, data or elements.");
     if (data && this.#parts.session.cipher?.isEncrypted(this.address))
-      throw new import_chunk_2F3SHQQW.ChatError("cannot-encrypt", "An encrypted conversation cannot carry data.");
+      throw new import_chunk_WYRSUOJD.ChatError("cannot-encrypt", "An encrypted conversation cannot carry data.");
     const reply = replyTo && {
       id: this.#reference(replyTo),
       to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
@@ -1295,15 +1328,15 @@ var Conversation = class {
   /** @param {api.Message} message @param {api.SendOptions & {mayBeUnencrypted?: boolean}} options */
   async forward({ text, file, moreFiles = [], retracted, unsupported, encryption }, options = {}) {
     if (retracted || unsupported || (file ? !file.url : !text))
-      throw (0, import_chunk_2F3SHQQW.invalid)("This message cannot be forwarded.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("This message cannot be forwarded.");
     if (encryption && !options.mayBeUnencrypted && !this.#parts.session.cipher?.isEncrypted(this.address)) {
-      throw new import_chunk_2F3SHQQW.ChatError(
+      throw new import_chunk_WYRSUOJD.ChatError(
         "cannot-encrypt",
         "The message is encrypted, and this conversation is not."
       );
     }
     const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({
-      file: (0, import_chunk_S323OLRF.infoOf)(one),
+      file: (0, import_chunk_PPWE7WTQ.infoOf)(one),
       uri: one.url
     }));
     payloads.push({ ...payloads.pop(), text });
@@ -1316,10 +1349,10 @@ var Conversation = class {
   async edit(message, text, options = {}) {
     const { key, ids, file, moreFiles } = this.#own(message);
     if (!ids.id || message.retracted || message.state === "failed" || file && !file.url || moreFiles) {
-      throw (0, import_chunk_2F3SHQQW.invalid)("This message cannot be edited.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("This message cannot be edited.");
     }
-    if (typeof text !== "string") throw (0, import_chunk_2F3SHQQW.invalid)("The text must be a string.");
-    if (!text && !file) throw (0, import_chunk_2F3SHQQW.invalid)("A message needs a text.");
+    if (typeof text !== "string") throw (0, import_chunk_WYRSUOJD.invalid)("The text must be a string.");
+    if (!text && !file) throw (0, import_chunk_WYRSUOJD.invalid)("A message needs a text.");
     if (["delivered", "read"].includes(message.state)) {
       this.#parts.feed.forget(
         (record) => record.kind === "error" && record.target === ids.id
@@ -1334,7 +1367,7 @@ var Conversation = class {
   /** @param {api.Message} message @param {readonly string[]} emojis @param {{mayBeUnencrypted?: boolean}} options */
   async setReactions(message, emojis, { mayBeUnencrypted } = {}) {
     if (!Array.isArray(emojis) || emojis.some((emoji) => typeof emoji !== "string")) {
-      throw (0, import_chunk_2F3SHQQW.invalid)("The reactions must be an array of strings.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("The reactions must be an array of strings.");
     }
     const reactions = { id: this.#reference(message), emojis: [...new Set(emojis)] };
     await this.#queue({ changes: message.key, reactions, mayBeUnencrypted });
@@ -1370,10 +1403,8 @@ var Conversation = class {
   /** @param {api.Message} given @param {{includesUnreadable?: boolean}} options */
   markRead(given, { includesUnreadable } = {}) {
     const { markers, unlisted, entries } = this.#parts;
-    const shown = [...this.#timelines].map((timeline2) => timeline2.get().messages);
-    const latest = entries.get(this.address)?.latest;
-    const listed = fold([...latest ? [latest] : [], ...entries.arrived(this.address)]);
-    const message = [listed, unlisted.messages(this.address), ...shown].reduce(
+    const shown = this.#shown();
+    const message = [...this.#listed(), ...shown].reduce(
       (found, known2) => furthest(found, known2, (one) => markers.isAt(one)),
       given
     );
@@ -1384,11 +1415,11 @@ var Conversation = class {
       timeline,
       counted + entries.arrived(this.address).length
     );
-    if (includesUnreadable && !(0, import_chunk_S323OLRF.isEvent)(message) && messages.at(-1)?.key !== message.key)
+    if (includesUnreadable && !(0, import_chunk_PPWE7WTQ.isEvent)(message) && messages.at(-1)?.key !== message.key)
       markers.markRead([message], { isPrivate: true });
     else if (messages.length > 0) markers.markRead(messages);
     if (this.#flags.isMarkingUnread(this.address) ?? unlisted.flags(this.address)?.markedUnread)
-      this.setFlags({ markedUnread: false }).catch(import_chunk_2F3SHQQW.logUnexpected);
+      this.setFlags({ markedUnread: false }).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
   firstUnread() {
     return firstUnread(this.#parts, this.address);
@@ -1396,23 +1427,30 @@ var Conversation = class {
   /** @param {api.Message} message */
   mentionsUser(message) {
     const { session, groups } = this.#parts;
-    return (0, import_chunk_S323OLRF.mentionsUser)(message, session.account, groups.find(this.address));
+    return (0, import_chunk_PPWE7WTQ.mentionsUser)(message, session.account, groups.find(this.address));
   }
   /** @param {Partial<api.Flags>} flags */
   async setFlags(flags) {
     if (flags.mutedUntil !== void 0 && !new Date(flags.mutedUntil).toJSON())
-      throw (0, import_chunk_2F3SHQQW.invalid)("mutedUntil must be a time in milliseconds since 1970.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("mutedUntil must be a time in milliseconds since 1970.");
     const given = FLAGS.flatMap(
       (name) => flags[name] === void 0 ? [] : [[name, flags[name]]]
     );
-    if (given.length === 0) throw (0, import_chunk_2F3SHQQW.invalid)("No flag is given.");
+    if (given.length === 0) throw (0, import_chunk_WYRSUOJD.invalid)("No flag is given.");
     await this.#flags.set(this.address, Object.fromEntries(given));
   }
   async delete() {
-    await changeFlags(this.#parts, this.address, { deleted: true });
-    await this.#parts.outbox.remove(
-      (entry) => entry.to === this.address && Boolean(entry.failure)
+    const { outbox } = this.#parts;
+    const summary = this.#flags.summaries.get()?.find(({ address }) => address === this.address);
+    const unsent = fold(outbox.records(this.address), { hasOlder: true });
+    const seen = [summary?.latest ?? [], unsent, ...this.#listed(), ...this.#shown()].flat();
+    const failed = outbox.entries.get().flatMap(({ id, failure }) => failure ? id : []);
+    const draft = this.draft.get();
+    await deleteSeen(this.#parts, this.address, seen);
+    await outbox.remove(
+      ({ id, to, failure }) => to === this.address && Boolean(failure) && failed.includes(id)
     );
+    if (draft && draft === this.draft.get()) await this.setDraft("");
   }
   /** @param {string} text */
   setDraft(text) {
@@ -1422,6 +1460,17 @@ var Conversation = class {
   setTyping(isTyping) {
     this.#typing.announce(isTyping);
   }
+  /** The messages of each open timeline. */
+  #shown() {
+    return [...this.#timelines].map((timeline) => timeline.get().messages);
+  }
+  /** The conversation's end as the server's list has it, and as the device has collected it if that list lacks it. */
+  #listed() {
+    const { entries, unlisted } = this.#parts;
+    const latest = entries.get(this.address)?.latest;
+    const listed = fold([...latest ? [latest] : [], ...entries.arrived(this.address)]);
+    return [listed, unlisted.messages(this.address)];
+  }
   /** @param {Payload} payload */
   #queue(payload) {
     return this.#inTurn(() => this.#parts.outbox.add(this.address, [payload]));
@@ -1430,8 +1479,9 @@ var Conversation = class {
   async #submit(payloads, { waitUntilStored, mayBeOvertaken, separateCaption }, blob) {
     const { outbox, session } = this.#parts;
     separateCaption ||= session.cipher?.isEncrypted(this.address);
+    const overtakes = outbox.slowUpload(this.address);
     const messages = payloads.flatMap(({ text, mentions, ...rest }) => {
-      const message = { ...rest, mayBeOvertaken: mayBeOvertaken || void 0 };
+      const message = { ...rest, overtakes, mayBeOvertaken: mayBeOvertaken || void 0 };
       const isSplit = separateCaption && text && rest.file;
       return isSplit ? [message, { text, mentions, isCaption: true }] : { ...message, text, mentions };
     });
@@ -1442,12 +1492,12 @@ var Conversation = class {
   /** @param {api.Message} message */
   #own(message) {
     if (!message.isOwn || message.conversation !== this.address)
-      throw (0, import_chunk_2F3SHQQW.invalid)("This is not one of the user's messages here.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("This is not one of the user's messages here.");
     return message;
   }
   /** A moderator knows addresses that an anonymous group must not learn. @param {api.Mention} mention */
   #mention({ address, nickname, start, end }) {
-    if (!address && !nickname) throw (0, import_chunk_2F3SHQQW.invalid)("A mention needs an address or a nickname.");
+    if (!address && !nickname) throw (0, import_chunk_WYRSUOJD.invalid)("A mention needs an address or a nickname.");
     const usesAddress = address && (!nickname || this.#parts.groups.find(this.address)?.showsAddresses);
     return usesAddress ? { address, start, end } : { nickname, start, end };
   }
@@ -1457,7 +1507,7 @@ var Conversation = class {
     const isGroup = groups.find(this.address) || outbox.entries.get().some((entry) => entry.to === this.address && entry.isGroup);
     const id = isGroup ? ids.stanza : ids.origin ?? ids.id;
     if (!id || conversation !== this.address)
-      throw (0, import_chunk_2F3SHQQW.invalid)("The message has no id in this conversation yet.");
+      throw (0, import_chunk_WYRSUOJD.invalid)("The message has no id in this conversation yet.");
     return id;
   }
 };
@@ -1508,23 +1558,23 @@ var OWN_SETTINGS = ["announcemembers", "hidehistory", "onlyadminswrite", "openhi
 function configuration(settings) {
   const fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? "x-" : ""}muc#roomconfig_${name}`;
   const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
-  return (0, import_chunk_S323OLRF.export_xml)(
+  return (0, import_chunk_PPWE7WTQ.export_xml)(
     "query",
-    { xmlns: import_chunk_2F3SHQQW.MUC_OWNER },
-    (0, import_chunk_S323OLRF.form)({ FORM_TYPE: `${import_chunk_2F3SHQQW.MUC}#roomconfig`, ...Object.fromEntries(fields) })
+    { xmlns: import_chunk_WYRSUOJD.MUC_OWNER },
+    (0, import_chunk_PPWE7WTQ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.MUC}#roomconfig`, ...Object.fromEntries(fields) })
   );
 }
-var unregister = (connection, group) => connection.request("set", (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.REGISTER }, (0, import_chunk_S323OLRF.export_xml)("remove")), group.address);
+var unregister = (connection, group) => connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, (0, import_chunk_PPWE7WTQ.export_xml)("remove")), group.address);
 async function resign(connection, group) {
   try {
     await unregister(connection, group);
     return true;
   } catch (error) {
-    (0, import_chunk_2F3SHQQW.ignoreRefusal)(error);
-    if ((0, import_chunk_2F3SHQQW.reasonOf)(error).code !== "conflict") return false;
+    (0, import_chunk_WYRSUOJD.ignoreRefusal)(error);
+    if ((0, import_chunk_WYRSUOJD.reasonOf)(error).code !== "conflict") return false;
     if (!group.info) await group.describe(connection);
     if (!group.isPublic)
-      throw new import_chunk_2F3SHQQW.ChatError("last-owner", "Choose another owner first, or delete the group.");
+      throw new import_chunk_WYRSUOJD.ChatError("last-owner", "Choose another owner first, or delete the group.");
     return false;
   }
 }
@@ -1534,19 +1584,21 @@ var GroupActions = class {
   #profiles;
   #names;
   #markers;
+  #outbox;
   /** @param {import('../chat.js').Parts} parts */
-  constructor({ session, groups, profiles, names, markers }) {
+  constructor({ session, groups, profiles, names, markers, outbox }) {
     this.#session = session;
     this.#groups = groups;
     this.#profiles = profiles;
     this.#names = names;
     this.#markers = markers;
+    this.#outbox = outbox;
     this.onMembers = groups.membersChanged.on;
-    this.invitations = (0, import_chunk_S323OLRF.derive)(
+    this.invitations = (0, import_chunk_PPWE7WTQ.derive)(
       session.storage.invitations,
       (all) => all.map(({ group, name, from, reason }) => ({ group, name, from, reason }))
     );
-    groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(import_chunk_2F3SHQQW.logUnexpected));
+    groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(import_chunk_WYRSUOJD.logUnexpected));
   }
   /** Writing to a group accepts its invitation, for all devices and later starts. @param {Group} group */
   async #keepAnswer(group) {
@@ -1557,11 +1609,11 @@ var GroupActions = class {
   }
   /** @param {{name: string, members?: readonly string[]}} options */
   async create({ name, members = [] }) {
-    const invitees = members.map(import_chunk_S323OLRF.normalise);
+    const invitees = members.map(import_chunk_PPWE7WTQ.normalise);
     const connection = await this.#session.connected();
     const service = this.#session.services?.rooms;
-    if (!service) throw new import_chunk_2F3SHQQW.ChatError("unsupported", "The server has no groups.");
-    const group = this.#groups.get(`${(0, import_chunk_S323OLRF.randomId)().slice(-12)}@${service}`);
+    if (!service) throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The server has no groups.");
+    const group = this.#groups.get(`${(0, import_chunk_PPWE7WTQ.randomId)().slice(-12)}@${service}`);
     await group.join(connection);
     await connection.request(
       "set",
@@ -1570,7 +1622,7 @@ var GroupActions = class {
     );
     await group.describe(connection);
     await this.#bookmark(connection, group, true);
-    const invite = (address) => this.invite(group.address, address).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    const invite = (address) => this.invite(group.address, address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     for (let at = 0; at < invitees.length; at += INVITATIONS_AT_ONCE)
       await Promise.all(invitees.slice(at, at + INVITATIONS_AT_ONCE).map(invite));
     return group.address;
@@ -1578,8 +1630,8 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_IIJC3GKC.describe)(connection, (0, import_chunk_S323OLRF.normalise)(address));
-    if (!info.features.includes(import_chunk_2F3SHQQW.MUC)) throw (0, import_chunk_2F3SHQQW.invalid)(`${address} is not a group.`);
+    const info = await (0, import_chunk_G4KOXLFT.describe)(connection, (0, import_chunk_PPWE7WTQ.normalise)(address));
+    if (!info.features.includes(import_chunk_WYRSUOJD.MUC)) throw (0, import_chunk_WYRSUOJD.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
     password ??= this.#session.storage.invitations.get().find((invitation) => invitation.group === group.address)?.password;
@@ -1592,14 +1644,14 @@ var GroupActions = class {
     const connection = await this.#session.connected();
     const invitation = this.#session.storage.invitations.get().find(({ group: group2 }) => group2 === address);
     await this.#groups.removeInvitation(address);
-    const to = (0, import_chunk_S323OLRF.normalise)(address);
+    const to = (0, import_chunk_PPWE7WTQ.normalise)(address);
     this.#markers.markInvitationRead(to);
     if (invitation) {
       connection.send(
-        (0, import_chunk_S323OLRF.export_xml)(
+        (0, import_chunk_PPWE7WTQ.export_xml)(
           "message",
           { to },
-          (0, import_chunk_S323OLRF.export_xml)("x", { xmlns: import_chunk_2F3SHQQW.MUC_USER }, (0, import_chunk_S323OLRF.export_xml)("decline", { to: invitation.from }))
+          (0, import_chunk_PPWE7WTQ.export_xml)("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }, (0, import_chunk_PPWE7WTQ.export_xml)("decline", { to: invitation.from }))
         )
       );
     }
@@ -1610,30 +1662,30 @@ var GroupActions = class {
       const isMember = group.membership === "occupant" || group.membership === "invited";
       if (!hasResigned && isMember && !group.bookmark)
         await this.#bookmark(connection, group, true);
-    } else if (group.info?.features.includes(import_chunk_2F3SHQQW.MUC)) {
-      unregister(connection, group).catch(import_chunk_2F3SHQQW.logUnexpected);
+    } else if (group.info?.features.includes(import_chunk_WYRSUOJD.MUC)) {
+      unregister(connection, group).catch(import_chunk_WYRSUOJD.logUnexpected);
     }
-    const unsubscribe = (0, import_chunk_S323OLRF.export_xml)("unsubscribe", { xmlns: import_chunk_2F3SHQQW.MUCSUB });
+    const unsubscribe = (0, import_chunk_PPWE7WTQ.export_xml)("unsubscribe", { xmlns: import_chunk_WYRSUOJD.MUCSUB });
     if (group.isSubscribed)
-      await connection.request("set", unsubscribe, to).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+      await connection.request("set", unsubscribe, to).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     await this.#forget(connection, group);
   }
   /** @param {string} address @param {string} invitee */
   async invite(address, invitee) {
     const { connection, group } = await this.#enter(address);
-    const id = (0, import_chunk_S323OLRF.randomId)();
-    const invitation = (0, import_chunk_S323OLRF.export_xml)(
+    const id = (0, import_chunk_PPWE7WTQ.randomId)();
+    const invitation = (0, import_chunk_PPWE7WTQ.export_xml)(
       "x",
-      { xmlns: import_chunk_2F3SHQQW.MUC_USER },
-      (0, import_chunk_S323OLRF.export_xml)("invite", { to: (0, import_chunk_S323OLRF.normalise)(invitee) })
+      { xmlns: import_chunk_WYRSUOJD.MUC_USER },
+      (0, import_chunk_PPWE7WTQ.export_xml)("invite", { to: (0, import_chunk_PPWE7WTQ.normalise)(invitee) })
     );
     let refusal;
-    connection.send((0, import_chunk_S323OLRF.export_xml)("message", { to: group.address, id }, invitation));
+    connection.send((0, import_chunk_PPWE7WTQ.export_xml)("message", { to: group.address, id }, invitation));
     const stop = connection.received.on((stanza) => {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
-        refusal = (0, import_chunk_2F3SHQQW.errorOf)(stanza.getChild("error"));
+        refusal = (0, import_chunk_WYRSUOJD.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_IIJC3GKC.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_G4KOXLFT.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1649,7 +1701,7 @@ var GroupActions = class {
     await this.#session.request(
       "set",
       configuration({ membersonly: isPublic ? "0" : "1" }),
-      (0, import_chunk_S323OLRF.normalise)(address)
+      (0, import_chunk_PPWE7WTQ.normalise)(address)
     );
   }
   /** @param {string} address @param {boolean} isChannel */
@@ -1659,25 +1711,25 @@ var GroupActions = class {
     await connection.request("set", settings, group.address);
     await group.describe(connection);
     if (group.info?.isChannel !== isChannel)
-      throw new import_chunk_2F3SHQQW.ChatError("unsupported", "The group's server has no channels.");
+      throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The group's server has no channels.");
   }
   /** @param {string} address */
   async isHistoryHidden(address) {
     const connection = await this.#session.connected();
-    return (await (0, import_chunk_IIJC3GKC.describe)(connection, (0, import_chunk_S323OLRF.normalise)(address))).hidesHistory;
+    return (await (0, import_chunk_G4KOXLFT.describe)(connection, (0, import_chunk_PPWE7WTQ.normalise)(address))).hidesHistory;
   }
   /** @param {string} address @param {boolean} isHidden */
   async setHistoryHidden(address, isHidden) {
     await this.#session.request(
       "set",
       configuration(isHidden ? HIDDEN_HISTORY : { hidehistory: "0" }),
-      (0, import_chunk_S323OLRF.normalise)(address)
+      (0, import_chunk_PPWE7WTQ.normalise)(address)
     );
   }
   /** @param {string} address */
   async members(address) {
     const { connection, group } = await this.#enter(address);
-    const members = await (0, import_chunk_S323OLRF.readMembers)(connection, group);
+    const members = await (0, import_chunk_PPWE7WTQ.readMembers)(connection, group);
     return (await this.#describeMembers(connection, group, members)).members;
   }
   /** @param {string} address */
@@ -1689,7 +1741,7 @@ var GroupActions = class {
   async #describeMembers(connection, group, members) {
     const rights = rightsIn(group, members, connection.account);
     if (rights.mayModerate && group.isPublic && group.isLocal) {
-      const others = await (0, import_chunk_S323OLRF.readMutedOthers)(connection, group);
+      const others = await (0, import_chunk_PPWE7WTQ.readMutedOthers)(connection, group);
       members.push(
         ...others.filter(
           (other) => !members.some((member) => member.address === other.address)
@@ -1709,14 +1761,14 @@ var GroupActions = class {
   /** @param {string} address */
   async rights(address) {
     const { connection, group } = await this.#enter(address);
-    return rightsIn(group, await (0, import_chunk_S323OLRF.readMembers)(connection, group), connection.account);
+    return rightsIn(group, await (0, import_chunk_PPWE7WTQ.readMembers)(connection, group), connection.account);
   }
   /** @param {string} address @param {string} member @param {api.Role} role */
   async setRole(address, member, role) {
     await this.#change(
       address,
-      (0, import_chunk_S323OLRF.adminQuery)({
-        jid: (0, import_chunk_S323OLRF.normalise)(member),
+      (0, import_chunk_PPWE7WTQ.adminQuery)({
+        jid: (0, import_chunk_PPWE7WTQ.normalise)(member),
         affiliation: role === "banned" ? "outcast" : role
       })
     );
@@ -1725,7 +1777,7 @@ var GroupActions = class {
   setVoice(address, nick, hasVoice) {
     return this.#change(
       address,
-      (0, import_chunk_S323OLRF.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
+      (0, import_chunk_PPWE7WTQ.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
     );
   }
   /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
@@ -1734,10 +1786,10 @@ var GroupActions = class {
     const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
     const nick = member.address ? occupant?.[0] : member.nickname;
     const isByNick = nick && !(group.info?.isChannel && member.address);
-    const person = isByNick ? { nick } : { jid: (0, import_chunk_S323OLRF.normalise)(member.address ?? "") };
+    const person = isByNick ? { nick } : { jid: (0, import_chunk_PPWE7WTQ.normalise)(member.address ?? "") };
     await connection.request(
       "set",
-      (0, import_chunk_S323OLRF.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
+      (0, import_chunk_PPWE7WTQ.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
       group.address
     );
     if (group.info?.isChannel) group.members.forget();
@@ -1748,7 +1800,7 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     await connection.request(
       "set",
-      (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.MUC_OWNER }, (0, import_chunk_S323OLRF.export_xml)("destroy")),
+      (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MUC_OWNER }, (0, import_chunk_PPWE7WTQ.export_xml)("destroy")),
       group.address
     );
     await this.#forget(connection, group);
@@ -1758,11 +1810,12 @@ var GroupActions = class {
    * @param {api.Message} message
    * @param {string} [reason]
    */
-  moderate({ conversation, ids }, reason) {
-    const action = [(0, import_chunk_S323OLRF.export_xml)("retract", { xmlns: import_chunk_2F3SHQQW.RETRACT }), reason && (0, import_chunk_S323OLRF.export_xml)("reason", {}, reason)];
+  async moderate({ conversation, ids, file, moreFiles = [] }, reason) {
+    if (file) await this.#outbox.copied([file, ...moreFiles].flatMap(({ url }) => url ?? []));
+    const action = [(0, import_chunk_PPWE7WTQ.export_xml)("retract", { xmlns: import_chunk_WYRSUOJD.RETRACT }), reason && (0, import_chunk_PPWE7WTQ.export_xml)("reason", {}, reason)];
     return this.#change(
       conversation,
-      (0, import_chunk_S323OLRF.export_xml)("moderate", { xmlns: import_chunk_2F3SHQQW.MODERATE, id: ids.stanza }, action)
+      (0, import_chunk_PPWE7WTQ.export_xml)("moderate", { xmlns: import_chunk_WYRSUOJD.MODERATE, id: ids.stanza }, action)
     );
   }
   /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
@@ -1773,8 +1826,8 @@ var GroupActions = class {
   /** @param {string} address */
   async #enter(address) {
     const connection = await this.#session.connected();
-    const group = this.#groups.find((0, import_chunk_S323OLRF.normalise)(address));
-    if (!group) throw (0, import_chunk_2F3SHQQW.invalid)(`${address} is not one of the user's groups.`);
+    const group = this.#groups.find((0, import_chunk_PPWE7WTQ.normalise)(address));
+    if (!group) throw (0, import_chunk_WYRSUOJD.invalid)(`${address} is not one of the user's groups.`);
     await group.ready(connection);
     return { connection, group };
   }
@@ -1786,17 +1839,17 @@ var GroupActions = class {
   /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
   async #bookmark(connection, group, autojoin, password) {
     const secret = password ?? group.bookmark?.getChildText("password");
-    const bookmark = (0, import_chunk_S323OLRF.export_xml)(
+    const bookmark = (0, import_chunk_PPWE7WTQ.export_xml)(
       "conference",
-      { xmlns: import_chunk_2F3SHQQW.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-      group.nickname && (0, import_chunk_S323OLRF.export_xml)("nick", {}, group.nickname),
-      secret && (0, import_chunk_S323OLRF.export_xml)("password", {}, secret),
+      { xmlns: import_chunk_WYRSUOJD.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
+      group.nickname && (0, import_chunk_PPWE7WTQ.export_xml)("nick", {}, group.nickname),
+      secret && (0, import_chunk_PPWE7WTQ.export_xml)("password", {}, secret),
       group.bookmark?.getChild("extensions")
     );
-    await (0, import_chunk_NZEJEYFX.publishPrivate)(
+    await (0, import_chunk_VNMAU4XW.publishPrivate)(
       connection,
-      import_chunk_2F3SHQQW.BOOKMARKS,
-      (0, import_chunk_S323OLRF.export_xml)("item", { id: group.address }, bookmark)
+      import_chunk_WYRSUOJD.BOOKMARKS,
+      (0, import_chunk_PPWE7WTQ.export_xml)("item", { id: group.address }, bookmark)
     );
     this.#groups.setBookmark(group.address, bookmark);
   }
@@ -1804,7 +1857,7 @@ var GroupActions = class {
 function membershipOf(facts) {
   const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
   if (isRemoved) return "removed";
-  if ((0, import_chunk_S323OLRF.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
+  if ((0, import_chunk_PPWE7WTQ.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
   if (isSubscribed) return "subscriber";
   if (bookmark || listing === "left") return "left";
   if (listing !== "member" && !isAdded) return "none";
@@ -1815,7 +1868,7 @@ var MEMBERS_BURST_MS = 1e3;
 var NICKNAME_ATTEMPTS = 5;
 var INVALID_NICKNAME = ["jid-malformed", "not-acceptable"];
 var STATUS = { self: "110", renamed: "303", shutdown: "332", technical: "333" };
-var statusCodes = (presence) => presence.getChild("x", import_chunk_2F3SHQQW.MUC_USER)?.getChildren("status").map(({ attrs }) => attrs.code) ?? [];
+var statusCodes = (presence) => presence.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChildren("status").map(({ attrs }) => attrs.code) ?? [];
 var Group = class {
   /** The user's own. @type {string | undefined} */
   nickname;
@@ -1823,7 +1876,9 @@ var Group = class {
   occupants = /* @__PURE__ */ new Map();
   /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
   info;
-  members = new import_chunk_S323OLRF.MemberCache(this);
+  members = new import_chunk_PPWE7WTQ.MemberCache(this);
+  /** Whether its server has reported that it was deleted. */
+  isGone = false;
   /** @type {Facts} */
   #facts = {};
   #session;
@@ -1831,7 +1886,7 @@ var Group = class {
   #stay;
   #reportMembers;
   /** The user can accept an invitation while the session is joining by itself. */
-  #inTurn = (0, import_chunk_2F3SHQQW.serial)();
+  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
   /** Addresses by occupant id (XEP-0421). @type {Map<string, string>} */
   #addresses = /* @__PURE__ */ new Map();
   /** @type {{connection: Connection, done: Promise<void>} | undefined} */
@@ -1843,8 +1898,8 @@ var Group = class {
     this.address = address;
     this.#session = session;
     this.#groups = groups;
-    this.#stay = new import_chunk_2F3SHQQW.Job(session, (connection) => this.#stayIn(connection));
-    this.#reportMembers = new import_chunk_2F3SHQQW.Job(session, async () => groups.membersChanged.emit(address));
+    this.#stay = new import_chunk_WYRSUOJD.Job(session, (connection) => this.#stayIn(connection));
+    this.#reportMembers = new import_chunk_WYRSUOJD.Job(session, async () => groups.membersChanged.emit(address));
   }
   get membership() {
     return membershipOf(this.#facts);
@@ -1880,17 +1935,17 @@ var Group = class {
     return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
   }
   get isLocal() {
-    return (0, import_chunk_S323OLRF.domainOf)(this.address) === this.#session.services?.rooms;
+    return (0, import_chunk_PPWE7WTQ.domainOf)(this.address) === this.#session.services?.rooms;
   }
   get hasArchive() {
-    return this.info?.features.includes(import_chunk_2F3SHQQW.MAM) ?? this.#facts.details?.hasArchive ?? true;
+    return this.info?.features.includes(import_chunk_WYRSUOJD.MAM) ?? this.#facts.details?.hasArchive ?? true;
   }
   get isPublic() {
     return Boolean(this.info && !this.info.features.includes("muc_membersonly"));
   }
   /** What list/flags.js has stored. */
   get marks() {
-    return this.bookmark?.getChild("extensions")?.getChild("marks", import_chunk_2F3SHQQW.EIDER_CLIENT)?.attrs;
+    return this.bookmark?.getChild("extensions")?.getChild("marks", import_chunk_WYRSUOJD.EIDER_CLIENT)?.attrs;
   }
   get showsAddresses() {
     return this.info?.features.includes("muc_nonanonymous") ?? this.#facts.details?.showsAddresses;
@@ -1961,7 +2016,7 @@ var Group = class {
   /** @param {Connection} connection */
   async describe(connection) {
     const before = this.info;
-    this.info = await (0, import_chunk_IIJC3GKC.describe)(connection, this.address);
+    this.info = await (0, import_chunk_G4KOXLFT.describe)(connection, this.address);
     const { isChannel, isForEverybody } = this.info;
     if (before && (before.isChannel !== isChannel || before.isForEverybody !== isForEverybody)) {
       this.members.forget();
@@ -1989,36 +2044,37 @@ var Group = class {
    */
   async #join(connection, { nickname, password }) {
     const chosen = nickname || this.bookmark?.getChildText("nick") || this.nickname;
-    const user = (0, import_chunk_S323OLRF.userOf)(connection.account);
+    const user = (0, import_chunk_PPWE7WTQ.userOf)(connection.account);
     const wanted = chosen || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
     this.occupants.clear();
     for (let attempt = 1; ; attempt++) {
-      const history = this.hasArchive && (0, import_chunk_S323OLRF.export_xml)("history", { maxstanzas: 0 });
-      const request = (0, import_chunk_S323OLRF.export_xml)(
+      const history = this.hasArchive && (0, import_chunk_PPWE7WTQ.export_xml)("history", { maxstanzas: 0 });
+      const request = (0, import_chunk_PPWE7WTQ.export_xml)(
         "x",
-        { xmlns: import_chunk_2F3SHQQW.MUC },
+        { xmlns: import_chunk_WYRSUOJD.MUC },
         history,
-        secret && (0, import_chunk_S323OLRF.export_xml)("password", {}, secret)
+        secret && (0, import_chunk_PPWE7WTQ.export_xml)("password", {}, secret)
       );
-      const id = (0, import_chunk_S323OLRF.randomId)();
+      const id = (0, import_chunk_PPWE7WTQ.randomId)();
       connection.send(
-        (0, import_chunk_S323OLRF.export_xml)(
+        (0, import_chunk_PPWE7WTQ.export_xml)(
           "presence",
           { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ""}` },
           request
         )
       );
       const answer = await connection.next(
-        (stanza) => stanza.is("presence") && ((0, import_chunk_S323OLRF.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
+        (stanza) => stanza.is("presence") && ((0, import_chunk_PPWE7WTQ.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
       );
       if (!answer.attrs.type) break;
-      const error = (0, import_chunk_2F3SHQQW.errorOf)(answer.getChild("error"));
+      const error = (0, import_chunk_WYRSUOJD.errorOf)(answer.getChild("error"));
       const isUnusableName = !chosen && wanted !== user && INVALID_NICKNAME.includes(error.code);
       if (isUnusableName) return this.#join(connection, { nickname: user, password });
       if (error.code !== "conflict" || attempt === NICKNAME_ATTEMPTS) throw error;
     }
     this.#joined = connection;
+    this.isGone = false;
     this.learn({ isRemoved: false });
     this.#groups.entered.emit(this.address);
     if (!this.isLocal) this.#stay.schedule(SELF_PING_MS);
@@ -2026,12 +2082,12 @@ var Group = class {
   /** @param {Element} presence */
   receivePresence(presence) {
     const { from = "", type } = presence.attrs;
-    const nickname = (0, import_chunk_S323OLRF.resourceOf)(from);
+    const nickname = (0, import_chunk_PPWE7WTQ.resourceOf)(from);
     if (!nickname || type && type !== "unavailable") return;
     const codes = statusCodes(presence);
     const isOwn = codes.includes(STATUS.self);
-    const { jid, affiliation, role } = presence.getChild("x", import_chunk_2F3SHQQW.MUC_USER)?.getChild("item")?.attrs ?? {};
-    const address = isOwn ? this.#session.account : jid && (0, import_chunk_S323OLRF.bare)(jid);
+    const { jid, affiliation, role } = presence.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("item")?.attrs ?? {};
+    const address = isOwn ? this.#session.account : jid && (0, import_chunk_PPWE7WTQ.bare)(jid);
     const occupantId = this.#occupantId(presence);
     if (occupantId && address) this.#addresses.set(occupantId, address);
     const isMuted = role === "visitor";
@@ -2051,27 +2107,28 @@ var Group = class {
     this.#forgetSession();
     if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical))
       return this.#stay.schedule(1e3);
+    this.isGone = Boolean(presence.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("destroy"));
     const isExpelled = affiliation === "none" || affiliation === "outcast";
     this.learn({ isRemoved: true, ...isExpelled && { details: void 0 } });
     this.#groups.outdated.emit(this.address);
   }
   /** @param {Element} stanza @param {boolean} isArchived @returns {import('../messages/record.js').Author} */
   authorOf(stanza, isArchived) {
-    const nickname = (0, import_chunk_S323OLRF.resourceOf)(stanza.attrs.from ?? "");
-    if (!nickname) return { author: import_chunk_S323OLRF.ROOM };
+    const nickname = (0, import_chunk_PPWE7WTQ.resourceOf)(stanza.attrs.from ?? "");
+    if (!nickname) return { author: import_chunk_PPWE7WTQ.ROOM };
     const isTrusted = isArchived || stanza.parent && this.isLocal;
-    const stated = isTrusted ? stanza.getChildren("x", import_chunk_2F3SHQQW.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
+    const stated = isTrusted ? stanza.getChildren("x", import_chunk_WYRSUOJD.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
     const occupantId = this.#occupantId(stanza);
     if (occupantId && stated && !this.#addresses.has(occupantId))
-      this.#addresses.set(occupantId, (0, import_chunk_S323OLRF.bare)(stated));
-    const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_2F3SHQQW.DELAY);
-    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_S323OLRF.bare)(stated);
+      this.#addresses.set(occupantId, (0, import_chunk_PPWE7WTQ.bare)(stated));
+    const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_WYRSUOJD.DELAY);
+    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_PPWE7WTQ.bare)(stated);
     const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
     const isOwn = sender ? sender === this.#session.account : nickname === this.nickname && (this.isSubscribed || !occupantId);
     const identity = occupantId ?? sender;
     if (isOwn)
       return {
-        author: import_chunk_S323OLRF.OWN,
+        author: import_chunk_PPWE7WTQ.OWN,
         sender: this.#session.account,
         nickname,
         isUnverified: !identity
@@ -2088,12 +2145,12 @@ var Group = class {
     const ownIds = [...this.#addresses].filter(
       ([, address]) => address === this.#session.account
     );
-    return author !== import_chunk_S323OLRF.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
+    return author !== import_chunk_PPWE7WTQ.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
   }
   /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
   #occupantId(stanza) {
-    const isTrusted = this.info?.features.includes(import_chunk_2F3SHQQW.OCCUPANT_ID) ?? this.isLocal;
-    return isTrusted ? stanza.getChild("occupant-id", import_chunk_2F3SHQQW.OCCUPANT_ID)?.attrs.id : void 0;
+    const isTrusted = this.info?.features.includes(import_chunk_WYRSUOJD.OCCUPANT_ID) ?? this.isLocal;
+    return isTrusted ? stanza.getChild("occupant-id", import_chunk_WYRSUOJD.OCCUPANT_ID)?.attrs.id : void 0;
   }
   #forgetSession() {
     this.#joined = void 0;
@@ -2103,27 +2160,28 @@ var Group = class {
   #leave() {
     if (!this.#joined) return;
     this.#joined.send(
-      (0, import_chunk_S323OLRF.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
+      (0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
     );
     this.#forgetSession();
   }
   /** @param {Connection} connection */
   async #enter(connection) {
     try {
-      await this.describe(connection).catch(import_chunk_2F3SHQQW.expectReturn);
+      await this.describe(connection).catch(import_chunk_WYRSUOJD.expectReturn);
       if (!this.wantsJoin) return;
-      await this.join(connection).catch(import_chunk_2F3SHQQW.expectReturn);
+      await this.join(connection).catch(import_chunk_WYRSUOJD.expectReturn);
       if (!this.wantsJoin) this.#leave();
     } catch (error) {
-      if ((0, import_chunk_2F3SHQQW.isPermanent)(error)) this.learn({ isRemoved: true });
+      this.isGone ||= (0, import_chunk_WYRSUOJD.reasonOf)(error).code === "gone";
+      if ((0, import_chunk_WYRSUOJD.isPermanent)(error)) this.learn({ isRemoved: true });
       throw error;
     }
   }
   /** @param {Connection} connection */
   async #stayIn(connection) {
     if (this.#joined === connection && !this.isLocal) {
-      await connection.request("get", (0, import_chunk_S323OLRF.export_xml)("ping", { xmlns: import_chunk_2F3SHQQW.PING }), `${this.address}/${this.nickname}`).catch((error) => {
-        (0, import_chunk_2F3SHQQW.ignoreRefusal)(error);
+      await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), `${this.address}/${this.nickname}`).catch((error) => {
+        (0, import_chunk_WYRSUOJD.ignoreRefusal)(error);
         if (!["service-unavailable", "feature-not-implemented"].includes(error.code))
           this.#forgetSession();
       });
@@ -2135,21 +2193,21 @@ var Group = class {
 var INVITATIONS_MAX = 100;
 var Groups = class {
   /** The address of a group whose description or membership has changed. @type {Signal<string>} */
-  changed = new import_chunk_S323OLRF.Signal();
+  changed = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a group for which the server's list or the right to read may have changed. @type {Signal<string>} */
-  outdated = new import_chunk_S323OLRF.Signal();
+  outdated = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a group whose messages now arrive live. @type {Signal<string>} */
-  entered = new import_chunk_S323OLRF.Signal();
+  entered = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
-  cleared = new import_chunk_S323OLRF.Signal();
+  cleared = new import_chunk_PPWE7WTQ.Signal();
   /** @type {Signal<string>} */
-  membersChanged = new import_chunk_S323OLRF.Signal();
+  membersChanged = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a group of which the conversation list now names the user as a member. @type {Signal<string>} */
-  listed = new import_chunk_S323OLRF.Signal();
+  listed = new import_chunk_PPWE7WTQ.Signal();
   /** A known group to which an invitation has arrived. @type {Signal<Group>} */
-  invited = new import_chunk_S323OLRF.Signal();
+  invited = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a group whose invitation waits for `releaseInvitations`. @type {Signal<string>} */
-  held = new import_chunk_S323OLRF.Signal();
+  held = new import_chunk_PPWE7WTQ.Signal();
   /** Whether the conversation list names the groups of this server. A host without an archive has no list. */
   areNamed = true;
   /** @type {Map<string, Group>} */
@@ -2167,13 +2225,13 @@ var Groups = class {
     this.#session = session;
     session.loaders.push((connection) => this.#load(connection));
     session.online.on(() => this.all().forEach((group) => group.update()));
-    const naming = new import_chunk_2F3SHQQW.Job(session, (connection) => this.#describeInvitations(connection));
+    const naming = new import_chunk_WYRSUOJD.Job(session, (connection) => this.#describeInvitations(connection));
     for (const on of [session.online.on, session.storage.invitations.subscribe])
       on(() => naming.schedule());
     session.storage.invitations.subscribe(() => this.#applyInvitations());
     session.stanzas.on((stanza) => {
       if (stanza.is("presence"))
-        this.#groups.get((0, import_chunk_S323OLRF.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
+        this.#groups.get((0, import_chunk_PPWE7WTQ.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
       if (!stanza.is("message") || stanza.attrs.type === "error") return;
       if (session.isFromAccount(stanza)) this.#receiveBookmarks(stanza);
       else this.#receiveNotice(stanza);
@@ -2195,7 +2253,7 @@ var Groups = class {
   }
   /** The group, if the address is known to be one. @param {string} address */
   find(address) {
-    const isLocal = address === (0, import_chunk_S323OLRF.bare)(address) && (0, import_chunk_S323OLRF.domainOf)(address) === this.#session.services?.rooms;
+    const isLocal = address === (0, import_chunk_PPWE7WTQ.bare)(address) && (0, import_chunk_PPWE7WTQ.domainOf)(address) === this.#session.services?.rooms;
     return isLocal ? this.get(address) : this.#groups.get(address);
   }
   /** @param {Invitation} invitation */
@@ -2223,7 +2281,7 @@ var Groups = class {
     if (group.marks?.deleted !== deleted) this.cleared.emit(address);
     if (nickname && isRenamed) group.rename(nickname);
     group.update();
-    this.removeInvitation(address).catch(import_chunk_2F3SHQQW.logUnexpected);
+    this.removeInvitation(address).catch(import_chunk_WYRSUOJD.logUnexpected);
     this.changed.emit(address);
     this.outdated.emit(address);
   }
@@ -2242,8 +2300,8 @@ var Groups = class {
   /** @param {Connection} connection */
   async #loadSubscriptions(connection) {
     const { cache, services } = this.#session;
-    const request = (0, import_chunk_S323OLRF.export_xml)("subscriptions", { xmlns: import_chunk_2F3SHQQW.MUCSUB });
-    const result = services?.rooms ? await cache.get(connection, request, services.rooms).catch(import_chunk_2F3SHQQW.ignoreRefusal) : void 0;
+    const request = (0, import_chunk_PPWE7WTQ.export_xml)("subscriptions", { xmlns: import_chunk_WYRSUOJD.MUCSUB });
+    const result = services?.rooms ? await cache.get(connection, request, services.rooms).catch(import_chunk_WYRSUOJD.ignoreRefusal) : void 0;
     const nicknames = new Map(
       result?.getChildren("subscription").map(({ attrs }) => [this.get(attrs.jid ?? ""), attrs.nick ?? ""])
     );
@@ -2252,19 +2310,19 @@ var Groups = class {
   }
   /** A group without a bookmark is joined only after the list has been compared. @param {Connection} connection */
   async #load(connection) {
-    const items = await (0, import_chunk_NZEJEYFX.itemsOf)(
-      this.#session.cache.get(connection, (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("items", { node: import_chunk_2F3SHQQW.BOOKMARKS })))
+    const items = await (0, import_chunk_VNMAU4XW.itemsOf)(
+      this.#session.cache.get(connection, (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node: import_chunk_WYRSUOJD.BOOKMARKS })))
     );
     const bookmarks = new Map(
       items.map((item) => [
         this.get(item.attrs.id ?? ""),
-        item.getChild("conference", import_chunk_2F3SHQQW.BOOKMARKS)
+        item.getChild("conference", import_chunk_WYRSUOJD.BOOKMARKS)
       ])
     );
     for (const group of this.all()) {
       group.learn({ bookmark: bookmarks.get(group), listing: void 0 });
       if (group.bookmark && group.wantsJoin)
-        this.removeInvitation(group.address).catch(import_chunk_2F3SHQQW.logUnexpected);
+        this.removeInvitation(group.address).catch(import_chunk_WYRSUOJD.logUnexpected);
     }
   }
   #applyInvitations() {
@@ -2277,24 +2335,24 @@ var Groups = class {
   }
   /** @param {Element} stanza */
   #receiveBookmarks(stanza) {
-    for (const change of (0, import_chunk_NZEJEYFX.eventOf)(stanza, import_chunk_2F3SHQQW.BOOKMARKS)?.getChildElements() ?? []) {
-      this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_2F3SHQQW.BOOKMARKS));
+    for (const change of (0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.BOOKMARKS)?.getChildElements() ?? []) {
+      this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_WYRSUOJD.BOOKMARKS));
     }
   }
   /** @param {Element} stanza */
   #receiveNotice(stanza) {
     const group = this.find(stanza.attrs.from ?? "");
     if (!group) return;
-    const notice = (0, import_chunk_NZEJEYFX.eventOf)(stanza, import_chunk_2F3SHQQW.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
-    const isAboutMembers = notice?.getChild("members-changed", import_chunk_2F3SHQQW.EIDER_MEMBERSHIP);
+    const notice = (0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
+    const isAboutMembers = notice?.getChild("members-changed", import_chunk_WYRSUOJD.EIDER_MEMBERSHIP);
     const source = isAboutMembers ? notice : stanza;
-    const items = source?.getChild("x", import_chunk_2F3SHQQW.MUC_USER)?.getChildren("item") ?? [];
+    const items = source?.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChildren("item") ?? [];
     for (const { jid, affiliation } of items.map(({ attrs }) => attrs))
       group.members.apply({ jid, affiliation }, this.account, true);
     if (isAboutMembers && items.length === 0) group.members.forget();
     if (isAboutMembers) return group.noteMembers();
     if (items.length > 0) group.noteMembers();
-    const change = (0, import_chunk_NZEJEYFX.eventOf)(stanza, import_chunk_2F3SHQQW.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
+    const change = (0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
     if (change?.attrs.jid === this.account) {
       group.nickname = change.attrs.nick ?? group.nickname;
       group.learn({
@@ -2306,17 +2364,17 @@ var Groups = class {
       this.outdated.emit(group.address);
     }
     const { connection } = this.#session;
-    const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_2F3SHQQW.MUC_USER)?.getChild("status");
-    if (!isReconfigured && !(0, import_chunk_NZEJEYFX.eventOf)(stanza, import_chunk_2F3SHQQW.MUCSUB_CONFIG)) return;
+    const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("status");
+    if (!isReconfigured && !(0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)) return;
     group.members.forget();
-    if (connection) group.describe(connection).catch(import_chunk_2F3SHQQW.logUnexpected);
+    if (connection) group.describe(connection).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
   /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */
   async #describeInvitations(connection) {
     const { storage, services } = this.#session;
     for (const { group, isMember: known2 } of storage.invitations.get()) {
-      if (known2 !== void 0 || (0, import_chunk_S323OLRF.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_IIJC3GKC.describe)(connection, group).catch(import_chunk_2F3SHQQW.ignoreRefusal) ?? {};
+      if (known2 !== void 0 || (0, import_chunk_PPWE7WTQ.domainOf)(group) !== services?.rooms) continue;
+      const { name, features = [] } = await (0, import_chunk_G4KOXLFT.describe)(connection, group).catch(import_chunk_WYRSUOJD.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -2326,7 +2384,7 @@ var Groups = class {
   }
   /** The server delivers an invitation only once, so the device stores it. @param {Element} outer */
   #receiveInvitation(outer) {
-    const stanza = (0, import_chunk_S323OLRF.unwrap)(outer, this.account);
+    const stanza = (0, import_chunk_PPWE7WTQ.unwrap)(outer, this.account);
     const invitation = stanza && stanza.attrs.type !== "groupchat" && readInvitation(stanza);
     if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
     const { group, from, isDirect } = invitation;
@@ -2351,16 +2409,16 @@ var Groups = class {
     const isUnlisted = known2?.isLocal && this.areNamed && known2.membership === "none";
     if (known2?.bookmark || isUnlisted) this.outdated.emit(invitation.group);
     if (known2) this.invited.emit(known2);
-    this.addInvitation(invitation).then(() => known2?.update(), import_chunk_2F3SHQQW.logUnexpected);
+    this.addInvitation(invitation).then(() => known2?.update(), import_chunk_WYRSUOJD.logUnexpected);
   }
 };
 function readInvitation(stanza) {
-  const sender = (0, import_chunk_S323OLRF.bare)(stanza.attrs.from ?? "");
-  const mediated = stanza.getChild("x", import_chunk_2F3SHQQW.MUC_USER);
+  const sender = (0, import_chunk_PPWE7WTQ.bare)(stanza.attrs.from ?? "");
+  const mediated = stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER);
   const invite = mediated?.getChild("invite");
   if (invite?.attrs.from) {
     const password2 = mediated?.getChildText("password") ?? void 0;
-    const from = (0, import_chunk_S323OLRF.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_S323OLRF.bare)(invite.attrs.from);
+    const from = (0, import_chunk_PPWE7WTQ.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_PPWE7WTQ.bare)(invite.attrs.from);
     return {
       group: sender,
       from,
@@ -2368,9 +2426,9 @@ function readInvitation(stanza) {
       password: password2
     };
   }
-  const { jid, reason, password } = stanza.getChild("x", import_chunk_2F3SHQQW.DIRECT_INVITATION)?.attrs ?? {};
+  const { jid, reason, password } = stanza.getChild("x", import_chunk_WYRSUOJD.DIRECT_INVITATION)?.attrs ?? {};
   if (!jid) return void 0;
-  return { group: (0, import_chunk_S323OLRF.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
+  return { group: (0, import_chunk_PPWE7WTQ.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
 }
 var ARCHIVE_ROWS = 20;
 function followInviters({ session, groups, contacts, entries }) {
@@ -2380,7 +2438,7 @@ function followInviters({ session, groups, contacts, entries }) {
   entries.settled.on(() => {
     if (entries.isCurrent) listedAtStart ??= new Set(entries.addresses());
   });
-  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_S323OLRF.domainOf)(address));
+  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_PPWE7WTQ.domainOf)(address));
   function isTrusted(group) {
     const invitation = invitations.get(group);
     const inviter = inviterOf(group, invitation);
@@ -2402,7 +2460,7 @@ function followInviters({ session, groups, contacts, entries }) {
     await groups.addInvitation(missing);
     if (group.bookmark) await groups.removeInvitation(group.address);
   }
-  const job = new import_chunk_2F3SHQQW.Job(session, async (connection) => {
+  const job = new import_chunk_WYRSUOJD.Job(session, async (connection) => {
     const unanswered = groups.all().filter((group) => group.isUnanswered);
     if (trustsAnybody)
       return unanswered.forEach((group) => group.learn({ isInviterTrusted: true }));
@@ -2425,14 +2483,14 @@ function questionFor(group) {
   return { group: group.address, from: group.address, isDirect: true };
 }
 async function readArchivedInvitation(connection, group) {
-  const filter = (0, import_chunk_S323OLRF.form)({ FORM_TYPE: import_chunk_2F3SHQQW.MAM, with: group });
-  const paging = (0, import_chunk_S323OLRF.export_xml)("set", { xmlns: import_chunk_2F3SHQQW.RSM }, (0, import_chunk_S323OLRF.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_S323OLRF.export_xml)("before"));
-  const page = await (0, import_chunk_IIJC3GKC.collect)(
+  const filter = (0, import_chunk_PPWE7WTQ.form)({ FORM_TYPE: import_chunk_WYRSUOJD.MAM, with: group });
+  const paging = (0, import_chunk_PPWE7WTQ.export_xml)("set", { xmlns: import_chunk_WYRSUOJD.RSM }, (0, import_chunk_PPWE7WTQ.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_PPWE7WTQ.export_xml)("before"));
+  const page = await (0, import_chunk_G4KOXLFT.collect)(
     connection,
     "set",
     connection.account,
-    (queryid) => (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.MAM, queryid }, filter, paging)
-  ).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    (queryid) => (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging)
+  ).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   const invitations = page?.results.flatMap((result) => {
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
     return message?.attrs.from === group && readInvitation(message) || [];
@@ -2447,7 +2505,7 @@ function waitInRemoteGroups({ session, groups, entries, outbox }, hasPush) {
     if (remote.length === 0 || hasPush.get() === false) return false;
     return remote.some((group) => group.info) ? hasPush.get() : void 0;
   }
-  const job = new import_chunk_2F3SHQQW.Job(session, async (connection) => {
+  const job = new import_chunk_WYRSUOJD.Job(session, async (connection) => {
     const waits = shouldWait();
     if (waits === void 0 || !entries.isCurrent || session.isLoggingOut) return;
     if (waits !== Boolean(device.get()?.waits))
@@ -2467,12 +2525,12 @@ var PREDICTED_HASH = "000000000001";
 function isOrdinary({ session, groups, contacts, entries }, { record, stanza, isDelayed }) {
   if (!stanza || isDelayed || record.kind !== "message") return false;
   const { conversation, content, nickname, sender } = record;
-  if (!(0, import_chunk_S323OLRF.storedTime)(stanza, record.ids.stanza)) return false;
+  if (!(0, import_chunk_PPWE7WTQ.storedTime)(stanza, record.ids.stanza)) return false;
   const hasContent = stanza.getChildText("body") || content.encryption || content.data;
   const isUnreadable = content.unsupported && (session.cipher || content.unsupported === "call");
   if (!hasContent || isUnreadable || content.invitesTo) return false;
   const group = groups.find(conversation);
-  if (!group) return stanza.attrs.type !== "headline" && !stanza.getChild("x", import_chunk_2F3SHQQW.MUC_USER);
+  if (!group) return stanza.attrs.type !== "headline" && !stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER);
   if (nickname && !sender && group.showsAddresses) return false;
   if (contacts.blocked.get().includes(`${conversation}/${nickname}`)) return false;
   const [message] = fold([record]);
@@ -2480,7 +2538,7 @@ function isOrdinary({ session, groups, contacts, entries }, { record, stanza, is
     group.nickname,
     group.bookmark?.getChildText("nick"),
     entries.get(conversation)?.group?.subscribedAs
-  ].some((one) => message && (0, import_chunk_S323OLRF.mentionsUser)(message, session.account, group, one));
+  ].some((one) => message && (0, import_chunk_PPWE7WTQ.mentionsUser)(message, session.account, group, one));
 }
 function predict(entry, changes) {
   if (!entry.version || entry.left || entry.markedUnread || entry.group?.isDeleted) return;
@@ -2489,8 +2547,8 @@ function predict(entry, changes) {
 }
 function withMessage(entry, record) {
   const { latest, isGroup, isInvitation } = entry;
-  const isOwn = record.author === import_chunk_S323OLRF.OWN;
-  const mayCross = !isGroup && latest && isOwn !== (latest.author === import_chunk_S323OLRF.OWN) && record.time - latest.time < CROSSING_MS;
+  const isOwn = record.author === import_chunk_PPWE7WTQ.OWN;
+  const mayCross = !isGroup && latest && isOwn !== (latest.author === import_chunk_PPWE7WTQ.OWN) && record.time - latest.time < CROSSING_MS;
   if (mayCross || isInvitation || isGroup !== record.isGroup) return void 0;
   const kept = record.isAutomatic ? entry.unread : 0;
   const unread = isOwn ? kept : Math.min(entry.unread + 1, UNREAD_MAX);
@@ -2503,16 +2561,16 @@ function withMessage(entry, record) {
   });
 }
 function withMark(entry, later) {
-  const unread = Math.min(entry.unread, later.filter(({ author }) => author !== import_chunk_S323OLRF.OWN).length);
+  const unread = Math.min(entry.unread, later.filter(({ author }) => author !== import_chunk_PPWE7WTQ.OWN).length);
   if (unread === entry.unread && !entry.markedUnread) return entry;
   if (unread > 0 && entry.mentioned) return void 0;
   return predict(entry, { unread, mentioned: void 0 });
 }
 var LIST_PARTS = 16;
-var Stored = class extends import_chunk_S323OLRF.Value {
+var Stored = class extends import_chunk_PPWE7WTQ.Value {
   #store;
   #empty;
-  #inTurn = (0, import_chunk_2F3SHQQW.serial)();
+  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
   /** @param {Store} store @param {string} key @param {T} empty */
   constructor(store, key, empty) {
     super(empty);
@@ -2531,7 +2589,7 @@ var Stored = class extends import_chunk_S323OLRF.Value {
       await this.#store.update(this.key, (bytes) => {
         value = change(this.#decode(bytes));
         const json = JSON.stringify(value);
-        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_S323OLRF.utf8)(json);
+        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_PPWE7WTQ.utf8)(json);
       });
       this.set(value);
     });
@@ -2541,7 +2599,7 @@ var Stored = class extends import_chunk_S323OLRF.Value {
   }
   /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
   replace(value) {
-    const bytes = value === this.#empty ? void 0 : (0, import_chunk_S323OLRF.utf8)(JSON.stringify(value));
+    const bytes = value === this.#empty ? void 0 : (0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify(value));
     return this.#inTurn(() => this.#store.update(this.key, () => bytes));
   }
   /** Like `clear`, for a value that may be damaged. */
@@ -2555,7 +2613,7 @@ var Stored = class extends import_chunk_S323OLRF.Value {
   }
   /** @param {Uint8Array | undefined} bytes @returns {T} */
   #decode(bytes) {
-    return bytes ? this.fromStore(JSON.parse((0, import_chunk_S323OLRF.fromUtf8)(bytes))) : this.#empty;
+    return bytes ? this.fromStore(JSON.parse((0, import_chunk_PPWE7WTQ.fromUtf8)(bytes))) : this.#empty;
   }
 };
 var StoredOutbox = class extends Stored {
@@ -2642,7 +2700,7 @@ var AccountStorage = class {
   /** @param {Options['token']} token */
   async open(token) {
     const share = await this.#store.share?.(this.#account, (key) => {
-      this.#values.find((value) => value.key === key)?.load().catch(import_chunk_2F3SHQQW.logUnexpected);
+      this.#values.find((value) => value.key === key)?.load().catch(import_chunk_WYRSUOJD.logUnexpected);
     });
     this.#share = share;
     this.tab = share?.tab ?? 1;
@@ -2653,8 +2711,8 @@ var AccountStorage = class {
     }
     await this.device.update(
       (device) => device ?? {
-        id: token?.device ?? (0, import_chunk_S323OLRF.randomId)(),
-        tag: (0, import_chunk_S323OLRF.randomId)().slice(0, 8),
+        id: token?.device ?? (0, import_chunk_PPWE7WTQ.randomId)(),
+        tag: (0, import_chunk_PPWE7WTQ.randomId)().slice(0, 8),
         tokens: token ? [token.secret] : []
       }
     );
@@ -2772,7 +2830,7 @@ var SavedList = class {
       };
       return storage.list[number].replace(part);
     });
-    await Promise.all(writes).catch(import_chunk_2F3SHQQW.logUnexpected);
+    await Promise.all(writes).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
 };
 var bucketOf = (version) => version.slice(0, 2);
@@ -2795,7 +2853,7 @@ async function compare(connection, known2) {
   do {
     const result = await connection.request(
       "get",
-      (0, import_chunk_S323OLRF.export_xml)("compare", { xmlns: import_chunk_2F3SHQQW.CONVERSATIONS, groups: "all", start }, sums)
+      (0, import_chunk_PPWE7WTQ.export_xml)("compare", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS, groups: "all", start }, sums)
     );
     for (const bucket of result?.getChildren("bucket") ?? []) {
       buckets.add(bucket.attrs.id);
@@ -2823,15 +2881,16 @@ var Entries = class {
   /** It is undefined until the store or the server has supplied a list. @type {Map<string, Entry> | undefined} */
   all;
   /** The addresses of entries that were read or removed. @type {Signal<string[]>} */
-  changed = new import_chunk_S323OLRF.Signal();
+  changed = new import_chunk_PPWE7WTQ.Signal();
   /** The address of an entry that was changed without a request. @type {Signal<string>} */
-  predicted = new import_chunk_S323OLRF.Signal();
+  predicted = new import_chunk_PPWE7WTQ.Signal();
   /** A new connection has compared the copy. @type {Signal<void>} */
-  compared = new import_chunk_S323OLRF.Signal();
+  compared = new import_chunk_PPWE7WTQ.Signal();
   /** Stale entries have been read. @type {Signal<void>} */
-  settled = new import_chunk_S323OLRF.Signal();
+  settled = new import_chunk_PPWE7WTQ.Signal();
   saved;
   #groups;
+  #contacts;
   #job;
   /**
    * By address. The value is a stanza-id if an entry with that latest message is current.
@@ -2858,10 +2917,11 @@ var Entries = class {
   #firstPage;
   /** @type {Connection | undefined} */
   #comparedOn;
-  /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups'>} parts */
-  constructor({ session, groups }) {
+  /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'contacts'>} parts */
+  constructor({ session, groups, contacts }) {
+    this.#contacts = contacts;
     this.#groups = groups;
-    this.#job = new import_chunk_2F3SHQQW.Job(session, (connection) => this.#update(connection));
+    this.#job = new import_chunk_WYRSUOJD.Job(session, (connection) => this.#update(connection));
     this.saved = new SavedList(session);
     const restored = this.saved.load().then((entries) => this.#restore(entries));
     session.loaders.push(async (connection) => {
@@ -2870,7 +2930,7 @@ var Entries = class {
       this.#recent.clear();
       connection.congested.on(() => this.refreshAll(VERIFY_MS));
       this.#firstPage = this.#versions() ? void 0 : inboxPage(connection);
-      this.#firstPage?.catch(import_chunk_2F3SHQQW.logUnexpected);
+      this.#firstPage?.catch(import_chunk_WYRSUOJD.logUnexpected);
     });
     session.online.on(() => this.#job.schedule());
   }
@@ -2902,7 +2962,7 @@ var Entries = class {
   /** Whether a message is known to be somebody else's. @param {string} address @param {string} id Its stanza-id. */
   isForeign(address, id) {
     const latest = this.get(address)?.latest;
-    const isLatest = latest?.ids.stanza === id && latest.author !== import_chunk_S323OLRF.OWN;
+    const isLatest = latest?.ids.stanza === id && latest.author !== import_chunk_PPWE7WTQ.OWN;
     return isLatest || this.#foreign.has(`${address} ${id}`);
   }
   /** Whether nothing is known to be unread, nor to have changed. @param {string} address */
@@ -2934,7 +2994,7 @@ var Entries = class {
     const place = recent.findIndex(({ ids }) => ids.stanza === record.ids.stanza);
     if (place >= 0) return void (place < recent.length - 1 && this.refresh(address));
     if (this.#foreign.size >= FOREIGN_MAX) this.#foreign.clear();
-    if (record.author !== import_chunk_S323OLRF.OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
+    if (record.author !== import_chunk_PPWE7WTQ.OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
     if (!this.isStale(address) || this.#recent.has(address))
       this.#recent.set(address, [...recent.slice(-UNREAD_MAX), record]);
     if (this.#reading.has(address) && !this.#stale.has(address)) this.#keepArrived(record);
@@ -3028,7 +3088,7 @@ var Entries = class {
     this.#isComparing = this.#isComplete = true;
     try {
       const known2 = this.#versions();
-      const differences = known2 && await compare(connection, known2).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+      const differences = known2 && await compare(connection, known2).catch(import_chunk_WYRSUOJD.ignoreRefusal);
       if (differences) {
         await this.#groups.noteList(connection, true);
         for (const address of differences.changed) {
@@ -3052,7 +3112,7 @@ var Entries = class {
   async #readAll(connection, firstPage = this.#firstPage) {
     this.#firstPage = void 0;
     this.#recent.clear();
-    const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     if (!list) await this.#groups.noteList(connection, false);
     const { entries = /* @__PURE__ */ new Map(), isComplete = true, pages = 1 } = list ?? {};
     const missing = [...this.all?.keys() ?? []].filter(
@@ -3083,7 +3143,7 @@ var Entries = class {
   }
   /** Applies what has arrived while an entry was being read. @param {string} address */
   #resume(address) {
-    const mark = this.#marks.get(address);
+    const mark2 = this.#marks.get(address);
     const hasMark = this.#marks.delete(address);
     if (!this.#stale.has(address)) {
       const recent = this.#recent.get(address) ?? [];
@@ -3094,12 +3154,12 @@ var Entries = class {
       this.#arrived.delete(address);
       for (const record of later) this.append(record);
     }
-    if (hasMark) this.mark(address, mark);
+    if (hasMark) this.mark(address, mark2);
   }
   /** @param {Connection} connection @param {string[]} addresses @param {Set<MessageRecord>} covered */
   async #read(connection, addresses, covered) {
     const request = inboxPage(connection, { addresses });
-    const page = await request.catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    const page = await request.catch(import_chunk_WYRSUOJD.ignoreRefusal);
     if (!page) {
       this.#isComparing = true;
       await this.#readAll(connection, request).finally(() => this.#isComparing = false);
@@ -3136,7 +3196,10 @@ var Entries = class {
     this.all ??= /* @__PURE__ */ new Map();
     const removed = isComplete ? missing : [];
     for (const [address, entry] of entries) {
-      const { profileName, latest } = this.get(address) ?? {};
+      const known2 = this.get(address);
+      const latest = known2?.latest;
+      const isBlocked = this.#contacts.blocked.get().includes(address);
+      const profileName = (isBlocked ? known2?.name : void 0) ?? known2?.profileName;
       const kept = !isComplete && latest && !entry.latest && { latest, version: void 0 };
       this.#set(address, { profileName, ...entry, ...kept });
     }
@@ -3158,7 +3221,7 @@ var END_OF_IMAGE = 217;
 var FIRST_APPLICATION = 224;
 var COLOURS = /^(JFIF|ICC_PROFILE|Adobe)/;
 var ORIENTATION = /^Exif[^]*?(?:\x01\x12\0\x03\0\0\0\x01\0|\x12\x01\x03\0\x01\0\0\0)([\x01-\x08])/;
-var exifWith = (orientation) => (0, import_chunk_S323OLRF.fromBinary)(
+var exifWith = (orientation) => (0, import_chunk_PPWE7WTQ.fromBinary)(
   `ÿá\0"Exif\0\0MM\0*\0\0\0\b\0\0\0\0\0\0${orientation}\0\0\0\0\0\0`
 );
 function withoutRanges(bytes, ranges) {
@@ -3185,7 +3248,7 @@ function jpegWithoutMetadata(bytes) {
     const hasLength = code > 1 && code !== MARKER && (code & 248) !== 208;
     const end = hasLength ? at + 2 + bytes[at + 2] * 256 + bytes[at + 3] : at + 1;
     if (!(end <= bytes.length)) break;
-    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_S323OLRF.binary)(bytes.subarray(at + 4, end));
+    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(at + 4, end));
     if (content !== false && !COLOURS.test(content)) {
       const orientation = ORIENTATION.exec(content)?.[1];
       ranges.push({
@@ -3227,7 +3290,7 @@ function blankGps(tiff) {
 }
 function withBlankLocation(original) {
   const bytes = new Uint8Array(original);
-  const text = (0, import_chunk_S323OLRF.binary)(bytes);
+  const text = (0, import_chunk_PPWE7WTQ.binary)(bytes);
   for (const { index } of text.matchAll(TIFF)) {
     try {
       blankGps(bytes.subarray(index));
@@ -3242,7 +3305,7 @@ function pngWithoutMetadata(bytes) {
   const ranges = [];
   for (let start = 8, end; start + 12 <= bytes.length; start = end) {
     end = start + 12 + viewOf(bytes).getUint32(start);
-    if (PNG_METADATA.test((0, import_chunk_S323OLRF.binary)(bytes.subarray(start + 4, start + 12))))
+    if (PNG_METADATA.test((0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(start + 4, start + 12))))
       ranges.push({ start, end });
   }
   return withoutRanges(bytes, ranges);
@@ -3250,7 +3313,7 @@ function pngWithoutMetadata(bytes) {
 function webpWithoutMetadata(original) {
   const bytes = new Uint8Array(original);
   for (let start = 12; start + 8 < bytes.length; ) {
-    const name = (0, import_chunk_S323OLRF.binary)(bytes.subarray(start, start + 4));
+    const name = (0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(start, start + 4));
     const size = viewOf(bytes).getUint32(start + 4, true);
     if (name === "VP8X") bytes[start + 8] &= ~12;
     if (name === "EXIF" || name === "XMP ")
@@ -3260,7 +3323,7 @@ function webpWithoutMetadata(original) {
   return bytes;
 }
 function photoWithoutLocation(bytes) {
-  const header = (0, import_chunk_S323OLRF.binary)(bytes.subarray(0, 12));
+  const header = (0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(0, 12));
   if (header.startsWith("PNG")) return pngWithoutMetadata(bytes);
   if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata(bytes);
   if (header.startsWith("ÿØÿ"))
@@ -3272,7 +3335,7 @@ var NAME_CHARACTERS = 255;
 var CACHE_MS = 3e5;
 var Profiles = class {
   /** An address whose profile may have changed. @type {Signal<string>} */
-  changed = new import_chunk_S323OLRF.Signal();
+  changed = new import_chunk_PPWE7WTQ.Signal();
   #session;
   /** The hashes of pictures (XEP-0153), by address. @type {Map<string, string>} */
   #hashes = /* @__PURE__ */ new Map();
@@ -3293,22 +3356,28 @@ var Profiles = class {
           this.changed.emit(address);
       }
     });
+    let blocked = contacts.blocked.get();
+    contacts.blocked.subscribe((current) => {
+      const unblocked = blocked.filter((address) => !current.includes(address));
+      blocked = current;
+      for (const address of unblocked) this.changed.emit(address);
+    });
     this.changed.on((address) => this.#cache.delete(address));
     session.stanzas.on((stanza) => this.#receive(stanza));
   }
   /** @param {Element} stanza */
   #receive(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_S323OLRF.bare)(from);
-    const fromGroup = stanza.getChild("x", import_chunk_2F3SHQQW.MUC_USER);
+    const address = (0, import_chunk_PPWE7WTQ.bare)(from);
+    const fromGroup = stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER);
     if (type === "groupchat" && from === address && fromGroup?.getChild("status"))
       this.changed.emit(address);
     const name = type === "subscribe" && nameIn(stanza);
-    if (name && (0, import_chunk_S323OLRF.domainOf)(address) !== (0, import_chunk_S323OLRF.domainOf)(this.#session.account)) {
+    if (name && (0, import_chunk_PPWE7WTQ.domainOf)(address) !== (0, import_chunk_PPWE7WTQ.domainOf)(this.#session.account)) {
       this.#introductions.set(address, name);
       this.changed.emit(address);
     }
-    const hash = stanza.getChild("x", import_chunk_2F3SHQQW.VCARD_UPDATE)?.getChild("photo")?.text();
+    const hash = stanza.getChild("x", import_chunk_WYRSUOJD.VCARD_UPDATE)?.getChild("photo")?.text();
     if (fromGroup || hash === void 0 || hash === (this.#hashes.get(address) ?? "")) return;
     this.#hashes.set(address, hash);
     if (this.#cache.has(address)) this.changed.emit(address);
@@ -3328,10 +3397,10 @@ var Profiles = class {
   }
   /** @param {string} address */
   async nickname(address) {
-    if ((0, import_chunk_S323OLRF.domainOf)(address) === this.#session.services?.rooms) return void 0;
+    if ((0, import_chunk_PPWE7WTQ.domainOf)(address) === this.#session.services?.rooms) return void 0;
     this.#noteReading(address);
-    const items = await (0, import_chunk_NZEJEYFX.itemsOf)(
-      this.#session.request("get", (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("items", { node: import_chunk_2F3SHQQW.NICKNAME })), address)
+    const items = await (0, import_chunk_VNMAU4XW.itemsOf)(
+      this.#session.request("get", (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node: import_chunk_WYRSUOJD.NICKNAME })), address)
     );
     return nameIn(items.at(-1)) ?? this.#introductions.get(address);
   }
@@ -3341,20 +3410,20 @@ var Profiles = class {
    * @param {Profile} changes
    */
   async change(address, { name, picture }) {
-    const restricted = (xmlns) => address === this.#session.account ? [(0, import_chunk_S323OLRF.export_xml)("restricted", { xmlns })] : [];
-    const changed = name === void 0 ? [] : [(0, import_chunk_S323OLRF.export_xml)("FN", {}, name), ...restricted(import_chunk_2F3SHQQW.EIDER_NAMES)];
+    const restricted = (xmlns) => address === this.#session.account ? [(0, import_chunk_PPWE7WTQ.export_xml)("restricted", { xmlns })] : [];
+    const changed = name === void 0 ? [] : [(0, import_chunk_PPWE7WTQ.export_xml)("FN", {}, name), ...restricted(import_chunk_WYRSUOJD.EIDER_NAMES)];
     if (picture) {
       if (!PICTURE_TYPE.test(picture.type))
-        throw (0, import_chunk_2F3SHQQW.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
+        throw (0, import_chunk_WYRSUOJD.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
       const bytes = new Uint8Array(await picture.arrayBuffer());
-      const data = btoa((0, import_chunk_S323OLRF.binary)(photoWithoutLocation(bytes) ?? bytes));
-      const fields = [(0, import_chunk_S323OLRF.export_xml)("TYPE", {}, picture.type), (0, import_chunk_S323OLRF.export_xml)("BINVAL", {}, data)];
-      changed.push((0, import_chunk_S323OLRF.export_xml)("PHOTO", {}, fields, restricted(import_chunk_2F3SHQQW.EIDER_PHOTO)));
+      const data = btoa((0, import_chunk_PPWE7WTQ.binary)(photoWithoutLocation(bytes) ?? bytes));
+      const fields = [(0, import_chunk_PPWE7WTQ.export_xml)("TYPE", {}, picture.type), (0, import_chunk_PPWE7WTQ.export_xml)("BINVAL", {}, data)];
+      changed.push((0, import_chunk_PPWE7WTQ.export_xml)("PHOTO", {}, fields, restricted(import_chunk_WYRSUOJD.EIDER_PHOTO)));
     }
     const kept = (await this.#card(address))?.getChildElements().filter((old) => !changed.some((field) => old.is(field.name)));
     await this.#session.request(
       "set",
-      (0, import_chunk_S323OLRF.export_xml)("vCard", { xmlns: import_chunk_2F3SHQQW.VCARD }, kept, changed),
+      (0, import_chunk_PPWE7WTQ.export_xml)("vCard", { xmlns: import_chunk_WYRSUOJD.VCARD }, kept, changed),
       address
     );
     this.changed.emit(address);
@@ -3367,7 +3436,7 @@ var Profiles = class {
   async #card(address) {
     const connection = await this.#session.connected();
     this.#noteReading(address);
-    return connection.request("get", (0, import_chunk_S323OLRF.export_xml)("vCard", { xmlns: import_chunk_2F3SHQQW.VCARD }), address).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    return connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("vCard", { xmlns: import_chunk_WYRSUOJD.VCARD }), address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   }
 };
 var nameIn = (parent) => parent?.getChildText("nick")?.trim().slice(0, NAME_CHARACTERS) || void 0;
@@ -3375,7 +3444,7 @@ function readPicture(photo) {
   const type = photo?.getChildText("TYPE") ?? "";
   if (!PICTURE_TYPE.test(type)) return void 0;
   try {
-    return new Blob([(0, import_chunk_S323OLRF.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
+    return new Blob([(0, import_chunk_PPWE7WTQ.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
   } catch {
     return void 0;
   }
@@ -3388,7 +3457,7 @@ var Names = class {
   /** @type {Map<string, {name?: string, pictureUrl?: string, time: number}>} */
   #cache = /* @__PURE__ */ new Map();
   /** A caller often wants the names that the previous one is loading. */
-  #inTurn = (0, import_chunk_2F3SHQQW.serial)();
+  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
   /** @param {Pick<import('../chat.js').Parts, 'session' | 'contacts' | 'profiles'>} parts */
   constructor({ session, contacts, profiles }) {
     this.#session = session;
@@ -3422,14 +3491,14 @@ var Names = class {
   }
   /** @param {string} address */
   #isMissing(address) {
-    if (!address || address !== (0, import_chunk_S323OLRF.bare)(address)) return false;
+    if (!address || address !== (0, import_chunk_PPWE7WTQ.bare)(address)) return false;
     const cached = this.#cache.get(address);
     return !cached || Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection);
   }
   /** The server's names and pictures, without the cache. @param {string[]} addresses At most `PEOPLE_PER_REQUEST`. */
   async read(addresses) {
-    const items = addresses.map((jid) => (0, import_chunk_S323OLRF.export_xml)("item", { jid }));
-    const result = await this.#session.request("get", (0, import_chunk_S323OLRF.export_xml)("names", { xmlns: import_chunk_2F3SHQQW.EIDER_NAMES }, items)).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    const items = addresses.map((jid) => (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid }));
+    const result = await this.#session.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("names", { xmlns: import_chunk_WYRSUOJD.EIDER_NAMES }, items)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return new Map(result?.getChildren("item").map(({ attrs }) => [attrs.jid, attrs]));
   }
   /** @param {string[]} addresses */
@@ -3437,14 +3506,14 @@ var Names = class {
     const found = await this.read(addresses);
     for (const address of addresses) {
       const { name, picture } = found.get(address) ?? {};
-      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_S323OLRF.domainOf)(address) !== (0, import_chunk_S323OLRF.domainOf)(this.#session.account);
+      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_PPWE7WTQ.domainOf)(address) !== (0, import_chunk_PPWE7WTQ.domainOf)(this.#session.account);
       const known2 = asksRemote ? this.#cache.get(address)?.name : void 0;
       this.#cache.set(address, {
         name: name ?? known2,
         pictureUrl: picture,
         time: Date.now()
       });
-      if (asksRemote && !name) this.#loadNickname(address).catch(import_chunk_2F3SHQQW.logUnexpected);
+      if (asksRemote && !name) this.#loadNickname(address).catch(import_chunk_WYRSUOJD.logUnexpected);
     }
   }
   /** @param {string} address */
@@ -3469,7 +3538,7 @@ function followChanges(parts) {
     if (entry?.isGroup) {
       const { left, isAddedByUser } = entry;
       group.follow(entry.group, { listing: left ? "left" : "member", isAddedByUser });
-      if (group.isSubscribed) groups.removeInvitation(group.address).catch(import_chunk_2F3SHQQW.logUnexpected);
+      if (group.isSubscribed) groups.removeInvitation(group.address).catch(import_chunk_WYRSUOJD.logUnexpected);
     } else if (groups.areNamed) {
       group.follow(void 0, { listing: void 0 });
     }
@@ -3482,7 +3551,7 @@ function followChanges(parts) {
   profiles.changed.on(refreshListed);
   contacts.blocked.subscribe(() => entries.refreshAll());
   session.stanzas.on((stanza) => {
-    const contact = stanza.getChild("query", import_chunk_2F3SHQQW.ROSTER)?.getChild("item")?.attrs.jid;
+    const contact = stanza.getChild("query", import_chunk_WYRSUOJD.ROSTER)?.getChild("item")?.attrs.jid;
     if (contact && session.isFromAccount(stanza)) refreshListed(contact);
   });
   groups.outdated.on((address) => entries.refresh(address));
@@ -3507,9 +3576,9 @@ function receive(parts, arrival, checkName) {
   const { record, stanza, isDelayed, isArchived } = arrival;
   if (!["message", "retraction", "reactions", "call"].includes(record.kind) || record.isStep)
     return;
-  if (record.kind === "reactions" && record.author === import_chunk_S323OLRF.OWN) return;
+  if (record.kind === "reactions" && record.author === import_chunk_PPWE7WTQ.OWN) return;
   const address = record.conversation;
-  if (!isArchived || (0, import_chunk_S323OLRF.resourceOf)(address)) return unlisted.add(record);
+  if (!isArchived || (0, import_chunk_PPWE7WTQ.resourceOf)(address)) return unlisted.add(record);
   const group = groups.find(address);
   if (group?.wantsJoin && !entries.get(address)?.isGroup) {
     if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
@@ -3521,14 +3590,14 @@ function receive(parts, arrival, checkName) {
     entries.refresh(address);
   } else if (isOrdinary(parts, arrival)) {
     entries.append(record);
-    if (!group && record.author !== import_chunk_S323OLRF.OWN) checkName(address);
+    if (!group && record.author !== import_chunk_PPWE7WTQ.OWN) checkName(address);
   } else {
     entries.add(record, !isDelayed && Boolean(stanza || !entries.get(address)?.unread));
   }
 }
 function nameChecker({ session, contacts, profiles, names, entries }) {
   const senders = /* @__PURE__ */ new Set();
-  const job = new import_chunk_2F3SHQQW.Job(session, async () => {
+  const job = new import_chunk_WYRSUOJD.Job(session, async () => {
     const addresses = [...senders].slice(0, PEOPLE_PER_REQUEST);
     for (const address of addresses) senders.delete(address);
     if (senders.size > 0) job.schedule();
@@ -3551,7 +3620,7 @@ function followMutes({ session, entries }) {
   const ends = () => [...entries.all ?? []].flatMap(
     ([address, { mutedUntil }]) => mutedUntil ? { address, mutedUntil } : []
   );
-  const job = new import_chunk_2F3SHQQW.Job(session, async () => {
+  const job = new import_chunk_WYRSUOJD.Job(session, async () => {
     for (const { address, mutedUntil } of ends())
       if (mutedUntil <= session.clock.now()) entries.refresh(address);
     plan();
@@ -3567,11 +3636,11 @@ function followMutes({ session, entries }) {
 var RECENT_NAMES = 50;
 var NO_MESSAGES = { latest: void 0, unread: 0, mentioned: false, reaction: void 0 };
 var List = class {
-  summaries = new import_chunk_S323OLRF.Value(
+  summaries = new import_chunk_PPWE7WTQ.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
-  isCurrent = new import_chunk_S323OLRF.Value(false);
+  isCurrent = new import_chunk_PPWE7WTQ.Value(false);
   #parts;
   /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
   #flags = /* @__PURE__ */ new Map();
@@ -3585,6 +3654,8 @@ var List = class {
   #shown = /* @__PURE__ */ new Map();
   /** The few that are more than their entry says. Any change computes them again. @type {Set<string>} */
   #provisional = /* @__PURE__ */ new Set();
+  /** By address. The server no longer names a group that the user is not in. @type {Map<string, string>} */
+  #groupNames = /* @__PURE__ */ new Map();
   #unmuting;
   /** @param {import('../chat.js').Parts} parts */
   constructor(parts) {
@@ -3594,10 +3665,10 @@ var List = class {
     session.loaders.push(async (connection) => {
       this.#flags = await readMuted(session, connection);
     });
-    this.#unmuting = new import_chunk_2F3SHQQW.Job(session, async () => this.#endMutes());
+    this.#unmuting = new import_chunk_WYRSUOJD.Job(session, async () => this.#endMutes());
     session.online.on(() => this.#endMutes());
     session.stanzas.on((stanza) => {
-      const change = stanza.getChild("conversation", import_chunk_2F3SHQQW.CONVERSATIONS);
+      const change = stanza.getChild("conversation", import_chunk_WYRSUOJD.CONVERSATIONS);
       if (change && session.isFromAccount(stanza) && stanza.attrs.type === "headline")
         this.#receiveChange(change);
     });
@@ -3614,8 +3685,8 @@ var List = class {
       this.#selectNames();
       this.#publish();
     });
-    const loading = new import_chunk_2F3SHQQW.Job(session, async () => this.#loadGroups());
-    const naming = new import_chunk_2F3SHQQW.Job(session, () => this.#loadNames());
+    const loading = new import_chunk_WYRSUOJD.Job(session, async () => this.#loadGroups());
+    const naming = new import_chunk_WYRSUOJD.Job(session, () => this.#loadNames());
     entries.settled.on(() => {
       this.#hasSettled = true;
       this.#loadGroups();
@@ -3629,6 +3700,10 @@ var List = class {
     for (const on of [unlisted.changed.on, outbox.entries.subscribe])
       on(() => this.#publish([]));
     contacts.renamed.on((addresses) => this.#publish(addresses));
+  }
+  /** Describes a group that is not a row, for example because the user has left it. @param {string} address */
+  unlistedGroup(address) {
+    return this.#parts.groups.find(address) && this.#summarise(address, false);
   }
   #loadGroups() {
     const { groups, entries, unlisted } = this.#parts;
@@ -3649,7 +3724,7 @@ var List = class {
     }
   }
   async #loadNames() {
-    const { entries, groups, names } = this.#parts;
+    const { entries, groups, names, contacts } = this.#parts;
     const addresses = [...this.#unnamed].filter(
       (one) => entries.get(one) && !entries.get(one)?.name && !groups.find(one)
     );
@@ -3658,7 +3733,9 @@ var List = class {
     await names.load(addresses);
     for (const address of addresses) {
       this.#unnamed.delete(address);
-      const profileName = names.of(address) ?? "";
+      const isBlocked = contacts.blocked.get().includes(address);
+      const kept = isBlocked ? entries.get(address)?.profileName : void 0;
+      const profileName = names.of(address) ?? kept ?? "";
       if (profileName !== entries.get(address)?.profileName)
         entries.annotate(address, { profileName });
     }
@@ -3668,7 +3745,7 @@ var List = class {
   #receiveChange(change) {
     const { entries, unlisted, feed } = this.#parts;
     const { jid = "", deleted } = change.attrs;
-    if ((0, import_chunk_S323OLRF.isTrue)(deleted)) {
+    if ((0, import_chunk_PPWE7WTQ.isTrue)(deleted)) {
       this.#flags.delete(jid);
       unlisted.forget(jid);
       feed.deleted.emit(jid);
@@ -3711,7 +3788,8 @@ var List = class {
       const summary = saved.find((one) => one.address === address) ?? (isListed ? this.#summarise(address, unsent.has(address)) : void 0);
       if (isProvisional || summary && !this.#entry(address)) this.#provisional.add(address);
       else this.#provisional.delete(address);
-      if ((0, import_chunk_S323OLRF.isEqual)(summary, this.#shown.get(address))) continue;
+      if (summary?.isGroup && summary.name) this.#groupNames.set(address, summary.name);
+      if ((0, import_chunk_PPWE7WTQ.isEqual)(summary, this.#shown.get(address))) continue;
       isChanged = true;
       if (summary) this.#shown.set(address, summary);
       else this.#shown.delete(address);
@@ -3750,11 +3828,11 @@ var List = class {
     const isUnchanged = arrived.length === 0;
     const markedUnread = isUnchanged && markers.isMarkedUnread(address);
     let unread = entry?.markedUnread && !markedUnread ? 0 : entry?.unread ?? 0;
-    const isMention = (message) => Boolean(message && (0, import_chunk_S323OLRF.mentionsUser)(message, session.account, groups.find(address)));
+    const isMention = (message) => Boolean(message && (0, import_chunk_PPWE7WTQ.mentionsUser)(message, session.account, groups.find(address)));
     const listed = this.#preview(entry?.latest);
     let mentioned = Boolean(entry?.mentioned || listed?.encryption && isMention(listed));
     for (const record of arrived) {
-      if (record.author !== import_chunk_S323OLRF.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
+      if (record.author !== import_chunk_PPWE7WTQ.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
       else if (!record.isAutomatic) unread = 0;
       mentioned = unread > 0 && (mentioned || isMention(this.#preview(record)));
     }
@@ -3811,7 +3889,9 @@ var List = class {
     const hasLeft = Boolean(
       entry?.left || group?.bookmark && !group.wantsJoin && !group.isSubscribed
     );
-    const ownName = group ? !isOutside && group.info?.name || group.bookmark?.attrs.name : names.of(address) || entry?.profileName;
+    const isNamedByBookmark = isOutside && !group?.isGone && group?.bookmark?.attrs.name;
+    const lastName = entry || isNamedByBookmark ? void 0 : this.#groupNames.get(address);
+    const ownName = group ? (group.info && !isOutside ? group.info.name : lastName) || group.bookmark?.attrs.name : names.of(address) || entry?.profileName;
     const isPublic = Boolean(entry?.group?.isPublic ?? group?.isPublic);
     return {
       ...flags,
@@ -3822,6 +3902,7 @@ var List = class {
       isGroup: Boolean(group),
       isPublic,
       left: flags.left || hasLeft || group?.membership === "removed",
+      ...isOutside && group?.isGone && { isGone: true },
       mayRejoin: Boolean(entry && hasLeft),
       unread: flags.markedUnread ? unread || 1 : unread,
       mentionsOnly: Boolean(
@@ -3843,7 +3924,7 @@ var byRank = (one, other) => Number(other.pinned) - Number(one.pinned) || timeOf
 var withoutAddress = (message) => message.nickname && message.sender && !message.isOwn ? { ...message, sender: void 0 } : message;
 var CHANGES_MAX = 1e3;
 var PendingFlags = class {
-  summaries = new import_chunk_S323OLRF.Value(
+  summaries = new import_chunk_PPWE7WTQ.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
@@ -3861,7 +3942,7 @@ var PendingFlags = class {
     const { session, entries } = parts;
     this.#parts = parts;
     this.#list = list;
-    this.#job = new import_chunk_2F3SHQQW.Job(session, () => this.#sendAll());
+    this.#job = new import_chunk_WYRSUOJD.Job(session, () => this.#sendAll());
     session.opened.then(
       () => {
         this.#unsent.unshift(...session.storage.flags.get());
@@ -3892,9 +3973,9 @@ var PendingFlags = class {
     const { session } = this.#parts;
     session.assertRunning();
     if (this.#unsent.length >= CHANGES_MAX)
-      throw new import_chunk_2F3SHQQW.ChatError("offline", "Too many changes wait for the server.", true);
+      throw new import_chunk_WYRSUOJD.ChatError("offline", "Too many changes wait for the server.", true);
     const latest = this.#summary(conversation)?.latest?.key;
-    const change = { id: (0, import_chunk_S323OLRF.randomId)(), conversation, flags, latest };
+    const change = { id: (0, import_chunk_PPWE7WTQ.randomId)(), conversation, flags, latest };
     const answered = new Promise((resolve) => this.#callers.set(change, resolve));
     this.#unsent.push(change);
     this.#publish();
@@ -3941,7 +4022,7 @@ var PendingFlags = class {
         if (!entries.isStale(conversation)) entries.refresh(conversation, 0);
       } catch (error) {
         if (session.isStopped) return;
-        if (error instanceof import_chunk_2F3SHQQW.ChatError && !(0, import_chunk_2F3SHQQW.isPermanent)(error)) {
+        if (error instanceof import_chunk_WYRSUOJD.ChatError && !(0, import_chunk_WYRSUOJD.isPermanent)(error)) {
           this.#release();
           throw error;
         }
@@ -3949,7 +4030,7 @@ var PendingFlags = class {
       }
       this.#unsent.shift();
       this.#publish();
-      session.storage.flags.update((all) => all.filter((other) => other.id !== id)).catch(import_chunk_2F3SHQQW.logUnexpected);
+      session.storage.flags.update((all) => all.filter((other) => other.id !== id)).catch(import_chunk_WYRSUOJD.logUnexpected);
       this.#callers.get(change)?.(refusal);
       this.#callers.delete(change);
     }
@@ -3964,7 +4045,7 @@ var PendingFlags = class {
       if (summary) shown.set(summary.address, apply(summary, this.#remainingFlags(change)));
     }
     const sorted = [...shown.values()].sort(byRank);
-    this.summaries.set((0, import_chunk_S323OLRF.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
+    this.summaries.set((0, import_chunk_PPWE7WTQ.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
   }
 };
 function apply(summary, flags) {
@@ -3978,7 +4059,7 @@ function apply(summary, flags) {
 }
 var Unlisted = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_S323OLRF.Signal();
+  changed = new import_chunk_PPWE7WTQ.Signal();
   /** The end of each conversation. @type {Map<string, {records: MessageRecord[], messages: Message[]}>} */
   #recent = /* @__PURE__ */ new Map();
   /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
@@ -4012,17 +4093,17 @@ var Unlisted = class {
     if (this.#loaded.has(address)) return;
     this.#loaded.add(address);
     const { session, groups, markers } = this.#parts;
-    new import_chunk_2F3SHQQW.Job(session, async (connection) => {
+    new import_chunk_WYRSUOJD.Job(session, async (connection) => {
       const group = groups.get(address);
       await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
       if (!group.hasArchive) return;
       const covered = new Set(this.#records(address));
-      const { rows } = await new import_chunk_IIJC3GKC.Archive(connection, groups, address).page({
+      const { rows } = await new import_chunk_G4KOXLFT.Archive(connection, groups, address).page({
         before: "",
         max: UNREAD_MAX
       });
       this.#set(address, [
-        ...(0, import_chunk_IIJC3GKC.recordsOf)(rows),
+        ...(0, import_chunk_G4KOXLFT.recordsOf)(rows),
         ...this.#records(address).filter((record) => !covered.has(record))
       ]);
     }).schedule();
@@ -4055,7 +4136,7 @@ var Unlisted = class {
       latest: messages.filter(isVisible).at(-1),
       unread: unread.length,
       mentioned: unread.some(
-        (one) => (0, import_chunk_S323OLRF.mentionsUser)(one, session.account, groups.find(address))
+        (one) => (0, import_chunk_PPWE7WTQ.mentionsUser)(one, session.account, groups.find(address))
       ),
       reaction: findReaction(this.#records(address), messages)
     };
@@ -4071,12 +4152,36 @@ var Unlisted = class {
     this.changed.emit();
   }
 };
+function withUnsent(summaries, outbox) {
+  const shown = new import_chunk_PPWE7WTQ.Value(summaries.get());
+  function publish() {
+    const listed = summaries.get();
+    const entries = outbox.get();
+    if (!listed || entries.length === 0) return shown.set(listed);
+    const marked = listed.map((summary) => mark(summary, entries));
+    shown.set((0, import_chunk_PPWE7WTQ.reuse)(shown.get() ?? [], marked, ({ address }) => address));
+  }
+  summaries.subscribe(publish);
+  outbox.subscribe(publish);
+  return shown;
+}
+function mark(summary, all) {
+  const entries = all.filter(({ to }) => to === summary.address);
+  if (entries.length === 0) return summary;
+  const unsentState = entries.find(({ failure }) => failure)?.failure?.state ?? "queued";
+  const { latest } = summary;
+  const changes = entries.filter((entry) => entry.changes === latest?.key && !entry.failure);
+  if (!latest || changes.length === 0) return { ...summary, unsentState };
+  const lesser = changes.some(({ reactions }) => reactions) ? "reactions" : "edit";
+  const pendingChange = changes.some(({ retracts }) => retracts) ? "retraction" : lesser;
+  return { ...summary, unsentState, latest: { ...latest, pendingChange } };
+}
 var ORIGINALS_MAX = 100;
 function announceMessages(feed) {
-  const announced = new import_chunk_S323OLRF.Signal();
+  const announced = new import_chunk_PPWE7WTQ.Signal();
   let originals = [];
   feed.arrived.on(({ record, stanza, isDelayed }) => {
-    if (record.kind !== "message" || record.author === import_chunk_S323OLRF.OWN || record.isStep) return;
+    if (record.kind !== "message" || record.author === import_chunk_PPWE7WTQ.OWN || record.isStep) return;
     const announce = (message) => announced.emit(isDelayed ? { ...message, isDelayed } : message);
     const { text, file, sources } = record.content;
     if (!record.target && !sources) {
@@ -4084,13 +4189,13 @@ function announceMessages(feed) {
       if (text || !file || file.url) announce(fold([record])[0]);
       return;
     }
-    if (!sources && !stanza?.getChild("alert", import_chunk_2F3SHQQW.EIDER_NOTIFY)) return;
+    if (!sources && !stanza?.getChild("alert", import_chunk_WYRSUOJD.EIDER_NOTIFY)) return;
     const versions = originals.filter(
       ({ conversation }) => conversation === record.conversation
     );
     const before = fold(versions);
     const messages = fold([...versions, record]);
-    const changed = messages.find((message, position) => !(0, import_chunk_S323OLRF.isEqual)(message, before[position]));
+    const changed = messages.find((message, position) => !(0, import_chunk_PPWE7WTQ.isEqual)(message, before[position]));
     if (changed) announce(changed);
   });
   return announced.on;
@@ -4102,15 +4207,15 @@ var DECRYPTING_MAX = 5e3;
 var isEdit = (record) => record.kind === "message" && Boolean(record.target);
 var Feed = class {
   /** @type {Signal<Arrival & {isArchived: boolean}>} */
-  arrived = new import_chunk_S323OLRF.Signal();
+  arrived = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a conversation that the user has deleted. @type {Signal<string>} */
-  deleted = new import_chunk_S323OLRF.Signal();
+  deleted = new import_chunk_PPWE7WTQ.Signal();
   /** Rows were deleted or replaced in the archive of this group, or else of the account. @type {Signal<string | undefined>} */
-  rewritten = new import_chunk_S323OLRF.Signal();
+  rewritten = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
-  stepsEnded = new import_chunk_S323OLRF.Signal();
+  stepsEnded = new import_chunk_PPWE7WTQ.Signal();
   /** Encrypted messages may now read differently. @type {Signal<void>} */
-  keysChanged = new import_chunk_S323OLRF.Signal();
+  keysChanged = new import_chunk_PPWE7WTQ.Signal();
   /** @type {MessageRecord[]} */
   #unarchived = [];
   /** The newest step of each streamed answer that has no stored edit since. @type {MessageRecord[]} */
@@ -4131,15 +4236,15 @@ var Feed = class {
     this.#groups = groups;
     session.stanzas.on((outer) => {
       const isNotice = outer.attrs.type === "headline" && session.isFromAccount(outer);
-      if (isNotice && outer.getChild("history-changed", import_chunk_2F3SHQQW.CONVERSATIONS))
+      if (isNotice && outer.getChild("history-changed", import_chunk_WYRSUOJD.CONVERSATIONS))
         return this.rewritten.emit(void 0);
-      const stanza = (0, import_chunk_S323OLRF.unwrap)(outer, session.account);
-      const record = stanza && (0, import_chunk_S323OLRF.readRecord)(stanza, groups);
+      const stanza = (0, import_chunk_PPWE7WTQ.unwrap)(outer, session.account);
+      const record = stanza && (0, import_chunk_PPWE7WTQ.readRecord)(stanza, groups);
       if (!stanza || !record) return;
       if (record.kind === "rewrite") return this.rewritten.emit(record.conversation);
-      if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_2F3SHQQW.HINTS))
+      if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_WYRSUOJD.HINTS))
         record.isStep = true;
-      const isDelayed = [outer, stanza].some((one) => one.getChild("delay", import_chunk_2F3SHQQW.DELAY));
+      const isDelayed = [outer, stanza].some((one) => one.getChild("delay", import_chunk_WYRSUOJD.DELAY));
       this.#addInOrder({
         record,
         stanza,
@@ -4178,7 +4283,7 @@ var Feed = class {
   }
   /** @param {string} address */
   isRemote(address) {
-    return (0, import_chunk_S323OLRF.domainOf)(address) !== (0, import_chunk_S323OLRF.domainOf)(this.#session.account);
+    return (0, import_chunk_PPWE7WTQ.domainOf)(address) !== (0, import_chunk_PPWE7WTQ.domainOf)(this.#session.account);
   }
   /** @param {string} address */
   unarchived(address) {
@@ -4209,7 +4314,7 @@ var Feed = class {
     const decrypted = this.#session.cipher?.decrypt(arrival.record, arrival.stanza, "live");
     if (!earlier && !decrypted) return this.add(arrival);
     this.#decryptingCount++;
-    const added = Promise.all([decrypted?.catch(import_chunk_2F3SHQQW.logUnexpected), earlier]).then(([record]) => {
+    const added = Promise.all([decrypted?.catch(import_chunk_WYRSUOJD.logUnexpected), earlier]).then(([record]) => {
       this.#decryptingCount--;
       if (this.#decrypting.get(conversation) === added) this.#decrypting.delete(conversation);
       this.add({ ...arrival, record: record ?? arrival.record });
@@ -4239,21 +4344,21 @@ var Feed = class {
   /** @param {(refusals: MessageRecord[]) => MessageRecord[]} change */
   #changeRefusals(change) {
     if (!this.#session.isStopped)
-      this.#session.storage.refusals.update(change).catch(import_chunk_2F3SHQQW.logUnexpected);
+      this.#session.storage.refusals.update(change).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
 };
 function hasSameTarget(step, { conversation, author, target }) {
   return isEdit(step) && step.conversation === conversation && step.author === author && step.target === target;
 }
 var SIZE_CACHE_MS = 6e5;
-var markerMessage = (to, marker, type = "chat") => (0, import_chunk_S323OLRF.export_xml)("message", { to, type, id: (0, import_chunk_S323OLRF.randomId)() }, marker, (0, import_chunk_S323OLRF.export_xml)("store", { xmlns: import_chunk_2F3SHQQW.HINTS }));
+var markerMessage = (to, marker, type = "chat") => (0, import_chunk_PPWE7WTQ.export_xml)("message", { to, type, id: (0, import_chunk_PPWE7WTQ.randomId)() }, marker, (0, import_chunk_PPWE7WTQ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS }));
 var Markers = class {
   /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
-  moved = new import_chunk_S323OLRF.Signal();
+  moved = new import_chunk_PPWE7WTQ.Signal();
   /** The same, if the server has not stored that. @type {Signal<string>} */
-  lost = new import_chunk_S323OLRF.Signal();
+  lost = new import_chunk_PPWE7WTQ.Signal();
   /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
-  marked = new import_chunk_S323OLRF.Signal();
+  marked = new import_chunk_PPWE7WTQ.Signal();
   /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
   #positions = /* @__PURE__ */ new Map();
   /** By conversation, this device's last mark. @type {Map<string, Mark>} */
@@ -4270,7 +4375,7 @@ var Markers = class {
   constructor(parts) {
     const { session, feed, contacts, entries } = parts;
     this.#parts = parts;
-    this.#flush = new import_chunk_2F3SHQQW.Job(session, (connection) => this.#sendAll(connection));
+    this.#flush = new import_chunk_WYRSUOJD.Job(session, (connection) => this.#sendAll(connection));
     let isNewConnection = false;
     entries.compared.on(() => isNewConnection = true);
     entries.settled.on(() => {
@@ -4279,27 +4384,27 @@ var Markers = class {
       if (this.#unsent.size > 0) this.#flush.schedule();
     });
     session.opened.then(
-      () => session.storage.marks.get().forEach((mark) => this.#marks.has(mark.conversation) || this.#add(mark)),
+      () => session.storage.marks.get().forEach((mark2) => this.#marks.has(mark2.conversation) || this.#add(mark2)),
       () => {
       }
     );
     session.stanzas.on((stanza) => {
       if (session.isFromAccount(stanza))
-        this.#readPositions((0, import_chunk_NZEJEYFX.eventOf)(stanza, import_chunk_2F3SHQQW.DISPLAYED)?.getChildren("item") ?? []);
+        this.#readPositions((0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.DISPLAYED)?.getChildren("item") ?? []);
     });
     feed.arrived.on(({ record, stanza, isCarbon, isArchived }) => {
       const { conversation, ids } = record;
-      if (record.author === import_chunk_S323OLRF.OWN && record.kind === "read") {
+      if (record.author === import_chunk_PPWE7WTQ.OWN && record.kind === "read") {
         if (!isArchived) this.lost.emit(conversation);
         this.#move(conversation, record.target);
       }
       const isReadable2 = record.kind === "message" && !record.content.unsupported;
-      const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_2F3SHQQW.RECEIPTS);
-      if (wantsReceipt && !isCarbon && record.author !== import_chunk_S323OLRF.OWN && contacts.seesPresence(conversation)) {
+      const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_WYRSUOJD.RECEIPTS);
+      if (wantsReceipt && !isCarbon && record.author !== import_chunk_PPWE7WTQ.OWN && contacts.seesPresence(conversation)) {
         session.connection?.send(
           markerMessage(
             conversation,
-            (0, import_chunk_S323OLRF.export_xml)("received", { xmlns: import_chunk_2F3SHQQW.RECEIPTS, id: ids.id })
+            (0, import_chunk_PPWE7WTQ.export_xml)("received", { xmlns: import_chunk_WYRSUOJD.RECEIPTS, id: ids.id })
           )
         );
       }
@@ -4318,9 +4423,9 @@ var Markers = class {
   /** Whether the list has a conversation as marked unread, and this device has not read it since. @param {string} address */
   isMarkedUnread(address) {
     const entry = this.#parts.entries.get(address);
-    const mark = this.#marks.get(address);
+    const mark2 = this.#marks.get(address);
     return Boolean(
-      entry?.markedUnread && !this.#ended.has(entry) && !(mark?.endsUnreadMark && this.#unsent.has(mark))
+      entry?.markedUnread && !this.#ended.has(entry) && !(mark2?.endsUnreadMark && this.#unsent.has(mark2))
     );
   }
   /**
@@ -4329,7 +4434,7 @@ var Markers = class {
    * @param {string} address
    */
   async loadPosition(connection, address) {
-    const item = await (0, import_chunk_NZEJEYFX.readPrivate)(connection, import_chunk_2F3SHQQW.DISPLAYED, address);
+    const item = await (0, import_chunk_VNMAU4XW.readPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, address);
     if (item) this.#readPositions([item]);
   }
   /**
@@ -4353,7 +4458,7 @@ var Markers = class {
     }
     const stored = first.isOwn ? messages.filter(({ ids: ids2 }) => ids2.stanza).at(-1) : first;
     const ids = (stored ?? entries.get(conversation)?.latest)?.ids;
-    const mark = {
+    const mark2 = {
       conversation,
       id: first.isOwn || isPrivate ? void 0 : first.ids.id,
       stanza: ids?.source ?? ids?.stanza,
@@ -4361,10 +4466,10 @@ var Markers = class {
       keys,
       endsUnreadMark: endsUnreadMark || last?.endsUnreadMark && this.#unsent.has(last)
     };
-    this.#add(mark);
+    this.#add(mark2);
     this.#store((marks) => [
       ...marks.filter((other) => other.conversation !== conversation),
-      mark
+      mark2
     ]);
   }
   /** An invitation that has been answered has been read, even if its chat was not opened. @param {string} group */
@@ -4391,32 +4496,32 @@ var Markers = class {
     }
   }
   /** @param {Mark} mark */
-  #add(mark) {
-    const replaced = this.#marks.get(mark.conversation);
+  #add(mark2) {
+    const replaced = this.#marks.get(mark2.conversation);
     if (replaced) this.#unsent.delete(replaced);
-    this.#marks.set(mark.conversation, mark);
-    this.#unsent.add(mark);
+    this.#marks.set(mark2.conversation, mark2);
+    this.#unsent.add(mark2);
     this.#flush.schedule();
-    this.marked.emit(mark.conversation);
+    this.marked.emit(mark2.conversation);
   }
   /** @param {(marks: Mark[]) => Mark[]} change */
   #store(change) {
     const { storage, isLoggingOut } = this.#parts.session;
-    if (!isLoggingOut) storage.marks.update(change).catch(import_chunk_2F3SHQQW.logUnexpected);
+    if (!isLoggingOut) storage.marks.update(change).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
   /** @param {Connection} connection */
   async #sendAll(connection) {
     const { entries } = this.#parts;
     if (!entries.isCurrent) return;
-    for (const mark of this.#unsent) {
-      const { conversation, id, stanza, keys } = mark;
+    for (const mark2 of this.#unsent) {
+      const { conversation, id, stanza, keys } = mark2;
       const entry = entries.get(conversation);
-      await this.#send(connection, mark);
-      if (mark.endsUnreadMark && entry?.markedUnread) {
-        await connection.request("set", changeRequest(conversation, { markedUnread: false })).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+      await this.#send(connection, mark2);
+      if (mark2.endsUnreadMark && entry?.markedUnread) {
+        await connection.request("set", changeRequest(conversation, { markedUnread: false })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
         this.#ended.add(entry);
       }
-      this.#unsent.delete(mark);
+      this.#unsent.delete(mark2);
       this.#store(
         (marks) => marks.filter(
           (other) => other.conversation !== conversation || other.keys[0] !== keys[0]
@@ -4435,22 +4540,22 @@ var Markers = class {
       return;
     if (isRead) return;
     if (!stanza) return this.lost.emit(conversation);
-    if (group && id && await this.#isSmall(connection, group).catch(import_chunk_2F3SHQQW.ignoreRefusal)) {
+    if (group && id && await this.#isSmall(connection, group).catch(import_chunk_WYRSUOJD.ignoreRefusal)) {
       const isStored = await this.#tellGroup(connection, group, announcement ?? stanza);
       if (isStored && !announcement && entries.get(conversation)?.group) return;
     }
-    const position = (0, import_chunk_S323OLRF.export_xml)("stanza-id", {
-      xmlns: import_chunk_2F3SHQQW.STANZA_ID,
+    const position = (0, import_chunk_PPWE7WTQ.export_xml)("stanza-id", {
+      xmlns: import_chunk_WYRSUOJD.STANZA_ID,
       by: group ? conversation : connection.account,
       id: stanza
     });
-    const item = (0, import_chunk_S323OLRF.export_xml)(
+    const item = (0, import_chunk_PPWE7WTQ.export_xml)(
       "item",
       { id: conversation },
-      (0, import_chunk_S323OLRF.export_xml)("displayed", { xmlns: import_chunk_2F3SHQQW.DISPLAYED }, position)
+      (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.DISPLAYED }, position)
     );
-    await (0, import_chunk_NZEJEYFX.publishPrivate)(connection, import_chunk_2F3SHQQW.DISPLAYED, item).catch((error) => {
-      (0, import_chunk_2F3SHQQW.ignoreRefusal)(error);
+    await (0, import_chunk_VNMAU4XW.publishPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, item).catch((error) => {
+      (0, import_chunk_WYRSUOJD.ignoreRefusal)(error);
       this.lost.emit(conversation);
     });
   }
@@ -4461,11 +4566,11 @@ var Markers = class {
    * @param {string} id
    */
   async #tellGroup(connection, { address }, id) {
-    const marker = (0, import_chunk_S323OLRF.export_xml)("displayed", { xmlns: import_chunk_2F3SHQQW.MARKERS, id });
+    const marker = (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id });
     const message = markerMessage(address, marker, "groupchat");
     let isStored = false;
     const stop = this.#parts.feed.arrived.on(({ record, isArchived }) => {
-      isStored ||= isArchived && record.author === import_chunk_S323OLRF.OWN && record.ids.id === message.attrs.id;
+      isStored ||= isArchived && record.author === import_chunk_PPWE7WTQ.OWN && record.ids.id === message.attrs.id;
     });
     connection.send(message);
     await connection.acknowledged().finally(stop);
@@ -4482,7 +4587,7 @@ var Markers = class {
     if (group.isPublic || group.occupants.size > READERS_MAX) return false;
     const known2 = this.#sizes.get(group.address);
     if (known2 && performance.now() - known2.time < SIZE_CACHE_MS) return known2.isSmall;
-    const members = (0, import_chunk_S323OLRF.readMembers)(connection, group, READERS_MAX + 1);
+    const members = (0, import_chunk_PPWE7WTQ.readMembers)(connection, group, READERS_MAX + 1);
     const isSmall = await members.then(
       (all) => all.length <= READERS_MAX && all.some(({ role }) => role === "owner"),
       (error) => group.isLocal ? Promise.reject(error) : false
@@ -4506,7 +4611,7 @@ var Markers = class {
   }
 };
 async function sendMarker(connection, to, id) {
-  const marker = markerMessage(to, (0, import_chunk_S323OLRF.export_xml)("displayed", { xmlns: import_chunk_2F3SHQQW.MARKERS, id }));
+  const marker = markerMessage(to, (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id }));
   let isAccepted = true;
   const stop = connection.received.on(({ attrs }) => {
     if (attrs.id === marker.attrs.id && attrs.type === "error") isAccepted = false;
@@ -4545,17 +4650,17 @@ var Search = class {
       { address: conversation },
       ...others.map(({ address }) => ({ address, mayRefuse: true }))
     ].map((archive) => ({ ...archive, before: "", rows: /* @__PURE__ */ new Map(), changes: [] }));
-    return findOnServer(this.#parts, words, archives, import_chunk_IIJC3GKC.PAGE_ROWS);
+    return findOnServer(this.#parts, words, archives, import_chunk_G4KOXLFT.PAGE_ROWS);
   }
   /** @param {Connection} connection @param {string} words @param {string} address */
   async #findOnDevice(connection, words, address) {
     const { groups, feed } = this.#parts;
     const group = groups.find(address);
-    if (group?.takesPart) await group.ready(connection).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    if (group?.takesPart) await group.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     if (group?.hasArchive === false)
       return { messages: matches(feed.unarchived(address), words) };
     const known2 = this.#loaded?.address === address ? this.#loaded : void 0;
-    const archive = new import_chunk_IIJC3GKC.Archive(connection, groups, address);
+    const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, address);
     const newest = await archive.backTo(
       ({ id }) => id === known2?.rows.at(-1)?.id,
       ON_DEVICE_ROWS
@@ -4565,18 +4670,18 @@ var Search = class {
     const rows = all.slice(-ON_DEVICE_ROWS);
     const isComplete = (continued ?? newest).isComplete && rows.length === all.length;
     this.#loaded = { address, rows, isComplete };
-    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_IIJC3GKC.PAGE_ROWS);
+    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_G4KOXLFT.PAGE_ROWS);
   }
 };
 function resultsAmong(parts, words, loaded, limit) {
   const { address, rows, isComplete } = loaded;
-  const found = matches((0, import_chunk_IIJC3GKC.recordsOf)(rows), words);
+  const found = matches((0, import_chunk_G4KOXLFT.recordsOf)(rows), words);
   async function loadOlder() {
-    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_IIJC3GKC.PAGE_ROWS);
-    const archive = new import_chunk_IIJC3GKC.Archive(await parts.session.connected(), parts.groups, address);
+    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_G4KOXLFT.PAGE_ROWS);
+    const archive = new import_chunk_G4KOXLFT.Archive(await parts.session.connected(), parts.groups, address);
     const older = await archive.backTo(() => false, ON_DEVICE_ROWS, rows[0].id);
     const extended = { address, rows: [...older.rows, ...rows], isComplete: older.isComplete };
-    return resultsAmong(parts, words, extended, found.length + import_chunk_IIJC3GKC.PAGE_ROWS);
+    return resultsAmong(parts, words, extended, found.length + import_chunk_G4KOXLFT.PAGE_ROWS);
   }
   const hasOlder = found.length > limit || !isComplete;
   return { messages: found.slice(0, limit), ...hasOlder && { loadOlder } };
@@ -4598,32 +4703,32 @@ async function findOnServer(parts, words, earlier, limit) {
   const archives = await Promise.all(
     earlier.map((progress) => searchFurther(parts, connection, words, progress))
   );
-  const records = (0, import_chunk_IIJC3GKC.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
+  const records = (0, import_chunk_G4KOXLFT.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
   records.sort((one, other) => one.time - other.time);
   const changes = archives.flatMap((archive) => archive.changes);
   const addresses = new Set(records.map((record) => record.conversation));
   const found = [...addresses].flatMap((address) => resultsIn(address, records, changes, words)).sort((one, other) => other.time - one.time);
   const hasOlder = found.length > limit || archives.some(({ before }) => before !== void 0);
   const messages = found.slice(0, limit);
-  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_IIJC3GKC.PAGE_ROWS);
+  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_G4KOXLFT.PAGE_ROWS);
   return { messages, ...hasOlder && { loadOlder } };
 }
 async function searchFurther({ groups }, connection, words, progress) {
   const { address, mayRefuse } = progress;
-  const archive = new import_chunk_IIJC3GKC.Archive(connection, groups, address);
+  const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, address);
   const rows = new Map(progress.rows);
   let added = [];
   let { before } = progress;
   for (let requests = 0; requests < REQUESTS_MAX && before !== void 0; requests++) {
     const request = archive.page({ words, before });
-    const page = await (mayRefuse ? request.catch(import_chunk_2F3SHQQW.ignoreRefusal) : request);
+    const page = await (mayRefuse ? request.catch(import_chunk_WYRSUOJD.ignoreRefusal) : request);
     before = page?.olderBefore;
     added = [...page?.rows.filter(({ id }) => !rows.has(id)) ?? [], ...added];
     for (const row of added) rows.set(row.id, row);
-    if (added.length >= import_chunk_IIJC3GKC.PAGE_ROWS) break;
+    if (added.length >= import_chunk_G4KOXLFT.PAGE_ROWS) break;
   }
   const isGroup = address && groups.find(address);
-  const records = (0, import_chunk_IIJC3GKC.recordsOf)(added).sort((one, other) => one.time - other.time);
+  const records = (0, import_chunk_G4KOXLFT.recordsOf)(added).sort((one, other) => one.time - other.time);
   const later = isGroup ? [] : await laterChanges(archive, records, records[0]?.ids.stanza);
   return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
@@ -4646,16 +4751,39 @@ function isOnlyQuoted(record, words) {
 }
 var LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\]|10\.0\.2\.2)(:\d+)?([/?]|$)/i;
 function checkOptions(options) {
-  (0, import_chunk_S323OLRF.checkPlatform)(options.WebSocket);
+  (0, import_chunk_PPWE7WTQ.checkPlatform)(options.WebSocket);
   const isSecure = /^wss:\/\/[^\s/]/i.test(options.url);
   if (!isSecure && !LOOPBACK_URL.test(options.url))
-    throw (0, import_chunk_2F3SHQQW.invalid)("The URL must start with wss://.");
-  const address = (0, import_chunk_S323OLRF.bare)((0, import_chunk_S323OLRF.normalise)(options.address));
-  if (!address.includes("@")) throw (0, import_chunk_2F3SHQQW.invalid)("The address must have the form user@domain.");
+    throw (0, import_chunk_WYRSUOJD.invalid)("The URL must start with wss://.");
+  const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(options.address));
+  if (!address.includes("@")) throw (0, import_chunk_WYRSUOJD.invalid)("The address must have the form user@domain.");
   if (![void 0, "contacts", "anybody"].includes(options.autoJoin))
-    throw (0, import_chunk_2F3SHQQW.invalid)('autoJoin must be "contacts" or "anybody".');
+    throw (0, import_chunk_WYRSUOJD.invalid)('autoJoin must be "contacts" or "anybody".');
   return { ...options, address };
 }
+var uploadsAside = (entry) => Boolean(entry.mayBeOvertaken && entry.file && !entry.url);
+var forwardsOf = (all, urls) => all.filter(
+  ({ isForwarded, uri, url = uri }) => isForwarded && uri && url === uri && urls.includes(uri)
+);
+var isBeingCopied = (all, urls) => forwardsOf(all, urls).some(({ failure }) => !failure);
+function waitingIn(all, address) {
+  const waitsForCopy = ({ deletes, attempt }) => deletes && !attempt && isBeingCopied(all, deletes);
+  return all.filter((entry) => entry.to === address && !entry.failure && !waitsForCopy(entry));
+}
+function nextMessage(entries) {
+  const attempted = entries.find((entry) => entry.attempt);
+  if (attempted) return attempted;
+  const aside = entries.filter(uploadsAside).map(({ id }) => id);
+  const position = entries.findIndex(({ id, captionOf }) => !aside.includes(captionOf ?? id));
+  const next = entries[position];
+  return next && entries.slice(0, position).every((earlier) => mayPass(next, earlier)) ? next : void 0;
+}
+function mayPass(entry, { id, captionOf }) {
+  if ([entry.replaces, entry.retracts, entry.reactions?.id, entry.reply?.id].includes(id))
+    return false;
+  return Boolean(entry.changes) || !entry.file && entry.overtakes === (captionOf ?? id);
+}
+var nextUpload = (entries) => entries.find(uploadsAside);
 var VIDEO = /\.(3gp|avi|flv|m2ts|m4v|mov|mp4|mpe?g|mts|ogv|wmv)$/i;
 var MATROSKA = /\.(mkv|webm)$/i;
 var FIRST_BOX = /^\0.{3}(ftyp|free|mdat|moov|skip|wide)/s;
@@ -4809,7 +4937,7 @@ var CHUNK_BYTES = 65536;
 var failedSlots = /* @__PURE__ */ new WeakMap();
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
-  (0, import_chunk_IIJC3GKC.assertCipher)(session.cipher, entry);
+  (0, import_chunk_G4KOXLFT.assertCipher)(session.cipher, entry);
   let cancelBeat = () => {
   };
   let beatAt = performance.now();
@@ -4818,7 +4946,7 @@ async function upload(session, connection, outbox, entry) {
     cancelBeat = connection.after(HEARTBEAT_MS, beat);
     if (performance.now() - beatAt < HEARTBEAT_MS / 2) return;
     beatAt = performance.now();
-    outbox.change(entry, { uploadingAt: Date.now() }).catch(import_chunk_2F3SHQQW.logUnexpected);
+    outbox.change(entry, { uploadingAt: Date.now() }).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
   beat();
   try {
@@ -4832,18 +4960,21 @@ async function upload(session, connection, outbox, entry) {
   }
 }
 async function transfer(session, connection, outbox, entry, plain, onProgress) {
-  if (sizeOf(plain) === 0) throw new import_chunk_2F3SHQQW.ChatError("upload-failed", "The file is empty.");
+  if (sizeOf(plain) === 0) throw new import_chunk_WYRSUOJD.ChatError("upload-failed", "The file is empty.");
   const encrypted = await session.cipher?.encryptFile(connection, entry, plain);
   const file = encrypted ?? { name: entry.file?.name, type: entry.file?.type, body: plain };
   const discarding = new AbortController();
   const unsubscribe = outbox.entries.subscribe(
     (entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || discarding.abort()
   );
+  let hasEnded = false;
   try {
     const link = await putFile(session, connection, file, {
       signal: discarding.signal,
       onProgress(sent) {
-        outbox.uploads.set(entry.id, sent / sizeOf(file.body));
+        if (hasEnded) return;
+        const startedAt = outbox.uploads.get(entry.id)?.startedAt ?? performance.now();
+        outbox.uploads.set(entry.id, { progress: sent / sizeOf(file.body), startedAt });
         outbox.changed.emit();
         onProgress();
       }
@@ -4851,26 +4982,27 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
     const location = encrypted ? { url: encrypted.link(link), isEncrypted: true } : { url: link };
     return { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
   } finally {
+    hasEnded = true;
     unsubscribe();
     outbox.uploads.delete(entry.id);
   }
 }
 async function putFile(session, connection, file, { signal, onProgress } = {}) {
   if (!session.services?.uploads)
-    throw new import_chunk_2F3SHQQW.ChatError("unsupported", "The server does not accept files.");
+    throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The server does not accept files.");
   const { name, body } = file;
   const type = file.type || "application/octet-stream";
   const end = file.expiresAt === void 0 ? "" : new Date(file.expiresAt).toISOString();
-  const request = (0, import_chunk_S323OLRF.export_xml)(
+  const request = (0, import_chunk_PPWE7WTQ.export_xml)(
     "request",
-    { xmlns: import_chunk_2F3SHQQW.UPLOAD, filename: name, size: sizeOf(body), "content-type": type },
-    end ? (0, import_chunk_S323OLRF.export_xml)("ephemeral", { xmlns: import_chunk_2F3SHQQW.UPLOAD_PURPOSE, "expire-before": end }) : void 0
+    { xmlns: import_chunk_WYRSUOJD.UPLOAD, filename: name, size: sizeOf(body), "content-type": type },
+    end ? (0, import_chunk_PPWE7WTQ.export_xml)("ephemeral", { xmlns: import_chunk_WYRSUOJD.UPLOAD_PURPOSE, "expire-before": end }) : void 0
   );
   const failed = failedSlots.get(session) ?? /* @__PURE__ */ new Set();
   failedSlots.set(session, failed);
   await giveBack(session, connection, failed);
   const slot = await connection.request("get", request, session.services.uploads).catch((error) => {
-    throw error.isTemporary && !connection.error ? new import_chunk_2F3SHQQW.ChatError("upload-failed", error.message, true) : error;
+    throw error.isTemporary && !connection.error ? new import_chunk_WYRSUOJD.ChatError("upload-failed", error.message, true) : error;
   });
   const put = slot?.getChild("put");
   const headers = (put?.getChildren("header") ?? []).map((header) => [
@@ -4883,6 +5015,7 @@ async function putFile(session, connection, file, { signal, onProgress } = {}) {
   let cancelDeadline = connection.after(STALL_MS, abort);
   const subscriptions = [() => cancelDeadline(), connection.ended.on(abort)];
   signal?.addEventListener("abort", abort);
+  onProgress?.(0);
   const status = await (typeof XMLHttpRequest === "function" ? putInBrowser : putWithFetch)({
     url: session.options.rewriteUploadUrl?.(url) ?? url,
     headers: [
@@ -4901,7 +5034,7 @@ async function putFile(session, connection, file, { signal, onProgress } = {}) {
   const link = slot?.getChild("get")?.attrs.url;
   if (link && status >= 200 && status < 300) return link;
   if (link) giveBack(session, connection, failed.add(link));
-  throw connection.error ?? new import_chunk_2F3SHQQW.ChatError(
+  throw connection.error ?? new import_chunk_WYRSUOJD.ChatError(
     "upload-failed",
     `The upload has failed${status ? ` with status ${status}` : ""}.`,
     true
@@ -4916,43 +5049,50 @@ async function giveBack(session, connection, failed) {
 async function deleteFiles({ services }, connection, urls) {
   const left = [];
   for (const link of services?.uploads ? urls : []) {
-    const url = (0, import_chunk_S323OLRF.webUrlOf)(link);
-    await connection.request("set", (0, import_chunk_S323OLRF.export_xml)("delete", { xmlns: import_chunk_2F3SHQQW.EIDER_UPLOAD, url }), services?.uploads).catch((error) => {
-      (0, import_chunk_2F3SHQQW.logUnexpected)(error);
-      if (error === connection.error || !(0, import_chunk_2F3SHQQW.isPermanent)(error)) left.push(url);
+    const url = (0, import_chunk_PPWE7WTQ.webUrlOf)(link);
+    await connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("delete", { xmlns: import_chunk_WYRSUOJD.EIDER_UPLOAD, url }), services?.uploads).catch((error) => {
+      (0, import_chunk_WYRSUOJD.logUnexpected)(error);
+      if (error === connection.error || !(0, import_chunk_WYRSUOJD.isPermanent)(error)) left.push(url);
     });
   }
   return left;
 }
 async function copyOf(session, connection, { uri = "", isEncrypted: isEncrypted2 }) {
-  const url = (0, import_chunk_S323OLRF.webUrlOf)(uri);
-  const needsCopy = (0, import_chunk_S323OLRF.isEncryptedUrl)(uri) && !isEncrypted2;
+  const url = (0, import_chunk_PPWE7WTQ.webUrlOf)(uri);
+  const needsCopy = (0, import_chunk_PPWE7WTQ.isEncryptedUrl)(uri) && !isEncrypted2;
   const file = needsCopy || isOnOwnServer(session, url) ? await download(session, connection, url) : void 0;
   if (needsCopy && !file)
-    throw new import_chunk_2F3SHQQW.ChatError("download-failed", "The file cannot be downloaded.");
-  return file && (0, import_chunk_S323OLRF.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
+    throw new import_chunk_WYRSUOJD.ChatError("download-failed", "The file cannot be downloaded.");
+  return file && (0, import_chunk_PPWE7WTQ.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
 }
 function isOnOwnServer({ options, services, account }, uri) {
   const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
   const host = hostOf(uri);
-  return Boolean(host) && [(0, import_chunk_S323OLRF.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
+  return Boolean(host) && [(0, import_chunk_PPWE7WTQ.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
 }
 async function download({ options, services }, connection, uri) {
   const controller = new AbortController();
   const abort = () => controller.abort();
   const stops = [abort, connection.ended.on(abort), connection.after(DOWNLOAD_MS, abort)];
+  const interrupted = () => new import_chunk_WYRSUOJD.ChatError("upload-failed", "The file cannot be copied.", true);
+  let response;
   try {
-    const response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, {
+    response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, {
       credentials: "omit",
       signal: controller.signal
     });
     if ([404, 410].includes(response.status))
-      throw new import_chunk_2F3SHQQW.ChatError("upload-failed", "The file has been deleted.");
+      throw Object.assign(new import_chunk_WYRSUOJD.ChatError("upload-failed", "The file has been deleted."), {
+        isFileGone: true
+      });
+    if (response.status >= 500) throw interrupted();
     const size = Number(response.headers.get("content-length"));
     const fits = size > 0 && size <= Math.min(services?.fileBytesMax ?? Infinity, DOWNLOAD_BYTES_MAX);
     return response.ok && fits ? await response.blob() : void 0;
   } catch (error) {
-    if (connection.error || error instanceof import_chunk_2F3SHQQW.ChatError) throw connection.error ?? error;
+    if (connection.error || error instanceof import_chunk_WYRSUOJD.ChatError) throw connection.error ?? error;
+    if (response && !controller.signal.aborted) throw interrupted();
+    await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return void 0;
   } finally {
     for (const stop of stops) stop();
@@ -4961,7 +5101,7 @@ async function download({ options, services }, connection, uri) {
 async function bodyOf(session, { id, uri, file }) {
   if (!uri) {
     const bytes = await session.storage.file(id);
-    if (!bytes) throw new import_chunk_2F3SHQQW.ChatError("upload-failed", "The file is no longer in the store.");
+    if (!bytes) throw new import_chunk_WYRSUOJD.ChatError("upload-failed", "The file is no longer in the store.");
     return (
       /** @type {Uint8Array<ArrayBuffer>} */
       bytes
@@ -4973,7 +5113,7 @@ async function bodyOf(session, { id, uri, file }) {
     const isPhoto = PHOTO.test(file?.type ?? "") || PHOTO.test(file?.name ?? "");
     return isPhoto ? new Uint8Array(await response.arrayBuffer()) : await response.blob();
   } catch (error) {
-    throw new import_chunk_2F3SHQQW.ChatError("upload-failed", `The file cannot be read from its uri: ${error}`);
+    throw new import_chunk_WYRSUOJD.ChatError("upload-failed", `The file cannot be read from its uri: ${error}`);
   }
 }
 async function withoutLocation(body, file) {
@@ -4985,7 +5125,7 @@ async function withoutLocation(body, file) {
     return video === blob ? body : video;
   } catch {
     if (!file || !isVideo(file)) return body;
-    throw new import_chunk_2F3SHQQW.ChatError(
+    throw new import_chunk_WYRSUOJD.ChatError(
       "cannot-remove-location",
       "This video may reveal where it was recorded, and that cannot be removed."
     );
@@ -5029,26 +5169,42 @@ var Deletions = class {
   constructor(session) {
     this.#session = session;
     this.#waiting = session.storage.deletions;
-    this.#job = new import_chunk_2F3SHQQW.Job(session, (connection) => this.#repeat(connection));
+    this.#job = new import_chunk_WYRSUOJD.Job(session, (connection) => this.#repeat(connection));
     session.online.on(() => {
       if (this.#waiting.get().length > 0) this.#job.schedule();
     });
+    const kept = (0, import_chunk_PPWE7WTQ.derive)(
+      session.storage.outbox,
+      (entries) => entries.flatMap(({ uri }) => uri && this.#isKept(uri) ? uri : [])
+    );
+    kept.subscribe(() => this.#waiting.get().length > 0 && this.#job.schedule());
+  }
+  /** @param {string} url */
+  #isKept(url) {
+    return forwardsOf(this.#session.storage.outbox.get(), [url]).length > 0;
+  }
+  /** A logout drops the forwards and these requests, so this is the last attempt. */
+  async finish() {
+    const { connection } = this.#session;
+    if (connection) await deleteFiles(this.#session, connection, this.#waiting.get());
   }
   /** Makes the first attempt. @param {Connection} connection @param {string[]} urls */
   async start(connection, urls) {
-    const left = await deleteFiles(this.#session, connection, urls);
+    const kept = urls.filter((url) => this.#isKept(url));
+    const due = urls.filter((url) => !kept.includes(url));
+    const left = [...kept, ...await deleteFiles(this.#session, connection, due)];
     if (left.length === 0) return;
     await this.#waiting.update((all) => [...all, ...left].slice(-WAITING_MAX));
-    this.#job.schedule((0, import_chunk_2F3SHQQW.backoff)(0));
+    this.#job.schedule((0, import_chunk_WYRSUOJD.backoff)(0));
   }
   /** @param {Connection} connection */
   async #repeat(connection) {
-    const urls = await this.#waiting.load();
+    const urls = (await this.#waiting.load()).filter((url) => !this.#isKept(url));
     const left = await deleteFiles(this.#session, connection, urls);
     await this.#waiting.update(
       (all) => all.filter((url) => left.includes(url) || !urls.includes(url))
     );
-    if (left.length > 0) throw (0, import_chunk_2F3SHQQW.offline)();
+    if (left.length > 0) throw (0, import_chunk_WYRSUOJD.offline)();
   }
 };
 var TAKEOVER_MS = 15e3;
@@ -5090,20 +5246,16 @@ var Sender = class {
     this.#parts = parts;
     this.#outbox = outbox;
     this.#address = address;
-    this.#job = new import_chunk_2F3SHQQW.Job(parts.session, (connection) => this.#step(connection));
+    this.#job = new import_chunk_WYRSUOJD.Job(parts.session, (connection) => this.#step(connection));
     for (const { on } of [parts.feed.deleted, parts.feed.rewritten, parts.session.online])
       on(() => this.#anchor = void 0);
   }
   wake() {
-    if (this.#next(this.#waitingIn(this.#outbox.entries.get()))) this.#job.schedule();
-  }
-  /** @param {Entry[]} entries */
-  #waitingIn(entries) {
-    return entries.filter(({ to, failure }) => to === this.#address && !failure);
+    if (this.#next(waitingIn(this.#outbox.entries.get(), this.#address))) this.#job.schedule();
   }
   /** Each change of the outbox causes another step. @param {Connection} connection */
   async #step(connection) {
-    const entry = this.#next(this.#waitingIn(await this.#outbox.entries.load()));
+    const entry = this.#next(waitingIn(await this.#outbox.entries.load(), this.#address));
     if (!entry) return;
     if (entry.tab !== this.#parts.session.storage.tab) return this.#takeOver(connection, entry);
     if (this.#failures.id !== entry.id)
@@ -5121,13 +5273,13 @@ var Sender = class {
         await upload(this.#parts.session, connection, this.#outbox, entry);
       else await this.#deliver(connection, entry);
     } catch (thrown) {
-      (0, import_chunk_2F3SHQQW.logUnexpected)(thrown);
-      const error = thrown instanceof import_chunk_2F3SHQQW.ChatError ? thrown : new import_chunk_2F3SHQQW.ChatError("unexpected", `${thrown}`, true);
+      (0, import_chunk_WYRSUOJD.logUnexpected)(thrown);
+      const error = thrown instanceof import_chunk_WYRSUOJD.ChatError ? thrown : new import_chunk_WYRSUOJD.ChatError("unexpected", `${thrown}`, true);
       const isExhausted = SUSPICIOUS.includes(error.code) && ++this.#failures.suspicious >= SUSPICIOUS_ATTEMPTS;
       if (!error.isTemporary || isExhausted)
         return this.#fail(entry, entry.attempt ? "unconfirmed" : "failed", error);
       if (error !== connection.error)
-        this.#failures.retryAt = performance.now() + (0, import_chunk_2F3SHQQW.backoff)(this.#failures.count++);
+        this.#failures.retryAt = performance.now() + (0, import_chunk_WYRSUOJD.backoff)(this.#failures.count++);
       this.wake();
     }
   }
@@ -5160,15 +5312,15 @@ var Sender = class {
     const { groups, session } = this.#parts;
     const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
     await group?.ready(connection);
-    const archive = new import_chunk_IIJC3GKC.Archive(connection, groups, entry.to);
+    const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, entry.to);
     if (entry.attempt && await this.#wasStored(connection, archive, entry, entry.attempt))
       return;
-    const stanza = await (0, import_chunk_IIJC3GKC.stanzaFor)(session.cipher, connection, entry, Boolean(group));
+    const stanza = await (0, import_chunk_G4KOXLFT.stanzaFor)(session.cipher, connection, entry, Boolean(group));
     const first = entry.attempt ?? {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
     };
-    const attempt = { ...first, id: (0, import_chunk_S323OLRF.randomId)() };
+    const attempt = { ...first, id: (0, import_chunk_PPWE7WTQ.randomId)() };
     if (connection.error) throw connection.error;
     const error = this.#refusalOfOriginal(entry);
     if (error)
@@ -5201,7 +5353,7 @@ var Sender = class {
   async #findAnchor(archive) {
     if (this.#anchor && this.#parts.session.clock.now() - this.#anchor.time < ANCHOR_REUSE_MS)
       return this.#anchor.id;
-    return (await archive.page({ before: "", max: 1 }).catch(import_chunk_2F3SHQQW.ignoreRefusal))?.rows[0]?.id;
+    return (await archive.page({ before: "", max: 1 }).catch(import_chunk_WYRSUOJD.ignoreRefusal))?.rows[0]?.id;
   }
   /**
    * The check before a resend. It throws if the archive cannot tell.
@@ -5219,12 +5371,12 @@ var Sender = class {
     const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
     if (!isReadable2 || !isComplete || !await archive.isKept(this.#parts.contacts.has(entry.to)))
       throw unconfirmed();
-    const resend = (0, import_chunk_S323OLRF.export_xml)("resend", {
-      xmlns: import_chunk_2F3SHQQW.EIDER_RESEND,
+    const resend = (0, import_chunk_PPWE7WTQ.export_xml)("resend", {
+      xmlns: import_chunk_WYRSUOJD.EIDER_RESEND,
       since: new Date(anchorTime ?? 0).toISOString()
     });
     if (!this.#parts.groups.find(entry.to))
-      await connection.request("set", resend).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+      await connection.request("set", resend).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return false;
   }
   /**
@@ -5241,10 +5393,10 @@ var Sender = class {
     const subscriptions = [
       connection.received.on((stanza) => {
         if (stanza.attrs.id === entry.id && stanza.attrs.type === "error")
-          seen.refusal = (0, import_chunk_2F3SHQQW.errorOf)(stanza.getChild("error"));
+          seen.refusal = (0, import_chunk_WYRSUOJD.errorOf)(stanza.getChild("error"));
       }),
       this.#parts.feed.arrived.on(({ record }) => {
-        if (record.author === import_chunk_S323OLRF.OWN && record.ids.origin === entry.id && record.kind !== "error")
+        if (record.author === import_chunk_PPWE7WTQ.OWN && record.ids.origin === entry.id && record.kind !== "error")
           seen.echo = record;
       })
     ];
@@ -5257,7 +5409,7 @@ var Sender = class {
           /** @type {ChatError} */
           error
         );
-        if (!(0, import_chunk_2F3SHQQW.isPermanent)(seen.refusal)) throw error;
+        if (!(0, import_chunk_WYRSUOJD.isPermanent)(seen.refusal)) throw error;
       }
       await this.#parts.feed.decrypted(entry.to);
       const { record } = seen.echo || seen.refusal ? { record: seen.echo } : await lookUp(archive, entry);
@@ -5290,12 +5442,12 @@ var Sender = class {
   /** @param {Entry} entry @param {'failed' | 'unconfirmed'} state @param {ChatError} error */
   async #fail(entry, state, error) {
     this.#failures.id = "";
-    await this.#outbox.change(entry, { failure: { state, error: (0, import_chunk_2F3SHQQW.reasonOf)(error) } });
+    await this.#outbox.change(entry, { failure: { state, error: (0, import_chunk_WYRSUOJD.reasonOf)(error) } });
   }
 };
 async function lookUp(archive, { id, attempt }) {
-  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_S323OLRF.OWN) && (record.ids.origin ?? record.ids.id) === id;
-  const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_PPWE7WTQ.OWN) && (record.ids.origin ?? record.ids.id) === id;
+  const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   const anchorTime = result?.isFound ? result.rows[0].record?.time : void 0;
   return {
     record: result?.rows.find(isEntry)?.record,
@@ -5304,21 +5456,10 @@ async function lookUp(archive, { id, attempt }) {
     isReadable: Boolean(result)
   };
 }
-var unconfirmed = () => new import_chunk_2F3SHQQW.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
-var uploadsAside = (entry) => Boolean(entry.mayBeOvertaken && entry.file && !entry.url);
-function nextMessage(entries) {
-  const attempted = entries.find((entry) => entry.attempt);
-  if (attempted) return attempted;
-  const aside = entries.filter(uploadsAside).map(({ id }) => id);
-  const position = entries.findIndex(({ id, captionOf }) => !aside.includes(captionOf ?? id));
-  const next = entries[position];
-  if (position <= 0) return next;
-  const named = [next.replaces, next.retracts, next.reactions?.id, next.reply?.id];
-  const isNewFile = next.file && !next.replaces;
-  return isNewFile || entries.slice(0, position).some(({ id }) => named.includes(id)) ? void 0 : next;
-}
-var nextUpload = (entries) => entries.find(uploadsAside);
-var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_S323OLRF.OWN, ids: { origin: id }, time });
+var unconfirmed = () => new import_chunk_WYRSUOJD.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
+var SLOW_UPLOAD_MS = 3e3;
+var COPY_WAIT_MS = 6e5;
+var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_PPWE7WTQ.OWN, ids: { origin: id }, time });
 function failOrphans(all) {
   const failures = /* @__PURE__ */ new Map();
   return all.map((entry) => {
@@ -5336,8 +5477,8 @@ function entriesAt(entries, to, key) {
 }
 var Outbox = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_S323OLRF.Signal();
-  /** The progress of uploads, by entry. @type {Map<string, number>} */
+  changed = new import_chunk_PPWE7WTQ.Signal();
+  /** This tab's running uploads, by entry. @type {Map<string, {progress: number, startedAt: number}>} */
   uploads = /* @__PURE__ */ new Map();
   #parts;
   #storage;
@@ -5379,20 +5520,36 @@ var Outbox = class {
       const entry = {
         ...payload,
         ...progress,
-        id: (0, import_chunk_S323OLRF.randomId)(),
+        id: (0, import_chunk_PPWE7WTQ.randomId)(),
         captionOf: isCaption ? added.at(-1)?.id : void 0
       };
       if (entry.reply?.isEncrypted && !isEncrypted2)
         entry.reply = { ...entry.reply, text: "" };
       const { kind } = this.recordOf(entry);
       if (!entry.changes && kind !== "message")
-        throw (0, import_chunk_2F3SHQQW.invalid)("The elements need a namespace of your own.");
+        throw (0, import_chunk_WYRSUOJD.invalid)("The elements need a namespace of your own.");
       added.push(entry);
     }
     if (blob)
       await this.#storage.setFile(added[0].id, new Uint8Array(await blob.arrayBuffer()));
     await this.entries.update((entries) => failOrphans([...entries, ...added]));
     return added.map((entry) => ({ key: shownAt(entry), id: entry.id }));
+  }
+  /** The id of the entry that a text may overtake if it is written now. @param {string} address */
+  slowUpload(address) {
+    const startedBy = performance.now() - SLOW_UPLOAD_MS;
+    return this.entries.get().find(
+      ({ id, to }) => to === address && (this.uploads.get(id)?.startedAt ?? Infinity) <= startedBy
+    )?.id;
+  }
+  /** For a deletion that is not queued: waits until the user's forwards have copied these files. @param {string[]} urls */
+  async copied(urls) {
+    const { session } = this.#parts;
+    await session.connected();
+    const isDone = () => !isBeingCopied(this.entries.get(), urls);
+    const values = [this.entries, session.status];
+    await (0, import_chunk_PPWE7WTQ.until)(() => isDone() || !session.connection, values, COPY_WAIT_MS);
+    if (!isDone()) throw (0, import_chunk_WYRSUOJD.offline)("A forward of the file is still waiting.");
   }
   /** Resolves when the server has stored an entry that was just added. @param {string} id @returns {Promise<void>} */
   stored(id) {
@@ -5404,10 +5561,12 @@ var Outbox = class {
         const entry = this.entries.get().find((one) => one.id === id);
         const isEnding = session.isStopped || session.isLoggingOut || !this.#storage.device.get();
         if (entry?.failure)
-          reject(new import_chunk_2F3SHQQW.ChatError(entry.failure.error.code, entry.failure.error.message));
+          reject(
+            Object.assign(new import_chunk_WYRSUOJD.ChatError(entry.failure.error.code), entry.failure.error)
+          );
         else if (isEnding)
           reject(
-            new import_chunk_2F3SHQQW.ChatError(
+            new import_chunk_WYRSUOJD.ChatError(
               "closed",
               "The client was closed before the message was stored."
             )
@@ -5415,7 +5574,7 @@ var Outbox = class {
         else if (!entry && last?.attempt) resolve(void 0);
         else if (!entry)
           reject(
-            new import_chunk_2F3SHQQW.ChatError(
+            new import_chunk_WYRSUOJD.ChatError(
               "unconfirmed",
               "The message was discarded, or another tab has sent it."
             )
@@ -5438,7 +5597,8 @@ var Outbox = class {
         if (stored.id !== entry.id || stored.failure || stored.attempt?.id !== entry.attempt?.id)
           return stored;
         isChanged = true;
-        return { ...stored, ...changes };
+        const time = changes.failure ? this.#parts.session.clock.now() : stored.time;
+        return { ...stored, ...changes, time };
       });
       return failOrphans(changed);
     });
@@ -5505,17 +5665,17 @@ var Outbox = class {
     const { id, to, time, file, url } = entry;
     const group = this.#parts.groups.find(to);
     const isGroup = entry.isGroup || Boolean(group);
-    const lacksWebUrl = file && !(0, import_chunk_S323OLRF.isWebUrl)(url);
-    const payload = (0, import_chunk_S323OLRF.readPayload)(
-      (0, import_chunk_S323OLRF.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
+    const lacksWebUrl = file && !(0, import_chunk_PPWE7WTQ.isWebUrl)(url);
+    const payload = (0, import_chunk_PPWE7WTQ.readPayload)(
+      (0, import_chunk_PPWE7WTQ.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
     );
     if (lacksWebUrl && payload.kind === "message") {
-      const location = url ? { url } : { progress: this.uploads.get(id) ?? 0 };
-      payload.content.file = { ...(0, import_chunk_S323OLRF.infoOf)(payload.content.file ?? file), ...location };
+      const location = url ? { url } : { progress: this.uploads.get(id)?.progress ?? 0 };
+      payload.content.file = { ...(0, import_chunk_PPWE7WTQ.infoOf)(payload.content.file ?? file), ...location };
     }
     if (entry.isEncrypted && payload.kind === "message") payload.content.encryption = {};
     const author = {
-      author: import_chunk_S323OLRF.OWN,
+      author: import_chunk_PPWE7WTQ.OWN,
       sender: this.#parts.session.account,
       nickname: group?.nickname
     };
@@ -5561,7 +5721,7 @@ var Finder = class {
     const found = /* @__PURE__ */ new Map();
     for (const { address = "", name, nickname } of candidates) {
       const known2 = [names.of(address), name, nickname];
-      const searched = [...known2, (0, import_chunk_S323OLRF.userOf)(address)].join(" ").toLowerCase();
+      const searched = [...known2, (0, import_chunk_PPWE7WTQ.userOf)(address)].join(" ").toLowerCase();
       const isPerson = address.includes("@") && address !== session.account;
       if (isPerson && words.every((word) => searched.includes(word))) {
         found.set(address, found.get(address) ?? known2.find(Boolean));
@@ -5573,18 +5733,18 @@ var Finder = class {
   async #readMembers(connection) {
     const own = this.#parts.groups.all().filter((group) => group.isLocal && group.takesPart);
     const lists = own.slice(0, GROUPS_MAX).map(async (group) => {
-      await group.ready(connection).catch(import_chunk_2F3SHQQW.ignoreRefusal);
-      return group.info && !group.isPublic ? (0, import_chunk_S323OLRF.readMembers)(connection, group) : [];
+      await group.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+      return group.info && !group.isPublic ? (0, import_chunk_PPWE7WTQ.readMembers)(connection, group) : [];
     });
     return (await Promise.all(lists)).flat();
   }
 };
 async function searchHost(connection, words) {
-  const host = (0, import_chunk_S323OLRF.domainOf)(connection.account);
-  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_S323OLRF.export_xml)(field, {}, word)));
+  const host = (0, import_chunk_PPWE7WTQ.domainOf)(connection.account);
+  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_PPWE7WTQ.export_xml)(field, {}, word)));
   const results = await Promise.all(
     fields.map(
-      (field) => connection.request("set", (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.SEARCH }, field), host).catch(import_chunk_2F3SHQQW.ignoreRefusal)
+      (field) => connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.SEARCH }, field), host).catch(import_chunk_WYRSUOJD.ignoreRefusal)
     )
   );
   const items = results.flatMap((result) => result?.getChildren("item") ?? []);
@@ -5599,35 +5759,35 @@ var INVITE = "urn:xmpp:invite#invite";
 var INVITE_TO_ROOM = "urn:eider:invite#room";
 var CONTACT_URI = /^xmpp:([^?]+)\?roster(?:;[^;]*)*?;preauth=([^;]+)/;
 async function mayInvite(session) {
-  const query = (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.DISCO_ITEMS, node: import_chunk_2F3SHQQW.COMMANDS });
-  const commands = await session.request("get", query, (0, import_chunk_S323OLRF.domainOf)(session.account)).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+  const query = (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_ITEMS, node: import_chunk_WYRSUOJD.COMMANDS });
+  const commands = await session.request("get", query, (0, import_chunk_PPWE7WTQ.domainOf)(session.account)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   return Boolean(commands?.getChildren("item").some(({ attrs }) => attrs.node === INVITE));
 }
 function command(session, { node, action = "execute", started }, answer) {
-  const attributes = { xmlns: import_chunk_2F3SHQQW.COMMANDS, node, action, sessionid: started?.attrs.sessionid };
-  return session.request("set", (0, import_chunk_S323OLRF.export_xml)("command", attributes, answer), (0, import_chunk_S323OLRF.domainOf)(session.account));
+  const attributes = { xmlns: import_chunk_WYRSUOJD.COMMANDS, node, action, sessionid: started?.attrs.sessionid };
+  return session.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("command", attributes, answer), (0, import_chunk_PPWE7WTQ.domainOf)(session.account));
 }
 async function invitationLimits(session) {
   const started = await command(session, { node: INVITE_TO_ROOM });
   await command(session, { node: INVITE_TO_ROOM, action: "cancel", started });
-  const hours = Number((0, import_chunk_S323OLRF.fieldOf)(started, "valid-hours")) || void 0;
-  return { people: Number((0, import_chunk_S323OLRF.fieldOf)(started, "uses-max") ?? 1), hours };
+  const hours = Number((0, import_chunk_PPWE7WTQ.fieldOf)(started, "valid-hours")) || void 0;
+  return { people: Number((0, import_chunk_PPWE7WTQ.fieldOf)(started, "uses-max") ?? 1), hours };
 }
 async function invitationLink(session, { group, people = 1, hours }) {
   if (![people, hours ?? 1].every((number) => Number.isSafeInteger(number) && number > 0))
-    throw (0, import_chunk_2F3SHQQW.invalid)("The options people and hours must be whole numbers above 0.");
+    throw (0, import_chunk_WYRSUOJD.invalid)("The options people and hours must be whole numbers above 0.");
   const hasLimits = people > 1 || hours !== void 0;
-  if (hasLimits && !group) throw (0, import_chunk_2F3SHQQW.invalid)("The options people and hours need a group.");
+  if (hasLimits && !group) throw (0, import_chunk_WYRSUOJD.invalid)("The options people and hours need a group.");
   const node = group ? INVITE_TO_ROOM : INVITE;
-  const room = group && (0, import_chunk_S323OLRF.normalise)(group);
+  const room = group && (0, import_chunk_PPWE7WTQ.normalise)(group);
   let result = await command(session, { node });
   if (room) {
-    const answer = (0, import_chunk_S323OLRF.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
+    const answer = (0, import_chunk_PPWE7WTQ.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
     result = await command(session, { node, started: result }, answer);
   }
-  const link = (0, import_chunk_S323OLRF.fieldOf)(result, "landing-url");
+  const link = (0, import_chunk_PPWE7WTQ.fieldOf)(result, "landing-url");
   if (!link)
-    throw new import_chunk_2F3SHQQW.ChatError(
+    throw new import_chunk_WYRSUOJD.ChatError(
       "not-allowed",
       result?.getChildText("note") ?? "The server has created no link."
     );
@@ -5636,10 +5796,10 @@ async function invitationLink(session, { group, people = 1, hours }) {
 function readInvitationUri(uri) {
   const [, inviter, token] = CONTACT_URI.exec(uri) ?? [];
   try {
-    if (token) return { inviter: (0, import_chunk_S323OLRF.normalise)(decodeURIComponent(inviter)), token };
+    if (token) return { inviter: (0, import_chunk_PPWE7WTQ.normalise)(decodeURIComponent(inviter)), token };
   } catch {
   }
-  throw (0, import_chunk_2F3SHQQW.invalid)("The invitation must have the form xmpp:ADDRESS?roster;preauth=TOKEN.");
+  throw (0, import_chunk_WYRSUOJD.invalid)("The invitation must have the form xmpp:ADDRESS?roster;preauth=TOKEN.");
 }
 var SHOW = { online: void 0, away: "away", busy: "dnd" };
 var REPORTED_CHARACTERS = 4096;
@@ -5650,25 +5810,25 @@ function peopleActions(parts) {
   async function changeBlock(action, address, report) {
     await session.request(
       "set",
-      (0, import_chunk_S323OLRF.export_xml)(action, { xmlns: import_chunk_2F3SHQQW.BLOCKING }, (0, import_chunk_S323OLRF.export_xml)("item", { jid: (0, import_chunk_S323OLRF.normalise)(address) }, report))
+      (0, import_chunk_PPWE7WTQ.export_xml)(action, { xmlns: import_chunk_WYRSUOJD.BLOCKING }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid: (0, import_chunk_PPWE7WTQ.normalise)(address) }, report))
     );
   }
   return {
     contacts: contacts.list,
     requests: contacts.requests,
     blocked: contacts.blocked,
-    add: async (address, name) => add(parts, (0, import_chunk_S323OLRF.normalise)(address), name),
-    remove: async (address) => remove(parts, (0, import_chunk_S323OLRF.normalise)(address)),
+    add: async (address, name) => add(parts, (0, import_chunk_PPWE7WTQ.normalise)(address), name),
+    remove: async (address) => remove(parts, (0, import_chunk_PPWE7WTQ.normalise)(address)),
     block: (address) => changeBlock("block", address),
     unblock: (address) => changeBlock("unblock", address),
     report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
       const by = nickname ? conversation : session.account;
-      const evidence = ids.stanza && (0, import_chunk_S323OLRF.export_xml)("stanza-id", { xmlns: import_chunk_2F3SHQQW.STANZA_ID, by, id: ids.stanza });
+      const evidence = ids.stanza && (0, import_chunk_PPWE7WTQ.export_xml)("stanza-id", { xmlns: import_chunk_WYRSUOJD.STANZA_ID, by, id: ids.stanza });
       const body = includesText && encryption && [text, file?.url].filter(Boolean).join("\n").slice(0, REPORTED_CHARACTERS);
-      const decrypted = body && (0, import_chunk_S323OLRF.export_xml)("decrypted", { xmlns: import_chunk_2F3SHQQW.EIDER_REPORT, id: ids.stanza }, body);
-      const report = (0, import_chunk_S323OLRF.export_xml)(
+      const decrypted = body && (0, import_chunk_PPWE7WTQ.export_xml)("decrypted", { xmlns: import_chunk_WYRSUOJD.EIDER_REPORT, id: ids.stanza }, body);
+      const report = (0, import_chunk_PPWE7WTQ.export_xml)(
         "report",
-        { xmlns: import_chunk_2F3SHQQW.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
+        { xmlns: import_chunk_WYRSUOJD.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
         evidence,
         decrypted
       );
@@ -5688,7 +5848,7 @@ function peopleActions(parts) {
       return known(addresses, (address) => names.pictureOf(address));
     },
     onProfile: profiles.changed.on,
-    profile: async (address) => profiles.get((0, import_chunk_S323OLRF.normalise)(address)),
+    profile: async (address) => profiles.get((0, import_chunk_PPWE7WTQ.normalise)(address)),
     setProfile: (changes) => profiles.change(session.account, changes),
     setPresence(presence) {
       session.show = SHOW[presence];
@@ -5699,7 +5859,7 @@ function peopleActions(parts) {
     invitationLink: (options = {}) => invitationLink(session, options),
     async acceptInvitation(uri) {
       const { inviter, token } = readInvitationUri(uri);
-      await add(parts, inviter, void 0, (0, import_chunk_S323OLRF.export_xml)("preauth", { xmlns: import_chunk_2F3SHQQW.PREAUTH, token }));
+      await add(parts, inviter, void 0, (0, import_chunk_PPWE7WTQ.export_xml)("preauth", { xmlns: import_chunk_WYRSUOJD.PREAUTH, token }));
       return inviter;
     }
   };
@@ -5707,10 +5867,10 @@ function peopleActions(parts) {
 async function add({ session, contacts }, jid, name, preauth) {
   const connection = await session.connected();
   const old = contacts.items.get(jid);
-  const item = (0, import_chunk_S323OLRF.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
-  await connection.request("set", (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.ROSTER }, item));
-  connection.send((0, import_chunk_S323OLRF.export_xml)("presence", { to: jid, type: "subscribed" }));
-  connection.send((0, import_chunk_S323OLRF.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
+  const item = (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
+  await connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }, item));
+  connection.send((0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: jid, type: "subscribed" }));
+  connection.send((0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
   await connection.acknowledged();
 }
 async function remove({ session, contacts }, jid) {
@@ -5718,10 +5878,10 @@ async function remove({ session, contacts }, jid) {
   if (contacts.has(jid)) {
     await connection.request(
       "set",
-      (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.ROSTER }, (0, import_chunk_S323OLRF.export_xml)("item", { jid, subscription: "remove" }))
+      (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid, subscription: "remove" }))
     );
   }
-  connection.send((0, import_chunk_S323OLRF.export_xml)("presence", { to: jid, type: "unsubscribed" }));
+  connection.send((0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: jid, type: "unsubscribed" }));
   await connection.acknowledged();
   contacts.removeRequest(jid);
 }
@@ -5731,20 +5891,20 @@ var PRESENCES = (
 );
 var addressesIn = (list) => list?.getChildren("item").flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
 var Contacts = class {
-  list = new import_chunk_S323OLRF.Value(
+  list = new import_chunk_PPWE7WTQ.Value(
     /** @type {Contact[]} */
     []
   );
-  requests = new import_chunk_S323OLRF.Value(
+  requests = new import_chunk_PPWE7WTQ.Value(
     /** @type {string[]} */
     []
   );
-  blocked = new import_chunk_S323OLRF.Value(
+  blocked = new import_chunk_PPWE7WTQ.Value(
     /** @type {string[]} */
     []
   );
   /** The addresses of those whose name in the roster may have changed. @type {Signal<string[]>} */
-  renamed = new import_chunk_S323OLRF.Signal();
+  renamed = new import_chunk_PPWE7WTQ.Signal();
   /** Roster items by address. @type {Map<string, Element>} */
   items = /* @__PURE__ */ new Map();
   /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
@@ -5754,8 +5914,8 @@ var Contacts = class {
   constructor(session) {
     session.loaders.push(async (connection) => {
       const [roster, blocked] = await Promise.all(
-        [(0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.ROSTER }), (0, import_chunk_S323OLRF.export_xml)("blocklist", { xmlns: import_chunk_2F3SHQQW.BLOCKING })].map(
-          (query) => session.cache.get(connection, query).catch(import_chunk_2F3SHQQW.ignoreRefusal)
+        [(0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }), (0, import_chunk_PPWE7WTQ.export_xml)("blocklist", { xmlns: import_chunk_WYRSUOJD.BLOCKING })].map(
+          (query) => session.cache.get(connection, query).catch(import_chunk_WYRSUOJD.ignoreRefusal)
         )
       );
       const before = [...this.items.keys()];
@@ -5767,7 +5927,7 @@ var Contacts = class {
       this.renamed.emit(before.filter((address) => !this.has(address)));
     });
     session.stanzas.on((stanza) => {
-      if (stanza.is("presence") && !stanza.getChild("x", import_chunk_2F3SHQQW.MUC_USER))
+      if (stanza.is("presence") && !stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER))
         this.#receivePresence(stanza);
       if (stanza.is("iq") && stanza.attrs.type === "set" && session.isFromAccount(stanza))
         this.#receivePush(stanza);
@@ -5794,9 +5954,9 @@ var Contacts = class {
     const [change] = stanza.getChildElements();
     const named = addressesIn(change);
     const others = this.blocked.get().filter((address) => !named.includes(address));
-    if (change?.is("query", import_chunk_2F3SHQQW.ROSTER)) this.#applyRoster(change);
-    if (change?.is("block", import_chunk_2F3SHQQW.BLOCKING)) this.blocked.set([...others, ...named]);
-    if (change?.is("unblock", import_chunk_2F3SHQQW.BLOCKING)) this.blocked.set(named.length ? others : []);
+    if (change?.is("query", import_chunk_WYRSUOJD.ROSTER)) this.#applyRoster(change);
+    if (change?.is("block", import_chunk_WYRSUOJD.BLOCKING)) this.blocked.set([...others, ...named]);
+    if (change?.is("unblock", import_chunk_WYRSUOJD.BLOCKING)) this.blocked.set(named.length ? others : []);
   }
   /** @param {Element | undefined} roster */
   #applyRoster(roster) {
@@ -5812,7 +5972,7 @@ var Contacts = class {
   /** @param {Element} stanza */
   #receivePresence(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_S323OLRF.bare)(from);
+    const address = (0, import_chunk_PPWE7WTQ.bare)(from);
     if (type === "subscribe")
       this.requests.set([.../* @__PURE__ */ new Set([...this.requests.get(), address])]);
     if (type === "unsubscribe") this.removeRequest(address);
@@ -5842,7 +6002,7 @@ var Contacts = class {
         ...groups.length > 0 && { groups }
       };
     });
-    this.list.set((0, import_chunk_S323OLRF.reuse)(this.list.get(), contacts, (contact) => contact.address));
+    this.list.set((0, import_chunk_PPWE7WTQ.reuse)(this.list.get(), contacts, (contact) => contact.address));
   }
 };
 var ITEMS_MAX = 100;
@@ -5855,21 +6015,21 @@ var Pubsub = class {
     this.#session = session;
   }
   /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string, public?: boolean}} options */
-  async publish(node, payload, { id = (0, import_chunk_S323OLRF.randomId)(), service, public: isPublic } = {}) {
-    const item = (0, import_chunk_S323OLRF.export_xml)("publish", { node }, (0, import_chunk_S323OLRF.export_xml)("item", { id }, (0, import_chunk_S323OLRF.fromPlain)(payload)));
+  async publish(node, payload, { id = (0, import_chunk_PPWE7WTQ.randomId)(), service, public: isPublic } = {}) {
+    const item = (0, import_chunk_PPWE7WTQ.export_xml)("publish", { node }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }, (0, import_chunk_PPWE7WTQ.fromPlain)(payload)));
     const to = await this.#service(service);
     const send = (action, name, type = name) => {
-      const settings = (0, import_chunk_S323OLRF.form)({
-        FORM_TYPE: `${import_chunk_2F3SHQQW.PUBSUB}#${type}`,
+      const settings = (0, import_chunk_PPWE7WTQ.form)({
+        FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`,
         "pubsub#access_model": isPublic ? "open" : "whitelist"
       });
       const hasSettings = name && (isPublic || to !== this.#session.account);
-      const request = (0, import_chunk_NZEJEYFX.pubsub)(action, hasSettings ? (0, import_chunk_S323OLRF.export_xml)(name, {}, settings) : []);
+      const request = (0, import_chunk_VNMAU4XW.pubsub)(action, hasSettings ? (0, import_chunk_PPWE7WTQ.export_xml)(name, {}, settings) : []);
       return this.#session.request("set", request, to);
     };
     await send(item, "publish-options").catch(async (error) => {
       if (error.code === "item-not-found")
-        await send((0, import_chunk_S323OLRF.export_xml)("create", { node }), "configure", "node_config");
+        await send((0, import_chunk_PPWE7WTQ.export_xml)("create", { node }), "configure", "node_config");
       else if (error.code !== "conflict") throw error;
       await send(item);
     });
@@ -5880,7 +6040,7 @@ var Pubsub = class {
     const session = this.#session;
     const to = await this.#service(service);
     const view = { to, node };
-    const items = new import_chunk_S323OLRF.Value(
+    const items = new import_chunk_PPWE7WTQ.Value(
       /** @type {api.PubsubItem[]} */
       []
     );
@@ -5889,13 +6049,13 @@ var Pubsub = class {
       if (!this.#views.has(view)) return;
       await connection.request(
         "set",
-        (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("subscribe", { node, jid: connection.fullAddress })),
+        (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("subscribe", { node, jid: connection.fullAddress })),
         to
       );
       meanwhile = [];
       const result = await connection.request(
         "get",
-        (0, import_chunk_NZEJEYFX.pubsub)((0, import_chunk_S323OLRF.export_xml)("items", { node, max_items: ITEMS_MAX })),
+        (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node, max_items: ITEMS_MAX })),
         to
       );
       items.set(
@@ -5906,14 +6066,14 @@ var Pubsub = class {
       );
       meanwhile = void 0;
     };
-    const reload = new import_chunk_2F3SHQQW.Job(session, load);
+    const reload = new import_chunk_WYRSUOJD.Job(session, load);
     const subscriptions = [
       session.online.on(() => reload.schedule()),
       session.stanzas.on((stanza) => {
-        const event = stanza.getChild("event", import_chunk_2F3SHQQW.EVENT)?.getChildElements()[0];
+        const event = stanza.getChild("event", import_chunk_WYRSUOJD.EVENT)?.getChildElements()[0];
         if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
           return;
-        const changes = (0, import_chunk_NZEJEYFX.eventOf)(stanza, node)?.getChildElements() ?? [event];
+        const changes = (0, import_chunk_VNMAU4XW.eventOf)(stanza, node)?.getChildElements() ?? [event];
         meanwhile?.push(...changes);
         items.set(changes.reduce(applyChange, items.get()));
       })
@@ -5922,10 +6082,10 @@ var Pubsub = class {
       for (const unsubscribe of subscriptions) unsubscribe();
       this.#views.delete(view);
       if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-      const request = (0, import_chunk_NZEJEYFX.pubsub)(
-        (0, import_chunk_S323OLRF.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
+      const request = (0, import_chunk_VNMAU4XW.pubsub)(
+        (0, import_chunk_PPWE7WTQ.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
       );
-      await session.connection?.request("set", request, to).catch(import_chunk_2F3SHQQW.logUnexpected);
+      await session.connection?.request("set", request, to).catch(import_chunk_WYRSUOJD.logUnexpected);
     };
     this.#views.add(view);
     await session.connected().then(load).catch((error) => close().then(() => Promise.reject(error)));
@@ -5935,8 +6095,8 @@ var Pubsub = class {
   async #service(named) {
     await this.#session.connected();
     const service = named ?? this.#session.services?.pubsub;
-    if (!service) throw new import_chunk_2F3SHQQW.ChatError("unsupported", "The server has no pubsub service.");
-    return (0, import_chunk_S323OLRF.normalise)(service);
+    if (!service) throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The server has no pubsub service.");
+    return (0, import_chunk_PPWE7WTQ.normalise)(service);
   }
 };
 function applyChange(items, change) {
@@ -5944,7 +6104,7 @@ function applyChange(items, change) {
   const { id = "" } = change.attrs;
   const others = items.filter((item) => item.id !== id);
   const [payload] = change.getChildElements();
-  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_S323OLRF.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
+  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_PPWE7WTQ.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
 }
 var VOIP = ".voip";
 function fieldsOf(target) {
@@ -5958,7 +6118,7 @@ function fieldsOf(target) {
   }
   const { service, token, silent, sandbox, topic } = target;
   if (!service || !token || typeof token !== "string")
-    throw (0, import_chunk_2F3SHQQW.invalid)("A push registration needs a service and a token.");
+    throw (0, import_chunk_WYRSUOJD.invalid)("A push registration needs a service and a token.");
   return {
     service,
     device_id: token,
@@ -5969,24 +6129,24 @@ function fieldsOf(target) {
 }
 function pushActions(session, hasPush) {
   const enabled = {};
-  const service = { xmlns: import_chunk_2F3SHQQW.PUSH, jid: (0, import_chunk_S323OLRF.domainOf)(session.account) };
+  const service = { xmlns: import_chunk_WYRSUOJD.PUSH, jid: (0, import_chunk_PPWE7WTQ.domainOf)(session.account) };
   async function register(suffix, fields) {
     const connection = await session.connected();
     if (fields && session.isLoggingOut) return;
     const attrs = { ...service, node: session.storage.device.get()?.tag + suffix };
     await connection.request(
       "set",
-      fields ? (0, import_chunk_S323OLRF.export_xml)("enable", attrs, (0, import_chunk_S323OLRF.form)(fields)) : (0, import_chunk_S323OLRF.export_xml)("disable", attrs)
+      fields ? (0, import_chunk_PPWE7WTQ.export_xml)("enable", attrs, (0, import_chunk_PPWE7WTQ.form)(fields)) : (0, import_chunk_PPWE7WTQ.export_xml)("disable", attrs)
     );
     enabled[suffix] = fields;
     if (!suffix) hasPush.set(Boolean(fields));
   }
-  const renewal = new import_chunk_2F3SHQQW.Job(session, async () => {
+  const renewal = new import_chunk_WYRSUOJD.Job(session, async () => {
     for (const suffix in enabled) if (enabled[suffix]) await register(suffix, enabled[suffix]);
   });
   session.online.on(() => renewal.schedule());
   return {
-    key: async () => (await session.request("get", (0, import_chunk_S323OLRF.export_xml)("vapid", { xmlns: import_chunk_2F3SHQQW.EIDER_PUSH })))?.text() ?? "",
+    key: async () => (await session.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("vapid", { xmlns: import_chunk_WYRSUOJD.EIDER_PUSH })))?.text() ?? "",
     async enable(target) {
       const fields = fieldsOf(target);
       await register(fields.topic?.endsWith(VOIP) ? VOIP : "", {
@@ -5995,7 +6155,7 @@ function pushActions(session, hasPush) {
       });
     },
     async disable(node) {
-      await (node ? session.request("set", (0, import_chunk_S323OLRF.export_xml)("disable", { ...service, node })) : (
+      await (node ? session.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("disable", { ...service, node })) : (
         // An earlier run of the app may have registered for PushKit.
         Promise.all([register(""), register(VOIP)])
       ));
@@ -6016,8 +6176,8 @@ var Clock = class {
   /** @param {import('./protocol/connection.js').Connection} connection */
   async synchronise(connection) {
     const sent = Date.now();
-    const request = (0, import_chunk_S323OLRF.export_xml)("time", { xmlns: import_chunk_2F3SHQQW.TIME });
-    const answer = await connection.request("get", request, (0, import_chunk_S323OLRF.domainOf)(connection.account)).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    const request = (0, import_chunk_PPWE7WTQ.export_xml)("time", { xmlns: import_chunk_WYRSUOJD.TIME });
+    const answer = await connection.request("get", request, (0, import_chunk_PPWE7WTQ.domainOf)(connection.account)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     const time = Date.parse(answer?.getChildText("utc") ?? "");
     if (!time) return;
     const [least, most] = [time - Date.now(), time + PRECISION_MS - sent];
@@ -6025,7 +6185,7 @@ var Clock = class {
     const clockOffsetMs = [0, stored].find((one) => least <= one && one <= most) ?? Math.round((least + most) / 2);
     this.#offsetMs = clockOffsetMs;
     if (clockOffsetMs !== stored)
-      this.#device.update((device) => device && { ...device, clockOffsetMs }).catch(import_chunk_2F3SHQQW.logUnexpected);
+      this.#device.update((device) => device && { ...device, clockOffsetMs }).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
 };
 var TAG = "eider-etag";
@@ -6053,11 +6213,11 @@ var CONGESTION_BYTES = 256 * 1024;
 var STANZAS = ["message", "presence", "iq"];
 var Connection = class {
   /** @type {Signal<Element>} */
-  received = new import_chunk_S323OLRF.Signal();
+  received = new import_chunk_PPWE7WTQ.Signal();
   /** @type {Signal<ChatError>} */
-  ended = new import_chunk_S323OLRF.Signal();
+  ended = new import_chunk_PPWE7WTQ.Signal();
   /** So much has arrived that the server's queue may have been full, which then drops copies. @type {Signal<void>} */
-  congested = new import_chunk_S323OLRF.Signal();
+  congested = new import_chunk_PPWE7WTQ.Signal();
   /** Why it has ended. @type {ChatError | undefined} */
   error;
   /** The session's address, once it is bound. */
@@ -6087,7 +6247,7 @@ var Connection = class {
     this.account = address;
     this.#socket = /** @type {WebSocket} */
     new Socket(url, "xmpp");
-    this.#socket.onopen = () => this.send((0, import_chunk_S323OLRF.export_xml)("open", { xmlns: import_chunk_2F3SHQQW.FRAMING, to: (0, import_chunk_S323OLRF.domainOf)(address), version: "1.0" }));
+    this.#socket.onopen = () => this.send((0, import_chunk_PPWE7WTQ.export_xml)("open", { xmlns: import_chunk_WYRSUOJD.FRAMING, to: (0, import_chunk_PPWE7WTQ.domainOf)(address), version: "1.0" }));
     this.#socket.onmessage = ({ data }) => this.#receive(String(data));
     this.#socket.onclose = this.#socket.onerror = () => this.drop();
     this.#watch();
@@ -6095,11 +6255,11 @@ var Connection = class {
   /** Does nothing if the connection has ended. @param {Element} element */
   send(element) {
     if (this.error) return;
-    element.attrs.xmlns ??= import_chunk_2F3SHQQW.CLIENT;
-    const text = (0, import_chunk_S323OLRF.serialise)(element);
-    const bytes = (0, import_chunk_S323OLRF.utf8)(text).length;
+    element.attrs.xmlns ??= import_chunk_WYRSUOJD.CLIENT;
+    const text = (0, import_chunk_PPWE7WTQ.serialise)(element);
+    const bytes = (0, import_chunk_PPWE7WTQ.utf8)(text).length;
     if (bytes > this.stanzaBytesMax)
-      throw new import_chunk_2F3SHQQW.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
+      throw new import_chunk_WYRSUOJD.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
     if (!this.#hasSentClose) this.#socket.send(text);
     if (!STANZAS.includes(element.name)) return;
     this.#counts.sent++;
@@ -6113,7 +6273,7 @@ var Connection = class {
   probe() {
     if (this.#isProbing || !this.fullAddress) return;
     this.#isProbing = true;
-    this.send((0, import_chunk_S323OLRF.export_xml)("r", { xmlns: import_chunk_2F3SHQQW.SM }));
+    this.send((0, import_chunk_PPWE7WTQ.export_xml)("r", { xmlns: import_chunk_WYRSUOJD.SM }));
     this.#watch();
   }
   /** Drops the connection unless the server soon sends anything. */
@@ -6123,14 +6283,14 @@ var Connection = class {
     this.isInDoubt = true;
     this.next(() => true, CHECK_MS2 + this.#transmittingMs()).then(
       () => this.isInDoubt = false,
-      () => this.drop((0, import_chunk_2F3SHQQW.offline)("The server does not answer."))
+      () => this.drop((0, import_chunk_WYRSUOJD.offline)("The server does not answer."))
     );
   }
   /** Resolves when the server has handled all stanzas so far. Their errors arrive before that. */
   async acknowledged() {
     const { sent } = this.#counts;
-    this.send((0, import_chunk_S323OLRF.export_xml)("r", { xmlns: import_chunk_2F3SHQQW.SM }));
-    await this.next((element) => element.is("a", import_chunk_2F3SHQQW.SM) && Number(element.attrs.h) >= sent);
+    this.send((0, import_chunk_PPWE7WTQ.export_xml)("r", { xmlns: import_chunk_WYRSUOJD.SM }));
+    await this.next((element) => element.is("a", import_chunk_WYRSUOJD.SM) && Number(element.attrs.h) >= sent);
   }
   /**
    * Sends an IQ request, and returns the payload of its result.
@@ -6139,12 +6299,12 @@ var Connection = class {
    * @param {string} id
    * @returns {Promise<Element | undefined>}
    */
-  async request(type, payload, to = this.account, id = (0, import_chunk_S323OLRF.randomId)()) {
-    this.send((0, import_chunk_S323OLRF.export_xml)("iq", { type, to, id }, payload));
+  async request(type, payload, to = this.account, id = (0, import_chunk_PPWE7WTQ.randomId)()) {
+    this.send((0, import_chunk_PPWE7WTQ.export_xml)("iq", { type, to, id }, payload));
     const answer = await this.next(
       ({ name, attrs }) => name === "iq" && attrs.id === id && (attrs.type === "result" || attrs.type === "error")
     );
-    if (answer.attrs.type === "error") throw (0, import_chunk_2F3SHQQW.errorOf)(answer.getChild("error"));
+    if (answer.attrs.type === "error") throw (0, import_chunk_WYRSUOJD.errorOf)(answer.getChild("error"));
     return answer.getChildElements()[0];
   }
   /** @param {(element: Element) => boolean} isWanted @returns {Promise<Element>} */
@@ -6157,7 +6317,7 @@ var Connection = class {
         this.ended.on(reject),
         this.after(
           timeoutMs,
-          () => reject(new import_chunk_2F3SHQQW.ChatError("timeout", "The request got no answer.", true))
+          () => reject(new import_chunk_WYRSUOJD.ChatError("timeout", "The request got no answer.", true))
         )
       );
     }).finally(() => stops.forEach((stop) => stop()));
@@ -6185,7 +6345,7 @@ var Connection = class {
   async close() {
     if (this.fullAddress) this.#acknowledge();
     if (this.fullAddress && !this.waits) {
-      this.send((0, import_chunk_S323OLRF.export_xml)("close", { xmlns: import_chunk_2F3SHQQW.FRAMING }));
+      this.send((0, import_chunk_PPWE7WTQ.export_xml)("close", { xmlns: import_chunk_WYRSUOJD.FRAMING }));
       this.#hasSentClose = true;
       await this.next((element) => element.is("close"), 1e3).catch(() => {
       });
@@ -6193,9 +6353,9 @@ var Connection = class {
     this.drop();
   }
   /** Ends the session as a network failure would. The server then compares the next session's messages with earlier ones. */
-  drop({ code, message } = (0, import_chunk_2F3SHQQW.offline)()) {
+  drop({ code, message } = (0, import_chunk_WYRSUOJD.offline)()) {
     if (this.error) return;
-    this.error = new import_chunk_2F3SHQQW.ChatError(code, message, true);
+    this.error = new import_chunk_WYRSUOJD.ChatError(code, message, true);
     this.#socket.close();
     this.ended.emit(this.error);
   }
@@ -6203,25 +6363,25 @@ var Connection = class {
   #receive(frame) {
     if (this.error) return;
     const element = parseFrame(frame);
-    if (element.is("error")) return this.drop((0, import_chunk_2F3SHQQW.errorOf)(element));
+    if (element.is("error")) return this.drop((0, import_chunk_WYRSUOJD.errorOf)(element));
     if (element.is("close")) return this.drop();
     if (STANZAS.includes(element.getName())) this.#counts.received++;
-    if (element.is("r", import_chunk_2F3SHQQW.SM)) this.#acknowledge();
-    if (element.is("a", import_chunk_2F3SHQQW.SM)) {
+    if (element.is("r", import_chunk_WYRSUOJD.SM)) this.#acknowledge();
+    if (element.is("a", import_chunk_WYRSUOJD.SM)) {
       this.#isProbing = false;
       if (Number(element.attrs.h) < this.#counts.sent) this.after(1e3, () => this.probe());
       else this.#transmittingUntil = 0;
     }
     this.#watch();
     this.received.emit(element);
-    const isAnswer = element.attrs.type === "result" || element.getChild("result", import_chunk_2F3SHQQW.MAM);
-    if (!isAnswer) this.#pushedBytes += (0, import_chunk_S323OLRF.utf8)(frame).length;
+    const isAnswer = element.attrs.type === "result" || element.getChild("result", import_chunk_WYRSUOJD.MAM);
+    if (!isAnswer) this.#pushedBytes += (0, import_chunk_PPWE7WTQ.utf8)(frame).length;
     if (this.#pushedBytes < CONGESTION_BYTES) return;
     this.#pushedBytes = 0;
     this.congested.emit();
   }
   #acknowledge() {
-    this.send((0, import_chunk_S323OLRF.export_xml)("a", { xmlns: import_chunk_2F3SHQQW.SM, h: this.#counts.received }));
+    this.send((0, import_chunk_PPWE7WTQ.export_xml)("a", { xmlns: import_chunk_WYRSUOJD.SM, h: this.#counts.received }));
   }
   #transmittingMs() {
     return Math.max(0, this.#transmittingUntil - performance.now());
@@ -6229,7 +6389,7 @@ var Connection = class {
   #watch() {
     this.#cancelWatchdog();
     const timeoutMs = SILENCE_MS + this.#transmittingMs();
-    this.#cancelWatchdog = this.#isProbing || !this.fullAddress ? this.after(timeoutMs, () => this.drop((0, import_chunk_2F3SHQQW.offline)("The server does not answer."))) : this.after(IDLE_MS, () => this.probe());
+    this.#cancelWatchdog = this.#isProbing || !this.fullAddress ? this.after(timeoutMs, () => this.drop((0, import_chunk_WYRSUOJD.offline)("The server does not answer."))) : this.after(IDLE_MS, () => this.probe());
   }
 };
 function parseFrame(frame) {
@@ -6238,9 +6398,9 @@ function parseFrame(frame) {
       /<!\[CDATA\[(.*?)\]\]>/gs,
       (_, text) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;")
     );
-    return (0, import_chunk_S323OLRF.parse)(plain) ?? (0, import_chunk_S323OLRF.export_xml)("message");
+    return (0, import_chunk_PPWE7WTQ.parse)(plain) ?? (0, import_chunk_PPWE7WTQ.export_xml)("message");
   } catch {
-    return (0, import_chunk_S323OLRF.export_xml)("message");
+    return (0, import_chunk_PPWE7WTQ.export_xml)("message");
   }
 }
 var TOKENS_KEPT = 3;
@@ -6276,27 +6436,27 @@ var Login = class {
   async bind(connection, tab) {
     const offer = (await connection.next((element) => element.is("features"))).getChild(
       "authentication",
-      import_chunk_2F3SHQQW.SASL
+      import_chunk_WYRSUOJD.SASL
     );
     if (!offer)
-      throw new import_chunk_2F3SHQQW.ChatError(
+      throw new import_chunk_WYRSUOJD.ChatError(
         "unsupported",
         "The server does not offer SASL2. Turn on login.sasl2."
       );
     const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
     const resumption = connection.isResumable && { resume: true, max: RESUME_SECONDS };
     const enable = [
-      (0, import_chunk_S323OLRF.export_xml)("enable", { xmlns: import_chunk_2F3SHQQW.CARBONS }),
-      (0, import_chunk_S323OLRF.export_xml)("enable", { xmlns: import_chunk_2F3SHQQW.SM, ...resumption })
+      (0, import_chunk_PPWE7WTQ.export_xml)("enable", { xmlns: import_chunk_WYRSUOJD.CARBONS }),
+      (0, import_chunk_PPWE7WTQ.export_xml)("enable", { xmlns: import_chunk_WYRSUOJD.SM, ...resumption })
     ];
-    const bind = (0, import_chunk_S323OLRF.export_xml)("bind", { xmlns: import_chunk_2F3SHQQW.BIND }, (0, import_chunk_S323OLRF.export_xml)("tag", {}, tag), enable);
-    const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_2F3SHQQW.FAST));
+    const bind = (0, import_chunk_PPWE7WTQ.export_xml)("bind", { xmlns: import_chunk_WYRSUOJD.BIND }, (0, import_chunk_PPWE7WTQ.export_xml)("tag", {}, tag), enable);
+    const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_WYRSUOJD.FAST));
     const features = connection.next((element) => element.is("features"));
     features.catch(() => {
     });
     let success = typeof this.#password === "string" ? void 0 : await this.#withTokens(connection, bind);
     success ??= await this.#withPassword(connection, bind, offersTokens);
-    const token = success.getChild("token", import_chunk_2F3SHQQW.FAST)?.attrs.token;
+    const token = success.getChild("token", import_chunk_WYRSUOJD.FAST)?.attrs.token;
     const isKept = (other) => !this.#ended.has(other);
     if (token || !this.#device.get()?.tokens.every(isKept))
       await this.#changeTokens(
@@ -6304,15 +6464,15 @@ var Login = class {
       );
     if (token && typeof this.#password === "string" && this.#unanswered === 0)
       this.#password = void 0;
-    const bound = success.getChild("bound", import_chunk_2F3SHQQW.BIND);
+    const bound = success.getChild("bound", import_chunk_WYRSUOJD.BIND);
     if (!bound)
-      throw new import_chunk_2F3SHQQW.ChatError(
+      throw new import_chunk_WYRSUOJD.ChatError(
         "resource-constraint",
         "The server cannot start a session now.",
         true
       );
-    if (!bound.getChild("enabled", import_chunk_2F3SHQQW.SM))
-      throw new import_chunk_2F3SHQQW.ChatError("unsupported", "The server has no stream management.");
+    if (!bound.getChild("enabled", import_chunk_WYRSUOJD.SM))
+      throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The server has no stream management.");
     connection.stanzaBytesMax = Number((await features).getChild("limits")?.getChildText("max-bytes")) || Infinity;
     connection.fullAddress = success.getChildText("authorization-identifier") ?? connection.account;
   }
@@ -6330,9 +6490,9 @@ var Login = class {
     for (; ; ) {
       const token = (await this.#device.load())?.tokens.find((one) => !this.#ended.has(one));
       if (!token) return void 0;
-      const proofOf = (side) => (0, import_chunk_S323OLRF.binary)((0, import_chunk_NZEJEYFX.hmac)(import_chunk_NZEJEYFX.sha256, (0, import_chunk_S323OLRF.utf8)(token), (0, import_chunk_S323OLRF.utf8)(side)));
-      const response = `${(0, import_chunk_S323OLRF.binary)((0, import_chunk_S323OLRF.utf8)((0, import_chunk_S323OLRF.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
-      const fast = (0, import_chunk_S323OLRF.export_xml)("fast", { xmlns: import_chunk_2F3SHQQW.FAST, invalidate });
+      const proofOf = (side) => (0, import_chunk_PPWE7WTQ.binary)((0, import_chunk_VNMAU4XW.hmac)(import_chunk_VNMAU4XW.sha256, (0, import_chunk_PPWE7WTQ.utf8)(token), (0, import_chunk_PPWE7WTQ.utf8)(side)));
+      const response = `${(0, import_chunk_PPWE7WTQ.binary)((0, import_chunk_PPWE7WTQ.utf8)((0, import_chunk_PPWE7WTQ.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
+      const fast = (0, import_chunk_PPWE7WTQ.export_xml)("fast", { xmlns: import_chunk_WYRSUOJD.FAST, invalidate });
       const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
         bind,
         fast
@@ -6340,11 +6500,11 @@ var Login = class {
       if (answer.is("success")) {
         if (atob(answer.getChildText("additional-data") ?? "") === proofOf("Responder"))
           return answer;
-        throw (0, import_chunk_2F3SHQQW.offline)("The server does not know the device token that it has accepted.");
+        throw (0, import_chunk_WYRSUOJD.offline)("The server does not know the device token that it has accepted.");
       }
-      const error = (0, import_chunk_2F3SHQQW.errorOf)(answer);
-      if (answer.getChild("logged-out", import_chunk_2F3SHQQW.EIDER_LOGIN) && !invalidate)
-        throw new import_chunk_2F3SHQQW.ChatError(
+      const error = (0, import_chunk_WYRSUOJD.errorOf)(answer);
+      if (answer.getChild("logged-out", import_chunk_WYRSUOJD.EIDER_LOGIN) && !invalidate)
+        throw new import_chunk_WYRSUOJD.ChatError(
           "revoked",
           "This device was logged out, or its account was erased."
         );
@@ -6360,11 +6520,11 @@ var Login = class {
   async #withPassword(connection, bind, offersTokens) {
     const source = this.#password;
     if (source === void 0)
-      throw new import_chunk_2F3SHQQW.ChatError("credentials-expired", "This device is not logged in.");
+      throw new import_chunk_WYRSUOJD.ChatError("credentials-expired", "This device is not logged in.");
     const password = typeof source === "string" ? source : await Promise.race([source(), connection.next(() => false)]);
-    const response = (0, import_chunk_S323OLRF.binary)((0, import_chunk_S323OLRF.utf8)(`\0${(0, import_chunk_S323OLRF.userOf)(connection.account)}\0${password}`));
+    const response = (0, import_chunk_PPWE7WTQ.binary)((0, import_chunk_PPWE7WTQ.utf8)(`\0${(0, import_chunk_PPWE7WTQ.userOf)(connection.account)}\0${password}`));
     const wantsToken = offersTokens && typeof source === "string";
-    const request = wantsToken && (0, import_chunk_S323OLRF.export_xml)("request-token", { xmlns: import_chunk_2F3SHQQW.FAST, mechanism: TOKEN_MECHANISM });
+    const request = wantsToken && (0, import_chunk_PPWE7WTQ.export_xml)("request-token", { xmlns: import_chunk_WYRSUOJD.FAST, mechanism: TOKEN_MECHANISM });
     const earlier = (await this.#device.load())?.tokens ?? [];
     this.#unanswered++;
     const answer = await this.#authenticate(connection, "PLAIN", response, [
@@ -6377,11 +6537,11 @@ var Login = class {
     });
     this.#unanswered--;
     if (answer.is("success")) {
-      if (answer.getChild("token", import_chunk_2F3SHQQW.FAST))
+      if (answer.getChild("token", import_chunk_WYRSUOJD.FAST))
         earlier.forEach((token) => this.#ended.add(token));
       return answer;
     }
-    const error = (0, import_chunk_2F3SHQQW.errorOf)(answer);
+    const error = (0, import_chunk_WYRSUOJD.errorOf)(answer);
     if (error.code === "credentials-expired" && typeof source !== "string")
       error.isTemporary = true;
     throw error;
@@ -6394,17 +6554,17 @@ var Login = class {
    */
   #authenticate(connection, mechanism, response, requests) {
     const { software = "eider-client", name } = this.#names ?? {};
-    const agent = (0, import_chunk_S323OLRF.export_xml)(
+    const agent = (0, import_chunk_PPWE7WTQ.export_xml)(
       "user-agent",
       { id: this.#device.get()?.id },
-      (0, import_chunk_S323OLRF.export_xml)("software", {}, software),
-      (0, import_chunk_S323OLRF.export_xml)("device", {}, name)
+      (0, import_chunk_PPWE7WTQ.export_xml)("software", {}, software),
+      (0, import_chunk_PPWE7WTQ.export_xml)("device", {}, name)
     );
-    const initial = (0, import_chunk_S323OLRF.export_xml)("initial-response", {}, btoa(response));
+    const initial = (0, import_chunk_PPWE7WTQ.export_xml)("initial-response", {}, btoa(response));
     connection.send(
-      (0, import_chunk_S323OLRF.export_xml)("authenticate", { xmlns: import_chunk_2F3SHQQW.SASL, mechanism }, initial, agent, requests)
+      (0, import_chunk_PPWE7WTQ.export_xml)("authenticate", { xmlns: import_chunk_WYRSUOJD.SASL, mechanism }, initial, agent, requests)
     );
-    return connection.next((element) => element.getNS() === import_chunk_2F3SHQQW.SASL);
+    return connection.next((element) => element.getNS() === import_chunk_WYRSUOJD.SASL);
   }
   /** @param {(tokens: string[]) => string[]} change */
   #changeTokens(change) {
@@ -6418,7 +6578,7 @@ var STABLE_MS = 5e3;
 var FLUSH_MS = 3e3;
 var PAUSED = { code: "paused", message: "The app has paused the connection." };
 var Session = class {
-  status = new import_chunk_S323OLRF.Value(
+  status = new import_chunk_PPWE7WTQ.Value(
     /** @type {Status} */
     { state: "connecting" }
   );
@@ -6432,13 +6592,13 @@ var Session = class {
   savers = [];
   cache = new RequestCache();
   /** @type {Signal<Connection>} */
-  online = new import_chunk_S323OLRF.Signal();
+  online = new import_chunk_PPWE7WTQ.Signal();
   /** Incoming stanzas. They wait for the loaders, so that a change is applied after the state. @type {Signal<Element>} */
-  stanzas = new import_chunk_S323OLRF.Signal();
+  stanzas = new import_chunk_PPWE7WTQ.Signal();
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** The features that it announces. The other entry points add theirs before the first connection. */
-  features = import_chunk_IIJC3GKC.OWN_FEATURES;
+  features = import_chunk_G4KOXLFT.OWN_FEATURES;
   /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
   handlers = /* @__PURE__ */ new Map();
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -6469,13 +6629,13 @@ var Session = class {
     this.#login = new Login(options, this.storage);
     this.opened = this.storage.open(options.token);
     this.prepared = this.opened.then(() => this.prepare());
-    this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: "closed", error: (0, import_chunk_2F3SHQQW.reasonOf)(error) }));
+    this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: "closed", error: (0, import_chunk_WYRSUOJD.reasonOf)(error) }));
     this.storage.device.subscribe(
       (device) => device || this.isStopped || this.stop({ state: "logged-out" })
     );
   }
   assertRunning() {
-    if (this.isStopped) throw new import_chunk_2F3SHQQW.ChatError("closed", "The client is closed or logged out.");
+    if (this.isStopped) throw new import_chunk_WYRSUOJD.ChatError("closed", "The client is closed or logged out.");
   }
   /** Whether the server has sent a stanza on behalf of the user's account. @param {Element} stanza */
   isFromAccount(stanza) {
@@ -6484,22 +6644,26 @@ var Session = class {
   /** Waits a limited time for a connection. */
   async connected() {
     const isDecided = () => Boolean(this.connection) || this.isStopped;
-    if (!isDecided()) await (0, import_chunk_S323OLRF.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
+    if (!isDecided()) await (0, import_chunk_PPWE7WTQ.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
     this.assertRunning();
-    if (!this.connection) throw (0, import_chunk_2F3SHQQW.offline)();
+    if (!this.connection) throw (0, import_chunk_WYRSUOJD.offline)();
     return this.connection;
   }
   /** @param {'get' | 'set'} type @param {Element} payload @param {string} [to] */
   async request(type, payload, to) {
     return (await this.connected()).request(type, payload, to);
   }
+  /** Adds those of the encryption. The next presence announces them. @param {typeof OWN_FEATURES} features */
+  async setFeatures(features) {
+    this.features = await this.cipher?.features(features.names) ?? features;
+  }
   sendPresence(connection = this.connection) {
     connection?.send(
-      (0, import_chunk_S323OLRF.export_xml)(
+      (0, import_chunk_PPWE7WTQ.export_xml)(
         "presence",
         {},
-        (0, import_chunk_IIJC3GKC.capabilities)(this.features),
-        this.show && (0, import_chunk_S323OLRF.export_xml)("show", {}, this.show)
+        (0, import_chunk_G4KOXLFT.capabilities)(this.features),
+        this.show && (0, import_chunk_PPWE7WTQ.export_xml)("show", {}, this.show)
       )
     );
   }
@@ -6521,9 +6685,9 @@ var Session = class {
   }
   async #flush() {
     const { outbox, marks, flags } = this.storage;
-    await this.prepared.then(() => this.storage.load()).catch(import_chunk_2F3SHQQW.logUnexpected);
+    await this.prepared.then(() => this.storage.load()).catch(import_chunk_WYRSUOJD.logUnexpected);
     const isDone = () => !["connecting", "online"].includes(this.status.get().state) || outbox.get().every(({ failure }) => failure) && marks.get().length + flags.get().length === 0;
-    await (0, import_chunk_S323OLRF.until)(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
+    await (0, import_chunk_PPWE7WTQ.until)(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
   }
   #closeAll() {
     const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
@@ -6563,7 +6727,7 @@ var Session = class {
     if (this.isLoggingOut && this.#attempt) this.#attempt.waits = false;
     await this.#closeAll();
     await saving;
-    await this.opened.then(() => this.#settleStore()).catch(import_chunk_2F3SHQQW.logUnexpected);
+    await this.opened.then(() => this.#settleStore()).catch(import_chunk_WYRSUOJD.logUnexpected);
     this.storage.close();
   }
   async #settleStore() {
@@ -6591,19 +6755,19 @@ var Session = class {
       this.connection = void 0;
       if (this.isStopped) return;
       connection.drop();
-      if (error.code === "revoked" && (0, import_chunk_2F3SHQQW.isPermanent)(error)) {
+      if (error.code === "revoked" && (0, import_chunk_WYRSUOJD.isPermanent)(error)) {
         await this.disconnect();
         await this.clear();
       }
-      if ((0, import_chunk_2F3SHQQW.isPermanent)(error) && !connection.fullAddress)
-        return this.stop({ state: "logged-out", error: (0, import_chunk_2F3SHQQW.reasonOf)(error) });
+      if ((0, import_chunk_WYRSUOJD.isPermanent)(error) && !connection.fullAddress)
+        return this.stop({ state: "logged-out", error: (0, import_chunk_WYRSUOJD.reasonOf)(error) });
       await new Promise((resolve) => {
-        const waitMs = connection.isInDoubt || this.#hasPaused ? 0 : (0, import_chunk_2F3SHQQW.backoff)(failures);
+        const waitMs = connection.isInDoubt || this.#hasPaused ? 0 : (0, import_chunk_WYRSUOJD.backoff)(failures);
         const timer = setTimeout(() => this.#pause || resolve(void 0), waitMs);
         this.#endWait = () => resolve(clearTimeout(timer));
         this.status.set({
           state: "offline",
-          error: this.#pause ? PAUSED : (0, import_chunk_2F3SHQQW.reasonOf)(error)
+          error: this.#pause ? PAUSED : (0, import_chunk_WYRSUOJD.reasonOf)(error)
         });
       });
       this.#hasPaused = false;
@@ -6613,7 +6777,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_IIJC3GKC.findServices)(connection);
+    const services = await (0, import_chunk_G4KOXLFT.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -6627,7 +6791,7 @@ var Session = class {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
       const handler = isRequest && this.handlers.get(element.getChildElements()[0]?.getNS());
       if (handler) return handler(element, connection);
-      if (isRequest) connection.send((0, import_chunk_IIJC3GKC.answerTo)(element, this.account, this.features));
+      if (isRequest) connection.send((0, import_chunk_G4KOXLFT.answerTo)(element, this.account, this.features));
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -6637,17 +6801,17 @@ var Session = class {
       await this.#login.bind(connection, this.storage.tab);
       this.services ??= this.storage.device.get()?.services;
       const discovery = this.#discover(connection);
-      if (this.services) discovery.catch(import_chunk_2F3SHQQW.logUnexpected);
+      if (this.services) discovery.catch(import_chunk_WYRSUOJD.logUnexpected);
       else await discovery;
-      const ownCarbons = (0, import_chunk_S323OLRF.export_xml)(
+      const ownCarbons = (0, import_chunk_PPWE7WTQ.export_xml)(
         "enable",
-        { xmlns: import_chunk_2F3SHQQW.CARBONS },
-        (0, import_chunk_S323OLRF.export_xml)("own", { xmlns: import_chunk_2F3SHQQW.EIDER_CARBONS })
+        { xmlns: import_chunk_WYRSUOJD.CARBONS },
+        (0, import_chunk_PPWE7WTQ.export_xml)("own", { xmlns: import_chunk_WYRSUOJD.EIDER_CARBONS })
       );
       const preparations = [
-        connection.request("set", ownCarbons).catch(import_chunk_2F3SHQQW.ignoreRefusal),
-        connection.request("set", (0, import_chunk_S323OLRF.export_xml)("skip-replay", { xmlns: import_chunk_2F3SHQQW.EIDER_MUCSUB })).catch(import_chunk_2F3SHQQW.ignoreRefusal),
-        connection.request("set", (0, import_chunk_S323OLRF.export_xml)("skip-fetch", { xmlns: import_chunk_2F3SHQQW.EIDER_OFFLINE })).catch(import_chunk_2F3SHQQW.ignoreRefusal),
+        connection.request("set", ownCarbons).catch(import_chunk_WYRSUOJD.ignoreRefusal),
+        connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("skip-replay", { xmlns: import_chunk_WYRSUOJD.EIDER_MUCSUB })).catch(import_chunk_WYRSUOJD.ignoreRefusal),
+        connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("skip-fetch", { xmlns: import_chunk_WYRSUOJD.EIDER_OFFLINE })).catch(import_chunk_WYRSUOJD.ignoreRefusal),
         this.clock.synchronise(connection)
       ];
       this.sendPresence(connection);
@@ -6673,7 +6837,7 @@ function createChat(options) {
     feed,
     contacts,
     profiles,
-    entries: new Entries({ session, groups })
+    entries: new Entries({ session, groups, contacts })
   };
   followInviters(base);
   const markers = new Markers(base);
@@ -6681,10 +6845,10 @@ function createChat(options) {
   const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
   const list = new List(parts);
   const flags = new PendingFlags(parts, list);
-  const { summaries } = flags;
+  const summaries = withUnsent(flags.summaries, parts.outbox.entries);
   const search = new Search(parts);
-  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_S323OLRF.normalise)(conversation), onDevice);
-  const hasPush = new import_chunk_S323OLRF.Value(
+  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_PPWE7WTQ.normalise)(conversation), onDevice);
+  const hasPush = new import_chunk_PPWE7WTQ.Value(
     /** @type {boolean | undefined} */
     void 0
   );
@@ -6692,35 +6856,36 @@ function createChat(options) {
   waitInRemoteGroups(parts, hasPush);
   let loadCalls;
   session.prepare = async () => {
-    loadCalls = (0, import_chunk_IIJC3GKC.followCalls)(parts, await options.calls);
+    loadCalls = (0, import_chunk_G4KOXLFT.followCalls)(parts, await options.calls);
     const extension = (
       /** @type {import('./cipher.js').Extension | undefined} */
       await options.encryption
     );
     session.cipher = await extension?.attach(parts, {
-      Archive: import_chunk_IIJC3GKC.Archive,
-      ChatError: import_chunk_2F3SHQQW.ChatError,
-      Job: import_chunk_2F3SHQQW.Job,
-      expectReturn: import_chunk_2F3SHQQW.expectReturn,
-      ignoreRefusal: import_chunk_2F3SHQQW.ignoreRefusal,
-      logUnexpected: import_chunk_2F3SHQQW.logUnexpected,
-      skipFailure: import_chunk_2F3SHQQW.skipFailure,
+      Archive: import_chunk_G4KOXLFT.Archive,
+      ChatError: import_chunk_WYRSUOJD.ChatError,
+      Job: import_chunk_WYRSUOJD.Job,
+      expectReturn: import_chunk_WYRSUOJD.expectReturn,
+      ignoreRefusal: import_chunk_WYRSUOJD.ignoreRefusal,
+      logUnexpected: import_chunk_WYRSUOJD.logUnexpected,
+      skipFailure: import_chunk_WYRSUOJD.skipFailure,
       putFile,
       deleteFiles
     });
-    session.features = session.cipher?.features ?? session.features;
+    await session.setFeatures(session.features);
   };
   const conversations = /* @__PURE__ */ new Map();
   return {
     address: session.account,
     status: session.status,
     conversations: summaries,
+    summary: (address) => summaries.get()?.find((one) => one.address === address) ?? list.unlistedGroup(address),
     isListCurrent: list.isCurrent,
-    unread: (0, import_chunk_S323OLRF.derive)(
+    unread: (0, import_chunk_PPWE7WTQ.derive)(
       summaries,
       (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0
     ),
-    unsent: (0, import_chunk_S323OLRF.derive)(
+    unsent: (0, import_chunk_PPWE7WTQ.derive)(
       parts.outbox.entries,
       (entries) => entries.map(({ to, failure }) => ({
         conversation: to,
@@ -6731,7 +6896,7 @@ function createChat(options) {
       }))
     ),
     conversation(given) {
-      const address = (0, import_chunk_S323OLRF.normalise)(given);
+      const address = (0, import_chunk_PPWE7WTQ.normalise)(given);
       const conversation = conversations.get(address) ?? new Conversation(parts, flags, address);
       conversations.set(address, conversation);
       return conversation;
@@ -6749,23 +6914,23 @@ function createChat(options) {
     pubsub: new Pubsub(session),
     async calls() {
       await session.prepared;
-      if (!loadCalls) throw new import_chunk_2F3SHQQW.ChatError("unsupported", "This client has no calls.");
+      if (!loadCalls) throw new import_chunk_WYRSUOJD.ChatError("unsupported", "This client has no calls.");
       return loadCalls();
     },
     async ping() {
-      await session.request("get", (0, import_chunk_S323OLRF.export_xml)("ping", { xmlns: import_chunk_2F3SHQQW.PING }));
+      await session.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }));
     },
     async request(type, payload, to) {
-      const result = await session.request(type, (0, import_chunk_S323OLRF.fromPlain)(payload), to && (0, import_chunk_S323OLRF.normalise)(to));
-      return result && (0, import_chunk_S323OLRF.toPlain)(result);
+      const result = await session.request(type, (0, import_chunk_PPWE7WTQ.fromPlain)(payload), to && (0, import_chunk_PPWE7WTQ.normalise)(to));
+      return result && (0, import_chunk_PPWE7WTQ.toPlain)(result);
     },
     pause: () => session.pause(),
     reconnect: () => session.reconnect(),
     close: () => session.stop({ state: "closed" }),
-    logout: () => logOut(session, push)
+    logout: () => logOut(parts, push)
   };
 }
-async function logOut(session, push) {
+async function logOut({ session, outbox }, push) {
   const succeeds = (work) => work.then(
     () => true,
     () => false
@@ -6774,8 +6939,9 @@ async function logOut(session, push) {
   await session.opened;
   await succeeds(session.prepared);
   const isReachable = ["connecting", "online"].includes(session.status.get().state);
-  const isSilenced = isReachable && await succeeds(push.disable().catch(import_chunk_2F3SHQQW.ignoreRefusal));
+  const isSilenced = isReachable && await succeeds(push.disable().catch(import_chunk_WYRSUOJD.ignoreRefusal));
   const isWithdrawn = !session.cipher || isReachable && await succeeds(session.cipher.withdraw());
+  await succeeds(outbox.deletions.finish());
   await session.disconnect();
   const isRevoked = await succeeds(session.revokeTokens());
   await session.clear();

@@ -1,4 +1,4 @@
-import"./chunk-EECFPAYX.js";import{Aa as p,Ca as k,Hb as I,Ja as g,Ka as o,Ma as v,Ta as y,Ya as O,_a as b,kb as w,kc as S,lb as C,ma as f,oa as L,pa as h,sa as e,xa as d,yb as F}from"./chunk-NCAYRU6J.js";var G=30,H=[720,168,24,1];function Q(t){F(o.invite,()=>e`<${N} group=${t} />`)}async function q(t){let{conversations:i,groups:a}=p(),n=i.get()?.filter(({address:r,isGroup:u,left:$})=>u&&!$&&O(r))??[],c=n.slice(0,G).map(({address:r})=>r),l=await Promise.all(c.map(r=>a.rights(r).catch(console.warn)));return n.filter(({address:r},u)=>r===t||l[u]?.mayInvite)}function A(t){let[i,a]=t%24===0?["day",t/24]:["hour",t];return a.toLocaleString(g,{style:"unit",unit:i,unitDisplay:"long"})}function E({limits:{people:t,hours:i}}){let a=i&&[i,...H.filter(n=>n<i)];return e`
+import"./chunk-WELRCZHI.js";import{Aa as p,Ab as F,Da as k,Ja as g,Lb as I,Qa as y,Ra as o,Ta as v,_a as O,ab as b,fd as S,ma as f,mb as w,nb as C,oa as L,pa as h,sa as e,xa as d}from"./chunk-YFAAMQSJ.js";var G=30,H=[720,168,24,1];function Q(t){F(o.invite,()=>e`<${N} group=${t} />`)}async function q(t){let{conversations:i,groups:a}=p(),n=i.get()?.filter(({address:r,isGroup:u,left:$})=>u&&!$&&g(r))??[],c=n.slice(0,G).map(({address:r})=>r),l=await Promise.all(c.map(r=>a.rights(r).catch(console.warn)));return n.filter(({address:r},u)=>r===t||l[u]?.mayInvite)}function A(t){let[i,a]=t%24===0?["day",t/24]:["hour",t];return a.toLocaleString(y,{style:"unit",unit:i,unitDisplay:"long"})}function E({limits:{people:t,hours:i}}){let a=i&&[i,...H.filter(n=>n<i)];return e`
         ${t>1&&e`
             <${C}
                 label=${v(o.numberOfPeople,{count:t})}
@@ -47,7 +47,7 @@ import"./chunk-EECFPAYX.js";import{Aa as p,Ca as k,Hb as I,Ja as g,Ka as o,Ma as
                         ${o.share}
                     </button>
                 `}
-                <button ref=${c} class="button primary" onClick=${()=>y(t)}>
+                <button ref=${c} class="button primary" onClick=${()=>O(t)}>
                     <${b} name="Copy" />
                     ${o.copyLink}
                 </button>

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_S323OLRF_exports = {};
-__export(chunk_S323OLRF_exports, {
+var chunk_PPWE7WTQ_exports = {};
+__export(chunk_PPWE7WTQ_exports, {
   MemberCache: () => MemberCache,
   NUMBERS: () => NUMBERS,
   OWN: () => OWN,
@@ -72,8 +72,8 @@ __export(chunk_S323OLRF_exports, {
   withOutcome: () => withOutcome,
   withSources: () => withSources
 });
-module.exports = __toCommonJS(chunk_S323OLRF_exports);
-var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
+module.exports = __toCommonJS(chunk_PPWE7WTQ_exports);
+var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var __create = Object.create;
 var __defProp2 = Object.defineProperty;
 var __getOwnPropDesc2 = Object.getOwnPropertyDescriptor;
@@ -861,7 +861,7 @@ var domainOf = (address) => bare(address).replace(/.*@/, "");
 var resourceOf = (address) => address.slice(bare(address).length + 1) || void 0;
 function normalise(address) {
   if (!/^([^\s"&'/:<>@]+@)?[^\s"&'/<>@]+(\/.+)?$/.test(address))
-    throw (0, import_chunk_2F3SHQQW.invalid)(`"${address}" is not an address.`);
+    throw (0, import_chunk_WYRSUOJD.invalid)(`"${address}" is not an address.`);
   return bare(address).normalize("NFKC").toLowerCase().replace(/\.$/, "") + address.slice(bare(address).length);
 }
 var NEEDS = {
@@ -876,7 +876,7 @@ var NEEDS = {
 };
 function checkPlatform(Socket) {
   if (!Socket && !globalThis.WebSocket) {
-    throw new import_chunk_2F3SHQQW.ChatError(
+    throw new import_chunk_WYRSUOJD.ChatError(
       "invalid",
       "Pass the option WebSocket, for example from the package ws."
     );
@@ -889,7 +889,7 @@ function checkPlatform(Socket) {
   const missing = Object.entries(NEEDS).filter(([path]) => typeof find(path) !== "function");
   if (missing.length === 0) return;
   const advice = new Set(missing.map(([, text]) => text).filter(Boolean));
-  throw new import_chunk_2F3SHQQW.ChatError(
+  throw new import_chunk_WYRSUOJD.ChatError(
     "unsupported",
     [`This platform lacks ${missing.map(([path]) => path).join(", ")}.`, ...advice].join(" ")
   );
@@ -1003,19 +1003,19 @@ var ROLES = (
   ["owner", "admin", "member"]
 );
 var COPY_MS = 6e5;
-var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_2F3SHQQW.MUC_ADMIN }, export_xml("item", item));
+var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_WYRSUOJD.MUC_ADMIN }, export_xml("item", item));
 async function readAffiliated(connection, group, max) {
   const lists = await Promise.all(
     ROLES.map((affiliation) => {
       if (affiliation === "member" && group.info?.isForEverybody) return void 0;
-      const paging = max && group.isLocal ? export_xml("set", { xmlns: import_chunk_2F3SHQQW.RSM }, export_xml("max", {}, `${max}`)) : void 0;
+      const paging = max && group.isLocal ? export_xml("set", { xmlns: import_chunk_WYRSUOJD.RSM }, export_xml("max", {}, `${max}`)) : void 0;
       const query = export_xml(
         "query",
-        { xmlns: import_chunk_2F3SHQQW.MUC_ADMIN },
+        { xmlns: import_chunk_WYRSUOJD.MUC_ADMIN },
         export_xml("item", { affiliation }),
         paging
       );
-      return connection.request("get", query, group.address).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+      return connection.request("get", query, group.address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     })
   );
   const members = /* @__PURE__ */ new Map();
@@ -1116,7 +1116,7 @@ function withOccupants(affiliated, group) {
   return [...members.values()];
 }
 async function readMutedOthers(connection, group) {
-  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   const muted = list?.getChildren("item").filter(({ attrs }) => attrs.role === "visitor") ?? [];
   return muted.map(({ attrs }) => ({
     address: attrs.jid,
@@ -1144,35 +1144,35 @@ function infoOf(file) {
   };
 }
 function writeFile(url, file) {
-  const link = export_xml("x", { xmlns: import_chunk_2F3SHQQW.OOB }, export_xml("url", {}, url));
+  const link = export_xml("x", { xmlns: import_chunk_WYRSUOJD.OOB }, export_xml("url", {}, url));
   if (!file) return link;
   const fields = Object.entries(infoOf(file)).map(([name, value]) => {
-    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_2F3SHQQW.FILE_METADATA } : {};
+    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_WYRSUOJD.FILE_METADATA } : {};
     return export_xml(name === "type" ? "media-type" : name, namespace, `${value}`);
   });
-  const data = { xmlns: import_chunk_2F3SHQQW.REFERENCE, type: "data" };
+  const data = { xmlns: import_chunk_WYRSUOJD.REFERENCE, type: "data" };
   const sources = export_xml("sources", {}, export_xml("reference", { ...data, uri: url }));
   const share = export_xml(
     "media-sharing",
-    { xmlns: import_chunk_2F3SHQQW.MEDIA_SHARING },
-    export_xml("file", { xmlns: import_chunk_2F3SHQQW.JINGLE_FILE }, fields),
+    { xmlns: import_chunk_WYRSUOJD.MEDIA_SHARING },
+    export_xml("file", { xmlns: import_chunk_WYRSUOJD.JINGLE_FILE }, fields),
     sources
   );
   return [link, export_xml("reference", data, share)];
 }
 function readFiles(stanza) {
-  const references = stanza.getChildren("reference", import_chunk_2F3SHQQW.REFERENCE);
+  const references = stanza.getChildren("reference", import_chunk_WYRSUOJD.REFERENCE);
   const shares = [
-    ...stanza.getChildren("file-sharing", import_chunk_2F3SHQQW.FILE_SHARING),
+    ...stanza.getChildren("file-sharing", import_chunk_WYRSUOJD.FILE_SHARING),
     ...references.flatMap(
-      (reference) => reference.getChildren("media-sharing", import_chunk_2F3SHQQW.MEDIA_SHARING)
+      (reference) => reference.getChildren("media-sharing", import_chunk_WYRSUOJD.MEDIA_SHARING)
     )
   ].map((share) => ({
     id: share.attrs.id,
     metadata: share.getChild("file"),
     url: urlIn(share.getChild("sources"))
   }));
-  const links = stanza.getChildren("x", import_chunk_2F3SHQQW.OOB).map((link) => link.getChildText("url"));
+  const links = stanza.getChildren("x", import_chunk_WYRSUOJD.OOB).map((link) => link.getChildText("url"));
   const attached = readSources(stanza)?.urls.map(({ url }) => url) ?? [];
   for (const url of [...links, ...attached].filter(isWebUrl).slice(0, FILES_MAX)) {
     if (shares.some((share) => share.url === url)) continue;
@@ -1189,8 +1189,8 @@ function readFiles(stanza) {
   };
 }
 function readSources(stanza) {
-  const id = stanza.getChild("attach-to", import_chunk_2F3SHQQW.ATTACH)?.attrs.id;
-  const all = stanza.getChildren("sources", import_chunk_2F3SHQQW.FILE_SHARING).slice(0, FILES_MAX);
+  const id = stanza.getChild("attach-to", import_chunk_WYRSUOJD.ATTACH)?.attrs.id;
+  const all = stanza.getChildren("sources", import_chunk_WYRSUOJD.FILE_SHARING).slice(0, FILES_MAX);
   const urls = all.flatMap((sources) => {
     const url = urlIn(sources);
     return url ? { file: sources.attrs.id, url } : [];
@@ -1208,8 +1208,8 @@ function withSources({ file: first, moreFiles = [], fileIds = [] }, { urls }) {
 }
 function withoutLinks(stanza, text, { file, moreFiles = [] }) {
   if (!file?.url) return text;
-  const fallback = stanza.getChildren("fallback", import_chunk_2F3SHQQW.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_2F3SHQQW.FILE_SHARING);
-  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_2F3SHQQW.STICKERS))
+  const fallback = stanza.getChildren("fallback", import_chunk_WYRSUOJD.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_WYRSUOJD.FILE_SHARING);
+  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_WYRSUOJD.STICKERS))
     return "";
   return [file, ...moreFiles].reduceRight(
     (rest, { url }) => url && rest.endsWith(url) ? rest.slice(0, -url.length).trimEnd() : rest,
@@ -1248,14 +1248,14 @@ var serialise = (element) => String(element).replace(FORBIDDEN_CHARACTERS, " ");
 var isTrue = (value) => value === "true" || value === "1";
 var fromBase64 = (text) => fromBinary(atob(text));
 function fieldOf(parent, name) {
-  const fields = parent?.getChildren("x", import_chunk_2F3SHQQW.FORMS).flatMap((one) => one.getChildren("field"));
+  const fields = parent?.getChildren("x", import_chunk_WYRSUOJD.FORMS).flatMap((one) => one.getChildren("field"));
   return fields?.find(({ attrs }) => attrs.var === name)?.getChildText("value");
 }
 var valuesOf = (values) => [values].flat().map((value) => export_xml("value", {}, value));
 function form(fields) {
   return export_xml(
     "x",
-    { xmlns: import_chunk_2F3SHQQW.FORMS, type: "submit" },
+    { xmlns: import_chunk_WYRSUOJD.FORMS, type: "submit" },
     Object.entries(fields).map(
       ([name, value]) => value !== void 0 && export_xml("field", { var: name }, valuesOf(value))
     )
@@ -1264,9 +1264,9 @@ function form(fields) {
 function fromPlain({ name, attrs = {}, children = [] }, depth = 0) {
   const names = [name, ...Object.keys(attrs).filter((key) => key !== "xml:lang")];
   if (!names.every((one) => NAME.test(one)))
-    throw (0, import_chunk_2F3SHQQW.invalid)(`<${name}> has an invalid name or attribute name.`);
-  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_2F3SHQQW.invalid)(`<${name}> needs an xmlns attribute.`);
-  if (depth > DEPTH_MAX) throw (0, import_chunk_2F3SHQQW.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
+    throw (0, import_chunk_WYRSUOJD.invalid)(`<${name}> has an invalid name or attribute name.`);
+  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_WYRSUOJD.invalid)(`<${name}> needs an xmlns attribute.`);
+  if (depth > DEPTH_MAX) throw (0, import_chunk_WYRSUOJD.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
   return export_xml(
     name,
     { ...attrs },
@@ -1284,14 +1284,14 @@ var UNANSWERED_MS = 29e3;
 var STEPS = ["proceed", "reject", "retract", "finish"];
 var REASONS_AFTER_TALK = [void 0, "success", "expired", "gone", "connectivity-error"];
 function readProposal(stanza) {
-  const proposal = stanza.getChild("propose", import_chunk_2F3SHQQW.CALLS);
-  const media = proposal?.getChildren("description", import_chunk_2F3SHQQW.RTP).map(({ attrs }) => attrs.media);
+  const proposal = stanza.getChild("propose", import_chunk_WYRSUOJD.CALLS);
+  const media = proposal?.getChildren("description", import_chunk_WYRSUOJD.RTP).map(({ attrs }) => attrs.media);
   const id = proposal?.attrs.id;
   if (!id || !media?.length || stanza.attrs.type === "groupchat") return void 0;
   return { id, isVideo: media.includes("video") };
 }
 function readCallStep(stanza) {
-  const element = STEPS.map((name) => stanza.getChild(name, import_chunk_2F3SHQQW.CALLS)).find(Boolean);
+  const element = STEPS.map((name) => stanza.getChild(name, import_chunk_WYRSUOJD.CALLS)).find(Boolean);
   if (!element?.attrs.id || stanza.attrs.type === "groupchat") return void 0;
   return {
     kind: "call",
@@ -1325,7 +1325,7 @@ var DEPTH_MAX2 = 32;
 var isShallow = (value, depth = 0) => !value || typeof value !== "object" || depth < DEPTH_MAX2 && Object.values(value).every((part) => isShallow(part, depth + 1));
 var isData = (value) => value && typeof value === "object" && !Array.isArray(value) && isShallow(value);
 function readData(parent) {
-  const text = parent?.getChildText("json", import_chunk_2F3SHQQW.JSON_DATA);
+  const text = parent?.getChildText("json", import_chunk_WYRSUOJD.JSON_DATA);
   try {
     const data = text && JSON.parse(text);
     return isData(data) ? data : void 0;
@@ -1336,8 +1336,8 @@ function readData(parent) {
 function elementsOf({ data, elements }) {
   if (data === void 0) return elements;
   if (!isData(data))
-    throw (0, import_chunk_2F3SHQQW.invalid)(`The data must be an object, nested at most ${DEPTH_MAX2} deep.`);
-  const json = { name: "json", attrs: { xmlns: import_chunk_2F3SHQQW.JSON_DATA }, children: [JSON.stringify(data)] };
+    throw (0, import_chunk_WYRSUOJD.invalid)(`The data must be an object, nested at most ${DEPTH_MAX2} deep.`);
+  const json = { name: "json", attrs: { xmlns: import_chunk_WYRSUOJD.JSON_DATA }, children: [JSON.stringify(data)] };
   return [...elements ?? [], json];
 }
 var MENTIONS_MAX = 100;
@@ -1347,7 +1347,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   return mentions.map(({ address, nickname, start, end }) => {
     const uri = `xmpp:${encodeURI(address ?? `${to}/${nickname}`).replace(/[?#]/g, encodeURIComponent)}`;
     return export_xml("reference", {
-      xmlns: import_chunk_2F3SHQQW.REFERENCE,
+      xmlns: import_chunk_WYRSUOJD.REFERENCE,
       type: "mention",
       uri,
       begin: offset(start),
@@ -1356,7 +1356,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   });
 }
 function readMentions(stanza, body, text, skipped) {
-  const references = stanza.getChildren("reference", import_chunk_2F3SHQQW.REFERENCE).slice(0, MENTIONS_MAX);
+  const references = stanza.getChildren("reference", import_chunk_WYRSUOJD.REFERENCE).slice(0, MENTIONS_MAX);
   const characters = references.length ? [...body] : [];
   const indexAt = (offset) => characters.slice(0, Number(offset)).join("").length - skipped;
   const mentions = [];
@@ -1413,15 +1413,15 @@ var EVENTS = (
 var STANDARD_NAMESPACE = /^(urn:(xmpp|ietf|eider):|jabber:|http:\/\/jabber\.org\/|eu\.siacs\.)/;
 function unwrap(stanza, account) {
   const { from = account } = stanza.attrs;
-  const carbon = stanza.getChild("sent", import_chunk_2F3SHQQW.CARBONS) ?? stanza.getChild("received", import_chunk_2F3SHQQW.CARBONS);
+  const carbon = stanza.getChild("sent", import_chunk_WYRSUOJD.CARBONS) ?? stanza.getChild("received", import_chunk_WYRSUOJD.CARBONS);
   if (carbon)
     return from === account ? carbon.getChild("forwarded")?.getChild("message") : void 0;
-  const items = stanza.getChild("event", import_chunk_2F3SHQQW.EVENT)?.getChild("items");
-  if (items?.attrs.node === import_chunk_2F3SHQQW.MUCSUB_MESSAGES) {
+  const items = stanza.getChild("event", import_chunk_WYRSUOJD.EVENT)?.getChild("items");
+  if (items?.attrs.node === import_chunk_WYRSUOJD.MUCSUB_MESSAGES) {
     const message = items.getChild("item")?.getChild("message");
     return message?.attrs.type === "groupchat" && bare(message.attrs.from ?? "") === from ? message : void 0;
   }
-  return stanza.is("message") && !stanza.getChild("result", import_chunk_2F3SHQQW.MAM) ? stanza : void 0;
+  return stanza.is("message") && !stanza.getChild("result", import_chunk_WYRSUOJD.MAM) ? stanza : void 0;
 }
 function readRecord(stanza, reader, archived) {
   const { account } = reader;
@@ -1433,20 +1433,20 @@ function readRecord(stanza, reader, archived) {
   if (isGroup ? !group : group && !resourceOf(peer)) return void 0;
   const conversation = group && !isGroup ? peer : bare(peer);
   const archive = isGroup ? conversation : account;
-  const stanzaId = stanza.getChildren("stanza-id", import_chunk_2F3SHQQW.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
-  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_2F3SHQQW.DELAY);
+  const stanzaId = stanza.getChildren("stanza-id", import_chunk_WYRSUOJD.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
+  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_WYRSUOJD.DELAY);
   const person = isOwn ? { author: OWN, sender: account } : { author: "peer", sender: conversation, isUnverified: !!group };
   return {
     conversation,
     isGroup,
     ids: {
       id,
-      origin: stanza.getChild("origin-id", import_chunk_2F3SHQQW.STANZA_ID)?.attrs.id,
+      origin: stanza.getChild("origin-id", import_chunk_WYRSUOJD.STANZA_ID)?.attrs.id,
       stanza: archived?.id ?? stanzaId
     },
     time: Date.parse(delay?.attrs.stamp ?? "") || storedTime(stanza, stanzaId) || reader.now(),
     ...group && isGroup ? group.authorOf(stanza, Boolean(archived)) : person,
-    ...stanza.getChild("automatic", import_chunk_2F3SHQQW.CONVERSATIONS) && { isAutomatic: true },
+    ...stanza.getChild("automatic", import_chunk_WYRSUOJD.CONVERSATIONS) && { isAutomatic: true },
     ...readPayload(stanza)
   };
 }
@@ -1455,21 +1455,21 @@ function storedTime(stanza, stanzaId) {
   const children = stanza.getChildElements();
   const place = children.findIndex((one) => one.is("stanza-id") && one.attrs.id === stanzaId);
   const next = place < 0 ? void 0 : children[place + 1];
-  if (!next?.is("stored", import_chunk_2F3SHQQW.EIDER_MAM)) return void 0;
+  if (!next?.is("stored", import_chunk_WYRSUOJD.EIDER_MAM)) return void 0;
   return new Date(Number(next.attrs.at)).getTime() || void 0;
 }
 function readPayload(stanza) {
   const { type, id = "" } = stanza.attrs;
   if (type === "error")
-    return { kind: "error", target: id, error: (0, import_chunk_2F3SHQQW.reasonOf)((0, import_chunk_2F3SHQQW.errorOf)(stanza.getChild("error"))) };
-  if (stanza.getChild("x", import_chunk_2F3SHQQW.MUC_USER)?.getChild("invite")) return { kind: "other" };
+    return { kind: "error", target: id, error: (0, import_chunk_WYRSUOJD.reasonOf)((0, import_chunk_WYRSUOJD.errorOf)(stanza.getChild("error"))) };
+  if (stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("invite")) return { kind: "other" };
   const event = readEvent(stanza);
   if (event) return { kind: "event", ...event };
-  if (isFromGroup(stanza) && stanza.getChild("history-changed", import_chunk_2F3SHQQW.CONVERSATIONS))
+  if (isFromGroup(stanza) && stanza.getChild("history-changed", import_chunk_WYRSUOJD.CONVERSATIONS))
     return { kind: "rewrite" };
-  const tombstone = stanza.getChild("retracted", import_chunk_2F3SHQQW.RETRACT);
+  const tombstone = stanza.getChild("retracted", import_chunk_WYRSUOJD.RETRACT);
   if (tombstone) {
-    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_2F3SHQQW.MODERATE);
+    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_WYRSUOJD.MODERATE);
     const reason = tombstone.getChildText("reason") ?? void 0;
     const retraction = tombstone.attrs.id;
     return {
@@ -1478,14 +1478,14 @@ function readPayload(stanza) {
       retracted: isModerated ? { by: "moderator", reason } : { by: "sender" }
     };
   }
-  const retract = stanza.getChild("retract", import_chunk_2F3SHQQW.RETRACT);
+  const retract = stanza.getChild("retract", import_chunk_WYRSUOJD.RETRACT);
   if (retract)
     return {
       kind: "retraction",
       target: retract.attrs.id ?? "",
       reason: retract.getChildText("reason") ?? void 0
     };
-  const reactions = stanza.getChild("reactions", import_chunk_2F3SHQQW.REACTIONS);
+  const reactions = stanza.getChild("reactions", import_chunk_WYRSUOJD.REACTIONS);
   if (reactions) {
     const emojis = new Set(
       reactions.getChildren("reaction").map((reaction) => reaction.text()).filter(Boolean)
@@ -1497,46 +1497,46 @@ function readPayload(stanza) {
     return {
       kind: "message",
       content,
-      target: stanza.getChild("replace", import_chunk_2F3SHQQW.CORRECT)?.attrs.id
+      target: stanza.getChild("replace", import_chunk_WYRSUOJD.CORRECT)?.attrs.id
     };
   const step = readCallStep(stanza);
   if (step) return step;
-  const read = stanza.getChild("displayed", import_chunk_2F3SHQQW.MARKERS)?.attrs.id;
+  const read = stanza.getChild("displayed", import_chunk_WYRSUOJD.MARKERS)?.attrs.id;
   if (read) return { kind: "read", target: read };
-  const delivered = stanza.getChild("received", import_chunk_2F3SHQQW.RECEIPTS)?.attrs.id;
+  const delivered = stanza.getChild("received", import_chunk_WYRSUOJD.RECEIPTS)?.attrs.id;
   if (delivered) return { kind: "delivered", target: delivered };
   return stanza.getChild("body") ? { kind: "message", content: { text: "", elements: [] } } : { kind: "other" };
 }
 var isFromGroup = ({ attrs }) => attrs.type === "groupchat" && !resourceOf(attrs.from ?? "");
 function readEvent(stanza) {
   if (!isFromGroup(stanza)) return void 0;
-  const renamedTo = stanza.getChild("renamed", import_chunk_2F3SHQQW.EIDER_MEMBERSHIP)?.attrs.name;
+  const renamedTo = stanza.getChild("renamed", import_chunk_WYRSUOJD.EIDER_MEMBERSHIP)?.attrs.name;
   if (renamedTo) return { renamedTo };
-  const { change, jid } = stanza.getChild("membership", import_chunk_2F3SHQQW.EIDER_MEMBERSHIP)?.attrs ?? {};
+  const { change, jid } = stanza.getChild("membership", import_chunk_WYRSUOJD.EIDER_MEMBERSHIP)?.attrs ?? {};
   const type = EVENTS.find((one) => one === change);
   return type && { event: { type, address: jid } };
 }
 function isAcceptance(stanza) {
   const { from = "", to = "" } = stanza.attrs;
   const isFromServer = !resourceOf(from) && domainOf(from) === domainOf(to);
-  return isFromServer && Boolean(stanza.getChild("accepted", import_chunk_2F3SHQQW.EIDER_INVITATION));
+  return isFromServer && Boolean(stanza.getChild("accepted", import_chunk_WYRSUOJD.EIDER_INVITATION));
 }
 var isEvent = ({ event, renamedTo }) => Boolean(event ?? renamedTo);
 function readContent(stanza) {
   const body = stanza.getChildText("body") ?? "";
-  const isOpenPgp = stanza.getChild("openpgp", import_chunk_2F3SHQQW.OPENPGP) || stanza.getChild("x", import_chunk_2F3SHQQW.OPENPGP_OLD);
-  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_2F3SHQQW.ENCRYPTION)) {
+  const isOpenPgp = stanza.getChild("openpgp", import_chunk_WYRSUOJD.OPENPGP) || stanza.getChild("x", import_chunk_WYRSUOJD.OPENPGP_OLD);
+  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_WYRSUOJD.ENCRYPTION)) {
     return { text: "", elements: [], unsupported: "encrypted" };
   }
-  const isCall = stanza.getChild("propose", import_chunk_2F3SHQQW.CALLS) || stanza.getChild("invite", import_chunk_2F3SHQQW.CALL_INVITES);
+  const isCall = stanza.getChild("propose", import_chunk_WYRSUOJD.CALLS) || stanza.getChild("invite", import_chunk_WYRSUOJD.CALL_INVITES);
   if (isCall) return { text: "", elements: [], unsupported: "call", call: readProposal(stanza) };
-  const { jid, reason = "" } = stanza.getChild("x", import_chunk_2F3SHQQW.DIRECT_INVITATION)?.attrs ?? {};
+  const { jid, reason = "" } = stanza.getChild("x", import_chunk_WYRSUOJD.DIRECT_INVITATION)?.attrs ?? {};
   if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
   if (isAcceptance(stanza)) return { text: body, elements: [], acceptsInvitation: true };
-  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_2F3SHQQW.CLIENT)).map(toPlain);
+  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_WYRSUOJD.CLIENT)).map(toPlain);
   const files = readFiles(stanza);
-  const isOfApp = elements.length > 0 || stanza.getChild("json", import_chunk_2F3SHQQW.JSON_DATA);
-  if (!body && !files.file && !(isOfApp && stanza.getChild("store", import_chunk_2F3SHQQW.HINTS))) return void 0;
+  const isOfApp = elements.length > 0 || stanza.getChild("json", import_chunk_WYRSUOJD.JSON_DATA);
+  if (!body && !files.file && !(isOfApp && stanza.getChild("store", import_chunk_WYRSUOJD.HINTS))) return void 0;
   const { text, reply } = splitReply(stanza, body);
   const shown = withoutLinks(stanza, text, files);
   return {
@@ -1547,15 +1547,15 @@ function readContent(stanza) {
     elements,
     mentions: readMentions(stanza, body, shown, body.length - text.length),
     sources: readSources(stanza),
-    captionOf: stanza.getChild("caption", import_chunk_2F3SHQQW.EIDER_CLIENT)?.attrs.of,
-    isUnstyled: stanza.getChild("unstyled", import_chunk_2F3SHQQW.STYLING) && true,
-    isForwarded: stanza.getChild("copy", import_chunk_2F3SHQQW.EIDER_CLIENT) && true
+    captionOf: stanza.getChild("caption", import_chunk_WYRSUOJD.EIDER_CLIENT)?.attrs.of,
+    isUnstyled: stanza.getChild("unstyled", import_chunk_WYRSUOJD.STYLING) && true,
+    isForwarded: stanza.getChild("copy", import_chunk_WYRSUOJD.EIDER_CLIENT) && true
   };
 }
 function splitReply(stanza, body) {
-  const { id, to } = stanza.getChild("reply", import_chunk_2F3SHQQW.REPLY)?.attrs ?? {};
+  const { id, to } = stanza.getChild("reply", import_chunk_WYRSUOJD.REPLY)?.attrs ?? {};
   if (!id) return { text: body };
-  const range = stanza.getChildren("fallback", import_chunk_2F3SHQQW.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_2F3SHQQW.REPLY)?.getChild("body")?.attrs;
+  const range = stanza.getChildren("fallback", import_chunk_WYRSUOJD.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_WYRSUOJD.REPLY)?.getChild("body")?.attrs;
   const characters = [...body];
   const quotation = characters.splice(Number(range?.start), Number(range?.end) - Number(range?.start)).join("");
   return {
@@ -1569,21 +1569,21 @@ function compose(entry, isGroup) {
     "message",
     { to, id, type: isGroup ? "groupchat" : "chat" },
     payload(entry, isGroup),
-    resourceOf(to) && export_xml("x", { xmlns: import_chunk_2F3SHQQW.MUC_USER }),
-    export_xml("origin-id", { xmlns: import_chunk_2F3SHQQW.STANZA_ID, id }),
-    export_xml("store", { xmlns: import_chunk_2F3SHQQW.HINTS })
+    resourceOf(to) && export_xml("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }),
+    export_xml("origin-id", { xmlns: import_chunk_WYRSUOJD.STANZA_ID, id }),
+    export_xml("store", { xmlns: import_chunk_WYRSUOJD.HINTS })
   );
 }
 function payload(entry, isGroup) {
   const { text, url, reply, elements, replaces, retracts, reactions, captionOf, isForwarded } = entry;
   if (reactions) {
     const emojis = reactions.emojis.map((emoji) => export_xml("reaction", {}, emoji));
-    return export_xml("reactions", { xmlns: import_chunk_2F3SHQQW.REACTIONS, id: reactions.id }, emojis);
+    return export_xml("reactions", { xmlns: import_chunk_WYRSUOJD.REACTIONS, id: reactions.id }, emojis);
   }
   if (retracts) {
     return [
-      export_xml("retract", { xmlns: import_chunk_2F3SHQQW.RETRACT, id: retracts }),
-      export_xml("fallback", { xmlns: import_chunk_2F3SHQQW.FALLBACK, for: import_chunk_2F3SHQQW.RETRACT }),
+      export_xml("retract", { xmlns: import_chunk_WYRSUOJD.RETRACT, id: retracts }),
+      export_xml("fallback", { xmlns: import_chunk_WYRSUOJD.FALLBACK, for: import_chunk_WYRSUOJD.RETRACT }),
       export_xml("body", {}, "A message was deleted.")
     ];
   }
@@ -1593,21 +1593,21 @@ function payload(entry, isGroup) {
   return [
     body && export_xml("body", {}, body),
     url && writeFile(url, entry.file),
-    reply && export_xml("reply", { xmlns: import_chunk_2F3SHQQW.REPLY, id: reply.id, to: reply.to }),
+    reply && export_xml("reply", { xmlns: import_chunk_WYRSUOJD.REPLY, id: reply.id, to: reply.to }),
     quotation && export_xml(
       "fallback",
-      { xmlns: import_chunk_2F3SHQQW.FALLBACK, for: import_chunk_2F3SHQQW.REPLY },
+      { xmlns: import_chunk_WYRSUOJD.FALLBACK, for: import_chunk_WYRSUOJD.REPLY },
       export_xml("body", { start: 0, end: [...quotation].length })
     ),
     writeMentions(entry, quotation),
-    captionOf && export_xml("caption", { xmlns: import_chunk_2F3SHQQW.EIDER_CLIENT, of: captionOf }),
-    isForwarded && export_xml("copy", { xmlns: import_chunk_2F3SHQQW.EIDER_CLIENT }),
-    replaces && export_xml("replace", { xmlns: import_chunk_2F3SHQQW.CORRECT, id: replaces }),
+    captionOf && export_xml("caption", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT, of: captionOf }),
+    isForwarded && export_xml("copy", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }),
+    replaces && export_xml("replace", { xmlns: import_chunk_WYRSUOJD.CORRECT, id: replaces }),
     !isGroup && [
-      export_xml("request", { xmlns: import_chunk_2F3SHQQW.RECEIPTS }),
-      export_xml("markable", { xmlns: import_chunk_2F3SHQQW.MARKERS })
+      export_xml("request", { xmlns: import_chunk_WYRSUOJD.RECEIPTS }),
+      export_xml("markable", { xmlns: import_chunk_WYRSUOJD.MARKERS })
     ],
-    export_xml("active", { xmlns: import_chunk_2F3SHQQW.CHAT_STATES }),
+    export_xml("active", { xmlns: import_chunk_WYRSUOJD.CHAT_STATES }),
     elements?.map((element) => fromPlain(element))
   ];
 }

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_2F3SHQQW_exports = {};
-__export(chunk_2F3SHQQW_exports, {
+var chunk_WYRSUOJD_exports = {};
+__export(chunk_WYRSUOJD_exports, {
   ATTACH: () => ATTACH,
   BIND: () => BIND,
   BLOCKING: () => BLOCKING,
@@ -125,7 +125,7 @@ __export(chunk_2F3SHQQW_exports, {
   serial: () => serial,
   skipFailure: () => skipFailure
 });
-module.exports = __toCommonJS(chunk_2F3SHQQW_exports);
+module.exports = __toCommonJS(chunk_WYRSUOJD_exports);
 var ATTACH = "urn:xmpp:message-attaching:1";
 var BIND = "urn:xmpp:bind:0";
 var BLOCKING = "urn:xmpp:blocking";
@@ -227,6 +227,7 @@ var ChatError = class extends Error {
     this.code = code;
     this.isTemporary = isTemporary;
     this.quota = void 0;
+    this.isFileGone = void 0;
   }
 };
 var TEXT_CHARACTERS = 1e3;
@@ -260,7 +261,9 @@ function errorOf(element) {
   );
 }
 function reasonOf(error) {
-  return error instanceof ChatError ? { code: error.code, message: error.message, ...error.quota && { quota: error.quota } } : { code: "unexpected", message: `${error}` };
+  if (!(error instanceof ChatError)) return { code: "unexpected", message: `${error}` };
+  const { code, message, quota, isFileGone } = error;
+  return { code, message, ...quota && { quota }, ...isFileGone && { isFileGone } };
 }
 var isPermanent = (error) => error instanceof ChatError && !error.isTemporary;
 function ignoreRefusal(error) {

@@ -1,4 +1,4 @@
-import{a as j,g as T,m as q,p as J,q as K,r as Q}from"./chunk-EECFPAYX.js";import{Aa as N,Ba as B,Bc as F,Fc as P,Gc as R,Ic as I,Ja as S,Jc as W,Ka as a,Kc as D,Lc as G,Ma as O,Na as A,Qc as H,Sa as V,_a as k,bb as M,cb as w,dd as U,ma as d,oa as h,pa as C,qa as E,sa as n,uc as x,va as L,yb as z}from"./chunk-NCAYRU6J.js";var Z=new Intl.DateTimeFormat(S,{month:"long",year:"numeric"}),Me=e=>z(a.gallery,t=>n`<${ee} address=${e} close=${t} />`,"drawer");function X(){let e=C(null),[t,r]=d(!1);return h(()=>{if(!e.current)return;let s=new IntersectionObserver(l=>r(!!l.at(-1)?.isIntersecting),{root:e.current.closest(".gallery"),rootMargin:"300px"});return s.observe(e.current),()=>s.disconnect()},[]),{element:e,isNear:t}}function _(e){let t=new Map;for(let r of e){let s=Z.format(r.message.time),l=t.get(s);l?l.push(r):t.set(s,[r])}return[...t]}function ee({address:e,close:t}){let r=E(()=>N().conversation(e).timeline({onlyFiles:!0}),[]),{messages:s,isLoading:l,hasOlder:c,error:u}=L(r),[i,p]=d(!0),y=J();h(()=>r.close,[]),h(()=>j(e).subscribe(o=>o&&t()),[]);let v=s.flatMap(o=>W(o).map(m=>({message:o,file:m,timeline:r}))).filter(({file:o})=>o.url&&G(o)===i).reverse(),f=(o,m)=>n`
+import{a as j,f as T,h as q,k as J,q as K,t as Q}from"./chunk-WELRCZHI.js";import{Aa as N,Ab as z,Ba as B,Qa as S,Ra as a,Ta as O,Ua as A,Yb as x,Za as V,ab as k,db as M,dc as F,eb as w,hc as P,ic as R,jd as U,ma as d,oa as h,pa as C,pc as I,qa as E,qc as W,rc as D,sa as n,sc as G,va as L,xc as H}from"./chunk-YFAAMQSJ.js";var Z=new Intl.DateTimeFormat(S,{month:"long",year:"numeric"}),Me=e=>z(a.gallery,t=>n`<${ee} address=${e} close=${t} />`,"drawer");function X(){let e=C(null),[t,r]=d(!1);return h(()=>{if(!e.current)return;let s=new IntersectionObserver(l=>r(!!l.at(-1)?.isIntersecting),{root:e.current.closest(".gallery"),rootMargin:"300px"});return s.observe(e.current),()=>s.disconnect()},[]),{element:e,isNear:t}}function _(e){let t=new Map;for(let r of e){let s=Z.format(r.message.time),l=t.get(s);l?l.push(r):t.set(s,[r])}return[...t]}function ee({address:e,close:t}){let r=E(()=>N().conversation(e).timeline({onlyFiles:!0}),[]),{messages:s,isLoading:l,hasOlder:c,error:u}=L(r),[i,p]=d(!0),y=Q();h(()=>r.close,[]),h(()=>j(e).subscribe(o=>o&&t()),[]);let v=s.flatMap(o=>W(o).map(m=>({message:o,file:m,timeline:r}))).filter(({file:o})=>o.url&&G(o)===i).reverse(),f=(o,m)=>n`
         <button class="button" aria-pressed=${i===o} onClick=${()=>p(o)}>${m}</button>
     `,$=([o,m])=>n`
         <div key=${o}>
@@ -14,7 +14,7 @@ import{a as j,g as T,m as q,p as J,q as K,r as Q}from"./chunk-EECFPAYX.js";impor
         <div ref=${t} class="edge">
             ${c?n`<button class="button" onClick=${()=>u(!1)}>${a.retry}</button>`:n`<${M} />`}
         </div>
-    `}function oe({message:e,file:t,timeline:r}){let{url:s=""}=t,{element:l,isNear:c}=X(),{site:u,isAllowed:i,allow:p}=K(e.conversation,s),[y,v]=d(!1),f=()=>v(!0),$=I(t)?.kind==="video",g=c&&i&&!y&&!($&&P(s)),o=R(g?s:void 0,f),m=`${T(t)}, ${x(e).name}, ${F(e.time)}`,b=()=>Q({files:r},{key:e.key,url:s}),Y=$?n`<video src="${o}#t=0.1" aria-hidden="true" muted playsinline preload="metadata" onError=${f} />`:n`<img src=${o} alt="" decoding="async" onError=${f} />`;return n`
+    `}function oe({message:e,file:t,timeline:r}){let{url:s=""}=t,{element:l,isNear:c}=X(),{site:u,isAllowed:i,allow:p}=q(e.conversation,s),[y,v]=d(!1),f=()=>v(!0),$=I(t)?.kind==="video",g=c&&i&&!y&&!($&&P(s)),o=R(g?s:void 0,f),m=`${T(t)}, ${x(e).name}, ${F(e.time)}`,b=()=>J({files:r},{key:e.key,url:s}),Y=$?n`<video src="${o}#t=0.1" aria-hidden="true" muted playsinline preload="metadata" onError=${f} />`:n`<img src=${o} alt="" decoding="async" onError=${f} />`;return n`
         <li ref=${l}>
             <button title=${m} onClick=${i?b:p}>
                 <span class="unseen">${m}</span>
@@ -23,7 +23,7 @@ import{a as j,g as T,m as q,p as J,q as K,r as Q}from"./chunk-EECFPAYX.js";impor
                 ${!i&&n`<small>${O(a.loadFrom,{site:u})}</small>`}
             </button>
         </li>
-    `}function ne({message:e,file:t,timeline:r}){let s=T(t),l=[x(e).name,F(e.time),t.size&&A(t.size)];function c(u){let i=D(e,r.get().messages);q(u,e,i,{file:t,hasReactions:!1})}return n`
+    `}function ne({message:e,file:t,timeline:r}){let s=T(t),l=[x(e).name,F(e.time),t.size&&A(t.size)];function c(u){let i=D(e,r.get().messages);K(u,e,i,{file:t,hasReactions:!1})}return n`
         <li class="line">
             <button class="row" title=${a.download} onClick=${()=>V(H(t))}>
                 <${k} name=${I(t)?.icon??"FileText"} />

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_IIJC3GKC_exports = {};
-__export(chunk_IIJC3GKC_exports, {
+var chunk_G4KOXLFT_exports = {};
+__export(chunk_G4KOXLFT_exports, {
   Archive: () => Archive,
   OWN_FEATURES: () => OWN_FEATURES,
   PAGE_ROWS: () => PAGE_ROWS,
@@ -35,67 +35,67 @@ __export(chunk_IIJC3GKC_exports, {
   recordsOf: () => recordsOf,
   stanzaFor: () => stanzaFor
 });
-module.exports = __toCommonJS(chunk_IIJC3GKC_exports);
-var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
-var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
+module.exports = __toCommonJS(chunk_G4KOXLFT_exports);
+var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var FEATURES = [
-  import_chunk_2F3SHQQW.CAPS,
-  import_chunk_2F3SHQQW.CHAT_STATES,
-  import_chunk_2F3SHQQW.CORRECT,
-  import_chunk_2F3SHQQW.DIRECT_INVITATION,
-  import_chunk_2F3SHQQW.DISCO_INFO,
-  import_chunk_2F3SHQQW.MARKERS,
-  import_chunk_2F3SHQQW.MUC,
-  import_chunk_2F3SHQQW.PING,
-  import_chunk_2F3SHQQW.REACTIONS,
-  import_chunk_2F3SHQQW.RECEIPTS,
-  import_chunk_2F3SHQQW.REPLY,
-  import_chunk_2F3SHQQW.RETRACT,
-  `${import_chunk_2F3SHQQW.BOOKMARKS}+notify`,
-  `${import_chunk_2F3SHQQW.DISPLAYED}+notify`
+  import_chunk_WYRSUOJD.CAPS,
+  import_chunk_WYRSUOJD.CHAT_STATES,
+  import_chunk_WYRSUOJD.CORRECT,
+  import_chunk_WYRSUOJD.DIRECT_INVITATION,
+  import_chunk_WYRSUOJD.DISCO_INFO,
+  import_chunk_WYRSUOJD.MARKERS,
+  import_chunk_WYRSUOJD.MUC,
+  import_chunk_WYRSUOJD.PING,
+  import_chunk_WYRSUOJD.REACTIONS,
+  import_chunk_WYRSUOJD.RECEIPTS,
+  import_chunk_WYRSUOJD.REPLY,
+  import_chunk_WYRSUOJD.RETRACT,
+  `${import_chunk_WYRSUOJD.BOOKMARKS}+notify`,
+  `${import_chunk_WYRSUOJD.DISPLAYED}+notify`
 ].sort();
 var FEATURES_HASH = "6St0Tc0r8hZ28cB1e4Z5yc7L2TA=";
 var OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
-var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_S323OLRF.export_xml)("c", { xmlns: import_chunk_2F3SHQQW.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
+var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_PPWE7WTQ.export_xml)("c", { xmlns: import_chunk_WYRSUOJD.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
 function answerTo(request, account, features = OWN_FEATURES) {
   const { id, from } = request.attrs;
-  const query = request.getChild("query", import_chunk_2F3SHQQW.DISCO_INFO);
+  const query = request.getChild("query", import_chunk_WYRSUOJD.DISCO_INFO);
   const namespace = request.getChildElements()[0]?.getNS();
-  const isPush = (from ?? account) === account && (namespace === import_chunk_2F3SHQQW.ROSTER || namespace === import_chunk_2F3SHQQW.BLOCKING);
-  if (!query && !isPush && namespace !== import_chunk_2F3SHQQW.PING) {
-    const condition = (0, import_chunk_S323OLRF.export_xml)("service-unavailable", { xmlns: import_chunk_2F3SHQQW.STANZA_ERRORS });
-    return (0, import_chunk_S323OLRF.export_xml)(
+  const isPush = (from ?? account) === account && (namespace === import_chunk_WYRSUOJD.ROSTER || namespace === import_chunk_WYRSUOJD.BLOCKING);
+  if (!query && !isPush && namespace !== import_chunk_WYRSUOJD.PING) {
+    const condition = (0, import_chunk_PPWE7WTQ.export_xml)("service-unavailable", { xmlns: import_chunk_WYRSUOJD.STANZA_ERRORS });
+    return (0, import_chunk_PPWE7WTQ.export_xml)(
       "iq",
       { type: "error", id, to: from },
-      (0, import_chunk_S323OLRF.export_xml)("error", { type: "cancel" }, condition)
+      (0, import_chunk_PPWE7WTQ.export_xml)("error", { type: "cancel" }, condition)
     );
   }
-  const info = query && (0, import_chunk_S323OLRF.export_xml)(
+  const info = query && (0, import_chunk_PPWE7WTQ.export_xml)(
     "query",
-    { xmlns: import_chunk_2F3SHQQW.DISCO_INFO, node: query.attrs.node },
-    (0, import_chunk_S323OLRF.export_xml)("identity", { category: "client", type: "web" }),
-    features.names.map((feature) => (0, import_chunk_S323OLRF.export_xml)("feature", { var: feature }))
+    { xmlns: import_chunk_WYRSUOJD.DISCO_INFO, node: query.attrs.node },
+    (0, import_chunk_PPWE7WTQ.export_xml)("identity", { category: "client", type: "web" }),
+    features.names.map((feature) => (0, import_chunk_PPWE7WTQ.export_xml)("feature", { var: feature }))
   );
-  return (0, import_chunk_S323OLRF.export_xml)("iq", { type: "result", id, to: from }, info);
+  return (0, import_chunk_PPWE7WTQ.export_xml)("iq", { type: "result", id, to: from }, info);
 }
 async function describe(connection, address) {
-  const info = await connection.request("get", (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.DISCO_INFO }), address);
+  const info = await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_INFO }), address);
   const identities = info?.getChildren("identity") ?? [];
   return {
     address,
     name: identities[0]?.attrs.name,
     kinds: identities.map(({ attrs }) => `${attrs.category}/${attrs.type}`),
     features: info?.getChildren("feature").map(({ attrs }) => attrs.var) ?? [],
-    membersMayInvite: (0, import_chunk_S323OLRF.isTrue)((0, import_chunk_S323OLRF.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
-    hidesHistory: (0, import_chunk_S323OLRF.isTrue)((0, import_chunk_S323OLRF.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
-    isChannel: (0, import_chunk_S323OLRF.isTrue)((0, import_chunk_S323OLRF.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
-    isForEverybody: (0, import_chunk_S323OLRF.isTrue)((0, import_chunk_S323OLRF.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
-    fileBytesMax: Number((0, import_chunk_S323OLRF.fieldOf)(info, "max-file-size")) || void 0
+    membersMayInvite: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
+    hidesHistory: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
+    isChannel: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
+    isForEverybody: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
+    fileBytesMax: Number((0, import_chunk_PPWE7WTQ.fieldOf)(info, "max-file-size")) || void 0
   };
 }
 async function findServices(connection) {
-  const host = (0, import_chunk_S323OLRF.domainOf)(connection.account);
-  const items = await connection.request("get", (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.DISCO_ITEMS }), host);
+  const host = (0, import_chunk_PPWE7WTQ.domainOf)(connection.account);
+  const items = await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_ITEMS }), host);
   const addresses = items?.getChildren("item").flatMap(({ attrs }) => attrs.jid?.endsWith(`.${host}`) ? attrs.jid : []) ?? [];
   const services = await Promise.all(
     addresses.map(
@@ -125,48 +125,48 @@ function decryptRows(cipher, rows, source = "archive") {
   );
 }
 function assertCipher(cipher, entry) {
-  const needsCipher = entry.isEncrypted || (0, import_chunk_S323OLRF.isEncryptedUrl)(entry.url ?? entry.uri);
+  const needsCipher = entry.isEncrypted || (0, import_chunk_PPWE7WTQ.isEncryptedUrl)(entry.url ?? entry.uri);
   if (needsCipher && !cipher)
-    throw new import_chunk_2F3SHQQW.ChatError("cannot-encrypt", "This client was started without encryption.");
+    throw new import_chunk_WYRSUOJD.ChatError("cannot-encrypt", "This client was started without encryption.");
 }
 async function stanzaFor(cipher, connection, entry, isGroup) {
   assertCipher(cipher, entry);
-  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_S323OLRF.compose)(entry, isGroup);
+  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_PPWE7WTQ.compose)(entry, isGroup);
 }
 var PAGE_ROWS = 50;
 var PAGE_ROWS_MAX = 250;
 async function collect(connection, type, to, payload) {
-  const id = (0, import_chunk_S323OLRF.randomId)();
+  const id = (0, import_chunk_PPWE7WTQ.randomId)();
   const results = [];
   const stop = connection.received.on((stanza) => {
     const { from = connection.account } = stanza.attrs;
-    if (from === to && stanza.getChild("result", import_chunk_2F3SHQQW.MAM)?.attrs.queryid === id)
+    if (from === to && stanza.getChild("result", import_chunk_WYRSUOJD.MAM)?.attrs.queryid === id)
       results.push(stanza);
   });
   const fin = await connection.request(type, payload(id), to, id).finally(stop);
   return { results, fin };
 }
 function readRow(stanza, reader) {
-  const result = stanza.getChild("result", import_chunk_2F3SHQQW.MAM);
+  const result = stanza.getChild("result", import_chunk_WYRSUOJD.MAM);
   const forwarded = result?.getChild("forwarded");
   const message = forwarded?.getChild("message");
   const id = result?.attrs.id ?? "";
   return {
     id,
     stanza: message,
-    record: message && (0, import_chunk_S323OLRF.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
+    record: message && (0, import_chunk_PPWE7WTQ.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
   };
 }
 function markerOf({ attrs }, group, reader) {
   const { id, nick = "", jid } = attrs;
-  const marker = (0, import_chunk_S323OLRF.export_xml)(
+  const marker = (0, import_chunk_PPWE7WTQ.export_xml)(
     "message",
     { type: "groupchat", from: `${group}/${nick}`, id: `read ${id}` },
-    (0, import_chunk_S323OLRF.export_xml)("displayed", { xmlns: import_chunk_2F3SHQQW.MARKERS, id }),
-    (0, import_chunk_S323OLRF.export_xml)("occupant-id", { xmlns: import_chunk_2F3SHQQW.OCCUPANT_ID, id: attrs["occupant-id"] }),
-    (0, import_chunk_S323OLRF.export_xml)("x", { xmlns: import_chunk_2F3SHQQW.MUC_USER }, (0, import_chunk_S323OLRF.export_xml)("item", { jid }))
+    (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id }),
+    (0, import_chunk_PPWE7WTQ.export_xml)("occupant-id", { xmlns: import_chunk_WYRSUOJD.OCCUPANT_ID, id: attrs["occupant-id"] }),
+    (0, import_chunk_PPWE7WTQ.export_xml)("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid }))
   );
-  return (0, import_chunk_S323OLRF.readRecord)(marker, reader, {});
+  return (0, import_chunk_PPWE7WTQ.readRecord)(marker, reader, {});
 }
 var isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.["deleted-at"]);
 var Archive = class {
@@ -200,28 +200,28 @@ var Archive = class {
   async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf }) {
     const group = this.#group;
     if (before === void 0) after ??= group?.marks?.deleted;
-    const filter = (0, import_chunk_S323OLRF.form)({
-      FORM_TYPE: import_chunk_2F3SHQQW.MAM,
+    const filter = (0, import_chunk_PPWE7WTQ.form)({
+      FORM_TYPE: import_chunk_WYRSUOJD.MAM,
       with: group ? void 0 : this.#address,
       start: since === void 0 ? void 0 : new Date(since).toISOString(),
       "{urn:xmpp:fulltext:0}fulltext": words,
       "{urn:eider:mam:0}changes-of": changesOf,
       "{urn:eider:mam:0}only-files": this.#selectsFiles && !changesOf ? "true" : void 0
     });
-    const paging = (0, import_chunk_S323OLRF.export_xml)(
+    const paging = (0, import_chunk_PPWE7WTQ.export_xml)(
       "set",
-      { xmlns: import_chunk_2F3SHQQW.RSM },
-      (0, import_chunk_S323OLRF.export_xml)("max", {}, String(max)),
-      before !== void 0 && (0, import_chunk_S323OLRF.export_xml)("before", {}, before),
-      after && (0, import_chunk_S323OLRF.export_xml)("after", {}, after)
+      { xmlns: import_chunk_WYRSUOJD.RSM },
+      (0, import_chunk_PPWE7WTQ.export_xml)("max", {}, String(max)),
+      before !== void 0 && (0, import_chunk_PPWE7WTQ.export_xml)("before", {}, before),
+      after && (0, import_chunk_PPWE7WTQ.export_xml)("after", {}, after)
     );
-    const option = this.#listsReaders && (0, import_chunk_S323OLRF.export_xml)("readers", { xmlns: import_chunk_2F3SHQQW.EIDER_MAM });
+    const option = this.#listsReaders && (0, import_chunk_PPWE7WTQ.export_xml)("readers", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM });
     const { results, fin } = await collect(
       this.#connection,
       "set",
       group?.address ?? this.#connection.account,
-      (queryid) => (0, import_chunk_S323OLRF.export_xml)("query", { xmlns: import_chunk_2F3SHQQW.MAM, queryid }, filter, paging, option)
-    ).catch(import_chunk_2F3SHQQW.expectReturn);
+      (queryid) => (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging, option)
+    ).catch(import_chunk_WYRSUOJD.expectReturn);
     const { account, now } = this.#groups;
     const reader = group ? { account, now, find: (address) => address === group.address ? group : void 0 } : this.#groups;
     const rows = results.map((result) => readRow(result, reader)).map(({ id, record, stanza }) => {
@@ -229,10 +229,10 @@ var Archive = class {
       return { id, stanza, record: belongs ? record : void 0 };
     });
     const deleted = before === void 0 ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
-    const isLast = (0, import_chunk_S323OLRF.isTrue)(fin?.attrs.complete);
+    const isLast = (0, import_chunk_PPWE7WTQ.isTrue)(fin?.attrs.complete);
     const first = isLast ? void 0 : fin?.getChild("set")?.getChildText("first");
-    const compared = fin?.getChild("whole-words", import_chunk_2F3SHQQW.EIDER_MAM)?.attrs.beyond;
-    const readers = fin?.getChild("readers", import_chunk_2F3SHQQW.EIDER_MAM)?.getChildren("reader") ?? [];
+    const compared = fin?.getChild("whole-words", import_chunk_WYRSUOJD.EIDER_MAM)?.attrs.beyond;
+    const readers = fin?.getChild("readers", import_chunk_WYRSUOJD.EIDER_MAM)?.getChildren("reader") ?? [];
     return {
       rows: rows.slice(deleted),
       readers: readers.flatMap(
@@ -263,13 +263,13 @@ var Archive = class {
         return { rows, readers, isFound: position >= 0, isComplete: page.isComplete };
       }
       if (rows[0].id === before)
-        throw new import_chunk_2F3SHQQW.ChatError("unsupported", "The archive does not support paging.");
+        throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The archive does not support paging.");
     }
   }
   /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
   async isKept(isContact) {
     if (this.#group) return this.#group.hasArchive;
-    const preferences = await this.#connection.request("get", (0, import_chunk_S323OLRF.export_xml)("prefs", { xmlns: import_chunk_2F3SHQQW.MAM })).catch(import_chunk_2F3SHQQW.ignoreRefusal);
+    const preferences = await this.#connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("prefs", { xmlns: import_chunk_WYRSUOJD.MAM })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     const isIn = (list) => preferences?.getChild(list)?.getChildren("jid").some((jid) => jid.text() === this.#address);
     const rule = preferences?.attrs.default;
     return !isIn("never") && (isIn("always") || rule === "always" || rule === "roster" && isContact);
@@ -280,13 +280,13 @@ var RING_MS = 6e4;
 var FEATURES_WITH_CALLS = {
   names: [
     ...OWN_FEATURES.names,
-    import_chunk_2F3SHQQW.CALLS,
-    import_chunk_2F3SHQQW.JINGLE,
-    import_chunk_2F3SHQQW.ICE,
-    import_chunk_2F3SHQQW.DTLS,
-    import_chunk_2F3SHQQW.RTP,
-    import_chunk_2F3SHQQW.RTP_FEEDBACK,
-    import_chunk_2F3SHQQW.RTP_EXTENSIONS,
+    import_chunk_WYRSUOJD.CALLS,
+    import_chunk_WYRSUOJD.JINGLE,
+    import_chunk_WYRSUOJD.ICE,
+    import_chunk_WYRSUOJD.DTLS,
+    import_chunk_WYRSUOJD.RTP,
+    import_chunk_WYRSUOJD.RTP_FEEDBACK,
+    import_chunk_WYRSUOJD.RTP_EXTENSIONS,
     "urn:xmpp:jingle:apps:rtp:audio",
     "urn:xmpp:jingle:apps:rtp:video",
     "urn:ietf:rfc:5576",
@@ -295,7 +295,7 @@ var FEATURES_WITH_CALLS = {
   hash: "6uwwXl3mrOx9aB0YdP/PehHBmqM="
 };
 var isAboutCall = (message) => Boolean(
-  message.record && message.stanza?.getChildElements().some((child) => child.getNS() === import_chunk_2F3SHQQW.CALLS)
+  message.record && message.stanza?.getChildElements().some((child) => child.getNS() === import_chunk_WYRSUOJD.CALLS)
 );
 function followCalls(parts, source) {
   if (typeof source !== "function" && !source?.isSupported) return void 0;
@@ -304,22 +304,41 @@ function followCalls(parts, source) {
   let loading;
   let held = [];
   let caughtUp = null;
+  let hasFailed = false;
+  let announced = FEATURES_WITH_CALLS;
+  const announcing = new import_chunk_WYRSUOJD.Job(session, async () => {
+    const features = hasFailed ? OWN_FEATURES : FEATURES_WITH_CALLS;
+    if (features === announced) return;
+    await session.setFeatures(features);
+    announced = features;
+    session.sendPresence();
+  });
   async function attach() {
     const extension = (
       /** @type {Extension} */
       typeof source === "function" ? await source() : source
     );
-    extension.attach(parts, { ChatError: import_chunk_2F3SHQQW.ChatError, readMembers: import_chunk_S323OLRF.readMembers });
+    extension.attach(parts, { ChatError: import_chunk_WYRSUOJD.ChatError, readMembers: import_chunk_PPWE7WTQ.readMembers });
     return extension;
   }
   function load() {
-    loading ??= attach();
-    loading.catch(() => loading = void 0);
+    loading ??= attach().then(
+      (extension) => {
+        hasFailed = false;
+        return extension;
+      },
+      (error) => {
+        hasFailed = true;
+        loading = void 0;
+        throw error;
+      }
+    ).finally(() => announcing.schedule());
     return loading;
   }
-  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_S323OLRF.OWN && record.time > session.clock.now() - RING_MS;
+  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_PPWE7WTQ.OWN && record.time > session.clock.now() - RING_MS;
   async function deliver() {
-    if (caughtUp !== session.connection || !(loading || held.some(mayRing))) return;
+    if (caughtUp !== session.connection || !(loading || hasFailed || held.some(mayRing)))
+      return;
     const extension = await load();
     if (caughtUp === session.connection) extension.receive(held.splice(0));
   }
@@ -329,8 +348,9 @@ function followCalls(parts, source) {
     deliver().catch(console.warn);
   });
   session.online.on(async (connection) => {
+    announcing.schedule();
     const query = { before: "", since: session.clock.now() - RING_MS, max: PAGE_ROWS_MAX };
-    const page = await new Archive(connection, groups).rawPage(query).catch(import_chunk_2F3SHQQW.logUnexpected);
+    const page = await new Archive(connection, groups).rawPage(query).catch(import_chunk_WYRSUOJD.logUnexpected);
     if (connection.error) return;
     held = [...(page?.rows ?? []).flatMap((row) => isAboutCall(row) ? row : []), ...held];
     caughtUp = connection;

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_NZEJEYFX_exports = {};
-__export(chunk_NZEJEYFX_exports, {
+var chunk_VNMAU4XW_exports = {};
+__export(chunk_VNMAU4XW_exports, {
   eventOf: () => eventOf,
   hkdf: () => hkdf,
   hmac: () => hmac,
@@ -27,26 +27,26 @@ __export(chunk_NZEJEYFX_exports, {
   readPrivate: () => readPrivate,
   sha256: () => sha256
 });
-module.exports = __toCommonJS(chunk_NZEJEYFX_exports);
-var import_chunk_S323OLRF = require("./chunk-S323OLRF.js");
-var import_chunk_2F3SHQQW = require("./chunk-2F3SHQQW.js");
-var pubsub = (...children) => (0, import_chunk_S323OLRF.export_xml)("pubsub", { xmlns: import_chunk_2F3SHQQW.PUBSUB }, children);
+module.exports = __toCommonJS(chunk_VNMAU4XW_exports);
+var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
+var pubsub = (...children) => (0, import_chunk_PPWE7WTQ.export_xml)("pubsub", { xmlns: import_chunk_WYRSUOJD.PUBSUB }, children);
 function eventOf(stanza, node) {
-  const items = stanza.getChild("event", import_chunk_2F3SHQQW.EVENT)?.getChild("items");
+  const items = stanza.getChild("event", import_chunk_WYRSUOJD.EVENT)?.getChild("items");
   return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
 }
 async function itemsOf(request) {
-  return (await request.catch(import_chunk_2F3SHQQW.ignoreRefusal))?.getChild("items")?.getChildren("item") ?? [];
+  return (await request.catch(import_chunk_WYRSUOJD.ignoreRefusal))?.getChild("items")?.getChildren("item") ?? [];
 }
 async function readPrivate(connection, node, id) {
   const items = await itemsOf(
-    connection.request("get", pubsub((0, import_chunk_S323OLRF.export_xml)("items", { node }, (0, import_chunk_S323OLRF.export_xml)("item", { id }))))
+    connection.request("get", pubsub((0, import_chunk_PPWE7WTQ.export_xml)("items", { node }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }))))
   );
   return items.find(({ attrs }) => attrs.id === id);
 }
 async function publishPrivate(connection, node, item) {
-  const options = (0, import_chunk_S323OLRF.form)({
-    FORM_TYPE: `${import_chunk_2F3SHQQW.PUBSUB}#publish-options`,
+  const options = (0, import_chunk_PPWE7WTQ.form)({
+    FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#publish-options`,
     "pubsub#persist_items": "true",
     "pubsub#max_items": "max",
     "pubsub#send_last_published_item": "never",
@@ -54,7 +54,7 @@ async function publishPrivate(connection, node, item) {
   });
   await connection.request(
     "set",
-    pubsub((0, import_chunk_S323OLRF.export_xml)("publish", { node }, item), (0, import_chunk_S323OLRF.export_xml)("publish-options", {}, options))
+    pubsub((0, import_chunk_PPWE7WTQ.export_xml)("publish", { node }, item), (0, import_chunk_PPWE7WTQ.export_xml)("publish-options", {}, options))
   );
 }
 function isBytes(a) {
