@@ -110,8 +110,8 @@ fn look() -> Result<()> {
     for member in &cluster.members {
         let metrics = Handle::current().block_on(member.metrics())?;
         // `deaths_borne` is the number of failures that the cluster tolerates, and `members_unheard` counts unreachable members.
-        for level in ["members_up{} 3", "deaths_borne{} 1", "members_unheard{} 0"] {
-            let shown = metrics.contains(&format!("eider_cluster_{level}"));
+        for level in ["members_up 3", "deaths_borne 1", "members_unheard 0"] {
+            let shown = metrics.contains(&format!("\neider_cluster_{level}"));
             ensure!(shown, "{level} is not in {metrics}");
         }
         // `eider_cluster_serves` is 1 on the keeper.
