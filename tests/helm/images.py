@@ -7,6 +7,7 @@ import tempfile
 from pathlib import Path
 
 from kubernetes import Object
+from libraries import libraries_of
 from steps import ROOT, run
 
 
@@ -19,8 +20,8 @@ def load(name: str, binary: Path, configuration: Object, *others: Path) -> None:
             layer.add(directory / "binary", f"usr/bin/{Path(configuration['Entrypoint'][0]).name}")
             for other in others:
                 layer.add(other, f"usr/bin/{other.name}")
-            for library in {word for word in run("ldd", binary).split() if word.startswith("/")}:
-                layer.add(library)
+            for library, place in libraries_of(binary).items():
+                layer.add(library, place)
         with open(directory / "layer.tar", "rb") as layer:
             digest = hashlib.file_digest(layer, "sha256").hexdigest()
         image = {

@@ -1,12 +1,11 @@
 """Images that are built from this machine's programs, because the tests cannot pull any."""
 
 import json
-import re
 import shutil
-import subprocess
 from pathlib import Path
 
 from commands import CHECKOUT, WORK, run
+from libraries import libraries_of
 
 POSTGRESQL = Path("/usr/lib/postgresql/18/bin")
 
@@ -16,9 +15,7 @@ def build(engine: str, tag: str, instructions: list[str], programs: dict[Path, s
     context = WORK / "image-context"
     files = dict(programs)
     for program in programs:
-        # It fails for scripts and static binaries, which need no libraries.
-        libraries = subprocess.run(["ldd", program], capture_output=True, text=True, check=False).stdout
-        files |= {Path(library): library for library in re.findall(r"(/\S+) \(0x", libraries)}
+        files |= libraries_of(program)
     for source, target in files.items():
         destination = context / "root" / target.lstrip("/")
         destination.parent.mkdir(parents=True, exist_ok=True)
