@@ -237,7 +237,8 @@ async fn a_new_group_does_not_inherit_the_room() -> Result<()> {
 
     slapd.change(&format!("{GROUP}\nchangetype: delete\n"))?;
     add_group(["bert", "carl"])?;
-    assert_eq!(members().await?, "anna");
+    // Its former members leave, but it admits nobody.
+    assert_eq!(members().await?, "");
     run(&server, "user rebind localhost", "").await?;
     assert_eq!(members().await?, "bert carl");
     Ok(())
