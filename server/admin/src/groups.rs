@@ -279,11 +279,11 @@ impl SharedGroups {
                 Some(view) if view.has_older_namesake() => format!("{display_name} ({name})"),
                 _ => display_name,
             });
-        // A channel for everybody would show a restricted name to the whole host.
+        // A channel for everybody would show a restricted name to the whole host. Without a nickname, clients would choose that name.
         let is_restricted = profile.is_name_restricted;
         let nick_in = |group: &SharedGroup| {
             if is_restricted && channels::is_channel(group) {
-                None
+                Some(name.to_string())
             } else {
                 nick.clone()
             }
