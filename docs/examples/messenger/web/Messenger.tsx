@@ -113,10 +113,12 @@ interface ActionsProps {
 
 function Actions({ chat, address, onClose, onDelete }: ActionsProps) {
   const summary = useLive(chat.conversations)?.find((one) => one.address === address);
-  const [asksToDelete, setAsksToDelete] = useState(false);
+  const [question, setQuestion] = useState<{ latestKey?: string }>();
   if (!summary) return null;
 
-  const { pinned, muted, archived, isGroup } = summary;
+  const { pinned, muted, archived, isGroup, latest } = summary;
+  // A new message closes the dialog, which would hide it until it is deleted.
+  const asksToDelete = question && question.latestKey === latest?.key;
   const conversation = chat.conversation(address);
   const markUnread = () => {
     // An open chat would mark itself as read again.
@@ -135,7 +137,7 @@ function Actions({ chat, address, onClose, onDelete }: ActionsProps) {
         {archived ? "Unarchive" : "Archive"}
       </button>
       <button onClick={markUnread}>Mark unread</button>
-      <button id="delete" onClick={() => setAsksToDelete(true)}>
+      <button id="delete" onClick={() => setQuestion({ latestKey: latest?.key })}>
         Delete chat
       </button>
       {asksToDelete && (
@@ -143,7 +145,7 @@ function Actions({ chat, address, onClose, onDelete }: ActionsProps) {
           question="Delete this chat?"
           action="Delete chat"
           onConfirm={() => onDelete(address)}
-          onClose={() => setAsksToDelete(false)}
+          onClose={() => setQuestion(undefined)}
         >
           Its messages disappear from all your devices, and this cannot be undone. Other people keep
           their copies.
