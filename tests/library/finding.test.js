@@ -300,26 +300,35 @@ describe("a selection", () => {
     { key: "photo" },
     { key: "caption", captionOf: "photo" },
     { key: "joined", event: {} },
+    { key: "renamed", renamedTo: "Tennis" },
     { key: "deleted", retracted: {} },
     { key: "one" },
     { key: "two" },
   ];
+  const inOneBubble = new Map([["photo", messages[1]]]);
+  const apart = new Map();
 
   test("takes or drops a whole album, and extends to a range", () => {
     assert.deepEqual(toggled(["one"], ["one", "two"]), ["one", "two"]);
     assert.deepEqual(toggled(["photo", "one", "two"], ["one", "two"]), ["photo"]);
-    assert.deepEqual(extendedTo(["two"], "photo", messages), ["two", "one", "photo"]);
-    assert.deepEqual(extendedTo(["gone"], "one", messages), ["gone", "one"]);
+    const range = (captions) => extendedTo(["two"], "photo", messages, captions);
+    assert.deepEqual(range(inOneBubble), ["two", "one", "photo"]);
+    assert.deepEqual(range(apart), ["two", "caption", "one", "photo"]);
+    assert.deepEqual(extendedTo(["gone"], "one", messages, apart), ["gone", "one"]);
   });
 
-  test("has the chat's order, and a caption once with its file", () => {
-    const keysOf = (keys) =>
-      selectedIn(keys, messages).map(({ message, caption }) => [message.key, caption?.key]);
-    assert.deepEqual(keysOf(["two", "caption", "deleted", "photo"]), [
+  test("has the chat's order, and a caption with its file only if they share a bubble", () => {
+    const keysOf = (keys, captions) =>
+      selectedIn(keys, messages, captions).map(({ message, caption }) => [
+        message.key,
+        caption?.key,
+      ]);
+    assert.deepEqual(keysOf(["two", "caption", "deleted", "photo"], inOneBubble), [
       ["photo", "caption"],
       ["two", undefined],
     ]);
-    assert.deepEqual(keysOf(["caption"]), [["caption", undefined]]);
+    assert.deepEqual(keysOf(["caption"], apart), [["caption", undefined]]);
+    assert.deepEqual(keysOf(["photo"], apart), [["photo", undefined]]);
   });
 
   test("is saved as an archive whose names are safe and distinct", async () => {

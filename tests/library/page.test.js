@@ -5,7 +5,6 @@ import { foldEvents, isLongText } from "../../web/chat/conversation/folding.js";
 import { isTyping } from "../../web/chat/conversation/keyboard.js";
 import { Unread } from "../../web/chat/conversation/unread.js";
 import { mutedMentions, NewReactions, signalFor } from "../../web/chat/notifications/rules.js";
-import { extendedTo, selectedIn } from "../../web/chat/selection/keys.js";
 import { Layers, layers as pageLayers } from "../../web/chat/state/layers.js";
 import { openChat, route, startRouting } from "../../web/chat/state/route.js";
 import { session } from "../../web/chat/state/session.js";
@@ -311,30 +310,6 @@ describe("folding", () => {
     for (const text of ["word ".repeat(2000), "\n".repeat(20), "字".repeat(700)])
       assert(isLongText(text));
     for (const text of ["x".repeat(700), "line\n".repeat(10)]) assert(!isLongText(text));
-  });
-});
-
-describe("selection", () => {
-  const caption = { key: "caption", captionOf: "photo" };
-  const lines = [
-    { key: "renamed", renamedTo: "Tennis" },
-    { key: "joined", event: {} },
-  ];
-  const messages = [{ key: "first" }, ...lines, { key: "photo" }, caption, { key: "last" }];
-  const [inOneBubble, apart] = [new Map([["photo", caption]]), new Map()];
-  const parts = (keys, captions) =>
-    selectedIn(keys, messages, captions).map((one) => [one.message.key, one.caption?.key]);
-
-  test("a range has the bubbles, and no line about the group", () => {
-    const range = (captions) => extendedTo(["first"], "last", messages, captions);
-    assert.deepEqual(range(inOneBubble), ["first", "photo", "last"]);
-    assert.deepEqual(range(apart), ["first", "photo", "caption", "last"]);
-  });
-
-  test("a caption goes with its photo only if they share a bubble", () => {
-    assert.deepEqual(parts(["photo"], inOneBubble), [["photo", "caption"]]);
-    assert.deepEqual(parts(["photo"], apart), [["photo", undefined]]);
-    assert.deepEqual(parts(["caption"], apart), [["caption", undefined]]);
   });
 });
 
