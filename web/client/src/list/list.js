@@ -85,7 +85,9 @@ export class List {
 
     /** Describes a group that is not a row, for example because the user has left it. @param {string} address */
     unlistedGroup(address) {
-        return this.#parts.groups.find(address) && this.#summarise(address, false);
+        if (!this.#parts.groups.find(address)) return undefined;
+        const summary = this.#summarise(address, false);
+        return { ...summary, name: this.#groupNames.get(address) ?? summary.name };
     }
 
     #loadGroups() {
@@ -187,7 +189,9 @@ export class List {
             if (isProvisional || (summary && !this.#entry(address))) this.#provisional.add(address);
             else this.#provisional.delete(address);
 
-            if (summary?.isGroup && summary.name) this.#groupNames.set(address, summary.name);
+            const isNameOlder = summary?.left && this.#groupNames.has(address);
+            if (summary?.isGroup && summary.name && !isNameOlder)
+                this.#groupNames.set(address, summary.name);
             if (isEqual(summary, this.#shown.get(address))) continue;
             isChanged = true;
             if (summary) this.#shown.set(address, summary);
