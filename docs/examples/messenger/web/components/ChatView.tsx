@@ -95,7 +95,6 @@ function OpenChat(props: ChatViewProps) {
         if (!message) field.current?.focus();
       },
       attempt(work) {
-        setError(undefined);
         work.catch((reason: Error) => setError(reason.message));
       },
     }),
@@ -128,7 +127,7 @@ function OpenChat(props: ChatViewProps) {
         </PeopleContext>
         {problem && (
           <p className="chat-error" role="alert">
-            {problem}
+            {problem} {error && <button onClick={() => setError(undefined)}>Close</button>}
           </p>
         )}
         {isOutside ? (

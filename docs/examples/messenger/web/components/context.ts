@@ -9,7 +9,7 @@ export interface View {
   renderExtra?: (message: Message) => ReactNode;
   replyTo: (message: Message | undefined) => void;
   edit: (message: Message | undefined) => void;
-  /** Shows the error if the work fails. */
+  /** If the work fails, shows the error until the user closes it. */
   attempt: (work: Promise<unknown>) => void;
 }
 
