@@ -150,7 +150,7 @@ test(
         };
         return app.send({ text: "broken", file: app.file }).then(() => app.send({ text: "next" }));
       });
-      await equals(async () => (await shown()).slice(-2), ["next: sent", "broken: failed"]);
+      await equals(async () => (await shown()).slice(-2), ["broken: failed", "next: sent"]);
       assert.match(await phone.evaluate(() => chat.unsent.get()[0].error.message), /on purpose/);
       assert.equal(await phone.evaluate(() => chat.logout()), true);
     });
