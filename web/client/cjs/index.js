@@ -19,20 +19,20 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_WYRSUOJD.ChatError,
-  createChat: () => import_chunk_U7MMJIMG.createChat,
+  createChat: () => import_chunk_D5PO3YG7.createChat,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_U7MMJIMG.memoryStore,
+  memoryStore: () => import_chunk_D5PO3YG7.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_U7MMJIMG = require("./chunk-U7MMJIMG.js");
+var import_chunk_D5PO3YG7 = require("./chunk-D5PO3YG7.js");
 var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
 var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
 var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_U7MMJIMG.Connection((0, import_chunk_U7MMJIMG.checkOptions)(options));
+  const connection = new import_chunk_D5PO3YG7.Connection((0, import_chunk_D5PO3YG7.checkOptions)(options));
   const host = (0, import_chunk_PPWE7WTQ.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, content), host);
   try {

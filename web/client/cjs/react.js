@@ -25,7 +25,7 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_U7MMJIMG = require("./chunk-U7MMJIMG.js");
+var import_chunk_D5PO3YG7 = require("./chunk-D5PO3YG7.js");
 var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
 var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
 var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_U7MMJIMG.createChat)(
+      chat = (0, import_chunk_D5PO3YG7.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_U7MMJIMG_exports = {};
-__export(chunk_U7MMJIMG_exports, {
+var chunk_D5PO3YG7_exports = {};
+__export(chunk_D5PO3YG7_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_U7MMJIMG_exports);
+module.exports = __toCommonJS(chunk_D5PO3YG7_exports);
 var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
 var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
 var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
@@ -3703,7 +3703,9 @@ var List = class {
   }
   /** Describes a group that is not a row, for example because the user has left it. @param {string} address */
   unlistedGroup(address) {
-    return this.#parts.groups.find(address) && this.#summarise(address, false);
+    if (!this.#parts.groups.find(address)) return void 0;
+    const summary = this.#summarise(address, false);
+    return { ...summary, name: this.#groupNames.get(address) ?? summary.name };
   }
   #loadGroups() {
     const { groups, entries, unlisted } = this.#parts;
@@ -3788,7 +3790,9 @@ var List = class {
       const summary = saved.find((one) => one.address === address) ?? (isListed ? this.#summarise(address, unsent.has(address)) : void 0);
       if (isProvisional || summary && !this.#entry(address)) this.#provisional.add(address);
       else this.#provisional.delete(address);
-      if (summary?.isGroup && summary.name) this.#groupNames.set(address, summary.name);
+      const isNameOlder = summary?.left && this.#groupNames.has(address);
+      if (summary?.isGroup && summary.name && !isNameOlder)
+        this.#groupNames.set(address, summary.name);
       if ((0, import_chunk_PPWE7WTQ.isEqual)(summary, this.#shown.get(address))) continue;
       isChanged = true;
       if (summary) this.#shown.set(address, summary);
