@@ -431,8 +431,13 @@ await step("an empty file and a dropped folder are refused with the reason", asy
   mkdirSync(`${env.HOME}/Letters`);
   const devtools = await romeo.page.createCDPSession();
   const data = { items: [], files: [`${env.HOME}/Letters`], dragOperationsMask: 1 };
-  for (const type of ["dragEnter", "dragOver", "drop"])
-    await devtools.send("Input.dispatchDragEvent", { type, x: 900, y: 400, data });
+  const drag = (type) => devtools.send("Input.dispatchDragEvent", { type, x: 900, y: 400, data });
+  await drag("dragEnter");
+  await drag("dragOver");
+  // Chromium drops only after the page has accepted the drag, and the commands do not wait for that.
+  await romeo.sees(".drop-target");
+  await drag("dragOver");
+  await drag("drop");
   await romeo.sees(".composer [role=alert]", "Letters", "is a folder");
   await romeo.lacks(items("Attachments"));
 });
