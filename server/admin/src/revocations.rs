@@ -540,25 +540,23 @@ fn write(file: File, entries: impl IntoIterator<Item = Entry>) -> io::Result<()>
 mod tests {
     use super::*;
 
+    fn forgotten(times: &[(String, Timestamp)]) -> Vec<&(String, Timestamp)> {
+        let horizon = Horizon::of(times);
+        let all = times.iter();
+        Vec::from_iter(all.filter(|(subject, at)| !horizon.keeps(subject, *at)))
+    }
+
     #[test]
     fn many_retractions_displace_only_older_retractions() {
         let mut times = vec![("token a".to_owned(), Timestamp(0))];
         times.extend((1..=100_001).map(|at| (format!("message 1 1 {at}"), Timestamp(at))));
-        let horizon = Horizon::of(&times);
-        let forgotten = times
-            .iter()
-            .filter(|(subject, at)| !horizon.keeps(subject, *at));
-        assert_eq!(Vec::from_iter(forgotten), [&times[1]]);
+        assert_eq!(forgotten(&times), [&times[1]]);
     }
 
     #[test]
     fn the_time_of_the_upgrade_is_never_forgotten() {
         let mut times = vec![(UNRECORDED.to_owned(), Timestamp(0))];
         times.extend((1..=500_001).map(|at| (format!("token {at}"), Timestamp(at))));
-        let horizon = Horizon::of(&times);
-        let forgotten = times
-            .iter()
-            .filter(|(subject, at)| !horizon.keeps(subject, *at));
-        assert_eq!(Vec::from_iter(forgotten), [&times[1]]);
+        assert_eq!(forgotten(&times), [&times[1]]);
     }
 }
