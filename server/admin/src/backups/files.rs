@@ -145,7 +145,7 @@ fn parse_list(path: PathBuf, key: &str) -> io::Result<Ids> {
         .collect()
 }
 
-/// What a sweep does with the newest list if its backup was given up.
+/// Whether a sweep keeps the newest list of uploads if its backup was never finished.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unfinished {
     /// The list stays with its uploads, so that the next backup need not copy them again.

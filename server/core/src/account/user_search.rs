@@ -144,7 +144,7 @@ pub async fn index_with(
     storage.search_put(id, &entry, is_listed).await
 }
 
-/// What a search for `terms` shows of an account to somebody from whom its name is withheld. `None` if only that name has matched.
+/// An account's search result for a viewer who may not see its name. `None` if `terms` match only with that name.
 ///
 /// # Errors
 /// If the database fails.

@@ -172,8 +172,8 @@ impl Rights {
         let origin = Box::new(Origin::of(storage, &token).await?);
         let (expires_at, is_declared) = (token.expires_at, token.is_declared());
 
-        // What an earlier value has created follows the entry's current limits. A new value is stored after the earlier one has
-        // been stopped, so there may be none yet.
+        // The hooks and links of a replaced token have the limits of its successor. The successor is stored after the old token
+        // has been stopped, so it may not exist yet.
         let mut current = token;
         if current.created_by == Creator::REPLACED {
             match storage.token_successor(&current).await? {
