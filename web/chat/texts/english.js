@@ -391,6 +391,7 @@ export const ENGLISH = {
     callEnded: 'The call has ended.',
     callLost: 'The connection was lost.',
     cannotBeCalled: 'This person cannot be called right now.',
+    onlyContactsRing: "Calls ring only between contacts. Call again when {name} has accepted your contact request.",
     noCallConnection: 'The call could not be connected. A firewall may be blocking it.',
     noRelay:
         'The call could not be connected, because this server has no relay (TURN). Ask its administrator to turn one on.',
@@ -439,6 +440,7 @@ export const ENGLISH = {
     sendUnencrypted: 'Send unencrypted',
     cannotEncryptHere:
         'The chat “{name}” is encrypted, but this browser cannot encrypt. The server can read what you send from here.',
+    mayBeEncrypted: "The chat “{name}” may be encrypted, but this browser cannot encrypt. The server can read what you send from here.",
     reactionsUnencrypted:
         'Reactions cannot be encrypted. The server can see the emoji that you choose in this chat.',
     forwardUnencrypted:

@@ -26,8 +26,13 @@ export async function loadLanguage() {
 /** Replaces placeholders such as `{name}`. @param {string} text @param {Record<string, string | number>} values */
 export const fill = (text, values) => text.replace(/\{(\w+)\}/g, (_, key) => String(values[key]));
 
-/** A size in the units that the server shows. `Intl` has only decimal ones. @param {number} bytes */
+/** A size as the server shows it: in binary units, unless it is round only in a decimal one. @param {number} bytes */
 export function sizeText(bytes) {
+    const thousands = Math.min(Math.floor(Math.log10(bytes) / 3), 4);
+    const decimal = 1000 ** thousands;
+    if (thousands > 1 && bytes % (decimal / 100) === 0 && bytes % 2 ** 20) {
+        return `${(bytes / decimal).toLocaleString(LOCALE)}\u00a0${'MGT'[thousands - 2]}B`;
+    }
     const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
     const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1);
     const size = bytes / 1024 ** power;
