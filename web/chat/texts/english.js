@@ -391,7 +391,8 @@ export const ENGLISH = {
     callEnded: 'The call has ended.',
     callLost: 'The connection was lost.',
     cannotBeCalled: 'This person cannot be called right now.',
-    onlyContactsRing: "Calls ring only between contacts. Call again when {name} has accepted your contact request.",
+    onlyContactsRing:
+        'Calls ring only between contacts. Call again when {name} has accepted your contact request.',
     noCallConnection: 'The call could not be connected. A firewall may be blocking it.',
     noRelay:
         'The call could not be connected, because this server has no relay (TURN). Ask its administrator to turn one on.',
@@ -440,14 +441,17 @@ export const ENGLISH = {
     sendUnencrypted: 'Send unencrypted',
     cannotEncryptHere:
         'The chat “{name}” is encrypted, but this browser cannot encrypt. The server can read what you send from here.',
-    mayBeEncrypted: "The chat “{name}” may be encrypted, but this browser cannot encrypt. The server can read what you send from here.",
+    mayBeEncrypted:
+        'The chat “{name}” may be encrypted, but this browser cannot encrypt. The server can read what you send from here.',
     reactionsUnencrypted:
         'Reactions cannot be encrypted. The server can see the emoji that you choose in this chat.',
     forwardUnencrypted:
         'This message is encrypted, but the chat “{name}” is not. The server can read the copy.',
     cannotEncrypt: 'This cannot be encrypted here.',
+    groupNotPrivate:
+        'Messages cannot be encrypted any more, because this group is now public or hides its members.',
     missingKeys: 'Missing keys',
-    somebodyWithoutKeys: 'Somebody in this chat has no trusted keys.',
+    somebodyWithoutKeys: 'A key in this chat is missing, or not trusted yet.',
     withoutKeys: '{names} cannot read encrypted messages.',
     withoutKeysHint:
         'They need to log in with an app or on a trusted device, and you need to trust its key.',
@@ -471,12 +475,16 @@ export const ENGLISH = {
     keyVerified: 'Verified',
     keyDistrusted: 'Not trusted',
     keyChanged: 'Key changed, not trusted',
+    keyWaiting: 'New device',
     verifyKey: 'It matches',
     trustKey: 'Trust',
     distrustKey: 'Stop trusting',
+    refuseKey: 'Do not trust',
     removeOldKeys: 'Remove the keys of your old apps',
     showDevices: 'Show devices',
     newDevice: '{name} has a new device.',
+    newDevicesHint:
+        'You have verified a device of this account, so a new one gets your messages only if you accept it.',
     ownNewDevice: 'Your account has a new device.',
     changedKey: 'A device of {name} has changed its key. It gets no messages until you verify it.',
     ownChangedKey:
@@ -484,7 +492,10 @@ export const ENGLISH = {
     logOutEncrypted:
         'Logging out deletes this browser’s keys. Without a copy of them, it can never read your earlier encrypted messages ' +
         'again, even after you log in. Your other chats will be back.',
-    unreadableLeftOut: 'The sender did not encrypt it for this browser. Ask them to send it again.',
+    unreadableLeftOut:
+        'It was not encrypted for this browser. The sender may have to accept this browser, and send it again.',
+    unreadableBeforeJoining: 'It was sent before you joined the group.',
+    unreadableInGroup: 'Messages from before you joined stay unreadable.',
     unencryptedMessage: 'Not encrypted',
     encryptionFailed:
         'Encryption is not working in this browser. Your other chats still work. Try reloading the page.',
@@ -504,7 +515,9 @@ export const ENGLISH = {
     sendHistoryWarning:
         'That device can then read all your encrypted messages. If it is not yours, cancel and change your password.',
     matchesAndSend: 'It matches, send',
-    historySent: 'Your history was sent.',
+    historySent: 'Your history was sent. The new browser may ask you to confirm this fingerprint:',
+    acceptHistoryHint:
+        'A device has sent you its history. Is it yours, and does it show exactly this fingerprint?',
     getHistory: 'Get earlier messages',
     getHistoryHint:
         'In a browser that can read them, open “Encryption” in your profile, and choose “Send my history” for this fingerprint.',

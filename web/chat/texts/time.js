@@ -3,23 +3,38 @@
 import { useLayoutEffect, useState } from '../vendor/preact.js';
 import { LOCALE, texts } from './texts.js';
 
+const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 /** One long timer would be late after the device has slept. */
 const DAY_CHECK_MS = 10_000;
-const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: 'short' });
-const WEEKDAY = new Intl.DateTimeFormat(LOCALE, { weekday: 'long' });
-const SHORT_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'short' });
-const DAY_AND_TIME = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'medium', timeStyle: 'short' });
-const WEEKDAY_AND_TIME = new Intl.DateTimeFormat(LOCALE, {
+
+/**
+ * `Intl.DateTimeFormat` keeps the time zone in which it was created, whereas `Date` follows the device.
+ * @param {Intl.DateTimeFormatOptions} options
+ */
+export function timeFormat(options) {
+    const utc = new Intl.DateTimeFormat(LOCALE, { ...options, timeZone: 'UTC' });
+    return {
+        format: (/** @type {number} */ time) =>
+            utc.format(time - new Date(time).getTimezoneOffset() * MINUTE_MS),
+    };
+}
+
+const CLOCK = timeFormat({ timeStyle: 'short' });
+const WEEKDAY = timeFormat({ weekday: 'long' });
+const SHORT_DATE = timeFormat({ dateStyle: 'short' });
+const DAY_AND_TIME = timeFormat({ dateStyle: 'medium', timeStyle: 'short' });
+const WEEKDAY_AND_TIME = timeFormat({
     weekday: 'long',
     hour: 'numeric',
     minute: '2-digit',
 });
-const LONG_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'long' });
+const LONG_DATE = timeFormat({ dateStyle: 'long' });
 
 /** @param {number} time */
 export const startOfDay = (time) => new Date(time).setHours(0, 0, 0, 0);
 
+/** Another time zone also moves the start of the day. */
 export function useRedrawAtMidnight() {
     const [, setDay] = useState(startOfDay(Date.now()));
     useLayoutEffect(() => {
