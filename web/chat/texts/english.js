@@ -258,9 +258,10 @@ export const ENGLISH = {
     publicGroup: 'Anybody with the address can join',
     makePublic: 'Make group public',
     makePublicHint:
-        'Anybody with the address can then join, and read what is written from now on. Only mentions will notify.',
+        'Anybody with the address can then join, and read what is written from now on, without end-to-end encryption. They see the names of admins and of those who write or react. Only admins see addresses and the other members. Only mentions will notify.',
     makePrivate: 'Make group private',
-    makePrivateHint: 'People who joined while the group was public may need a new invitation.',
+    makePrivateHint:
+        'People who joined while the group was public may need a new invitation. If it was private before, its members see each other’s addresses again.',
     showHistory: 'Show history to new members',
     showHistoryHint: 'All members can then read the messages from before they were added.',
     onlyAdminsWrite: 'Only admins can write here.',
@@ -547,7 +548,10 @@ export const ENGLISH = {
     locationInside: '“{name}” may contain photos that reveal where they were taken.',
     locationsKept:
         '{count} of these files may reveal where they were taken. This browser cannot remove that.',
-    locationForwarded: 'Files are forwarded unchanged, and may reveal where they were taken.',
+    locationForwarded:
+        'Documents and files from other sites are forwarded unchanged, and may reveal a location.',
+    cannotRemoveLocation:
+        'The video’s location cannot be removed. To send it anyway, save it and attach it.',
     shareWith: 'Share with',
     shareLost:
         'Nothing has arrived from the other app. It may be too large, or you need to share it again.',

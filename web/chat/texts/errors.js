@@ -25,6 +25,7 @@ const GENERAL = {
     'too-large': 'tooLarge',
     'upload-failed': 'uploadFailed',
     'download-failed': 'downloadFailed',
+    'cannot-remove-location': 'cannotRemoveLocation',
     'missing-keys': 'somebodyWithoutKeys',
     'cannot-encrypt': 'cannotEncrypt',
     unconfirmed: 'mayHaveArrived',
