@@ -4,7 +4,8 @@ import { describe, test } from "node:test";
 import { limitList } from "../../web/client/omemo/people.js";
 import { libraryOf } from "./released/history.js";
 import { equals, WebSocket } from "./support/devices.js";
-import { listedDevices, listOf, publish, Puppet, sendAs, Tab } from "./support/encrypted.js";
+import { listedDevices, listOf, publish, Puppet, sendAs } from "./support/encrypted.js";
+import { deviceAs, helpersFor, reload, shown } from "./support/keys.js";
 import { Clock, Eider, eventually, PASSWORD } from "./support/servers.js";
 
 const clock = new Clock();
@@ -13,41 +14,14 @@ const server = await new Eider({
   options: "federation.enabled = false\nlogin.iterations = 4096",
 }).start();
 let count = 0;
-const addUser = (name) => server.addUser(`${name}-${++count}`);
+const { addUser, open, people, encryptedChat } = helpersFor(server);
 
-async function open(t, address, browser) {
-  const tab = await Tab.open(server, address, browser);
-  t.after(() => tab.chat.close());
-  return tab;
-}
-
-const people = (t, ...names) =>
-  Promise.all(names.map(async (name) => open(t, await addUser(name))));
-const shown = (tab, peer) =>
-  tab.messages(peer).map(({ text, encryption }) => encryption?.problem ?? text);
 const emptyMessages = (tab, { address }) =>
   tab.sent.filter(
     (frame) =>
       frame.includes(`to="${address}"`) && frame.includes("<header") && !frame.includes("<payload"),
   );
 const fileAt = (url) => fetch(`http://127.0.0.1:${server.port}${new URL(url).pathname}`);
-const deviceAs = async (tab, other) =>
-  (await tab.omemo.devices(other.address)).find(({ id }) => id === other.id);
-
-async function encryptedChat(t) {
-  const [anna, bert] = await people(t, "anna", "bert");
-  await anna.omemo.setEncrypted(bert.address, true);
-  await anna.say(bert, "first");
-  await bert.say(anna, "second");
-  await anna.sees(bert, "second");
-  return [anna, bert];
-}
-
-async function reload(tab, options) {
-  await tab.crash();
-  tab.start(options);
-  await tab.online();
-}
 
 /** Its members are subscribed, so they need not join. */
 async function createGroup(owner, ...members) {

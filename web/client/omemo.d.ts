@@ -8,6 +8,11 @@ export function omemo(options?: OmemoOptions): Omemo;
 export interface OmemoOptions {
     /** Removes this device's keys from the server, and encrypts nothing. Earlier messages remain readable. */
     isOff?: boolean;
+    /**
+     * For an app that asks its user about devices. A message then fails with `missing-keys` while one of its readers has a
+     * `waiting` device, instead of leaving that out. And a history waits until she has chosen to trust its sender.
+     */
+    asksUser?: boolean;
 }
 
 export interface Omemo extends Encryption {
@@ -34,16 +39,26 @@ export interface Omemo extends Encryption {
     withoutKeys(conversation: string): Promise<string[]>;
     /** The same people. One who `isUnreachable` may have keys, but her server does not answer. */
     missingKeys(conversation: string): Promise<{ address: string; isUnreachable: boolean }[]>;
+    /** The same, and the devices of all readers that are `waiting`, including the user's own. */
+    checkKeys(conversation: string): Promise<{
+        missing: { address: string; isUnreachable: boolean }[];
+        waiting: (Device & { person: string })[];
+    }>;
+    /** Servers report the device lists of the user, her contacts and some members of her groups. It returns the function to stop. */
+    onDevicesChanged(listener: (person: string) => void): () => void;
     /** The user's consent to send to a group although these people have no keys. It replaces the previous one. */
     leaveOut(group: string, people: readonly string[]): Promise<void>;
 
     /** The devices that a person has published. For the user's own address, this device is the first. */
     devices(person: string): Promise<Device[]>;
-    /** It rejects with `invalid` if the device has another fingerprint by now. Open timelines keep their `problem`. */
+    /**
+     * It rejects with `invalid` if the device has another fingerprint by now. Open timelines keep their `problem`,
+     * unless a `waiting` device is accepted.
+     */
     setTrust(
         person: string,
         device: Pick<Device, 'id' | 'fingerprint'>,
-        trust: Exclude<Trust, 'changed'>,
+        trust: Choice,
     ): Promise<void>;
     /** Removes the notices about a person. */
     dismiss(person: string): Promise<void>;
@@ -73,7 +88,9 @@ export interface DownloadOptions {
 
 export interface HistoryTransfer {
     /** With `received`, open timelines and the list have been told to show the messages. */
-    state: 'receiving' | 'received' | 'failed';
+    state: 'waiting' | 'receiving' | 'received' | 'failed';
+    /** With `waiting`: its sender. The history is loaded once `setTrust` has accepted that device. */
+    device?: Pick<Device, 'id' | 'fingerprint'>;
 }
 
 export interface EncryptedConversation {
@@ -82,8 +99,14 @@ export interface EncryptedConversation {
     leftOut: readonly string[];
 }
 
-/** A new device is `trusted`. `verified` records that the user has compared its fingerprint. The other two get no messages. */
-export type Trust = 'trusted' | 'verified' | 'distrusted' | 'changed';
+/** `verified` records that the user has compared the fingerprint. */
+export type Choice = 'trusted' | 'verified' | 'distrusted';
+
+/**
+ * A new device is `trusted`, or `waiting` if the user has ever verified a device of that person. Only `trusted` and `verified`
+ * devices get messages.
+ */
+export type Trust = Choice | 'waiting' | 'changed';
 
 export interface Device {
     id: number;

@@ -90,9 +90,9 @@ export class Tab extends Device {
     return tab;
   }
 
-  start({ isOff, ...options } = {}) {
+  start({ isOff, asksUser, ...options } = {}) {
     this.link = this.browser.connect((key) => this.onWrite(key));
-    this.omemo = omemo({ isOff });
+    this.omemo = omemo({ isOff, asksUser });
     super.start({ store: this.link.store, encryption: this.omemo, ...options });
   }
 

@@ -47,7 +47,7 @@ export class Unread {
     #isCaughtUp = true;
     /** Whether the view was moved to the line while the user was away. */
     #isWaiting = false;
-    #seen = { key: '', url: /** @type {string | undefined} */ (undefined) };
+    #seen = { key: '', url: /** @type {string | undefined} */ (undefined), unreadable: 0 };
     /** @type {string | undefined} */
     #newestKey;
     /** Set from a jump, which may have skipped unread messages. @type {{wasAboveEnd: boolean} | undefined} */
@@ -123,10 +123,13 @@ export class Unread {
         if (index < 0 || !(isNewest || isUnread)) return undefined;
 
         const message = messages[index];
-        // An announced file can be read only once it has its URL.
-        if (message.key === this.#seen.key && message.file?.url === this.#seen.url)
+        // An announced file can be read only once it has its URL, and an encrypted message once it has its key.
+        const { key, file } = message;
+        const unreadable = messages.filter(({ unsupported }) => unsupported === 'encrypted').length;
+        const before = this.#seen;
+        if (key === before.key && file?.url === before.url && unreadable === before.unreadable)
             return undefined;
-        this.#seen = { key: message.key, url: message.file?.url };
+        this.#seen = { key, url: file?.url, unreadable };
         this.#unread = this.#unread?.filter((unread) => unread > index);
         this.#isCaughtUp ||= isNewest;
         return { message, isNewest };

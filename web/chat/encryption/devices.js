@@ -5,29 +5,22 @@ import { useLive, useLoaded } from '../state/live.js';
 import { membersOf } from '../state/members.js';
 import { client } from '../state/session.js';
 import { explain } from '../texts/errors.js';
-import { fill, texts } from '../texts/texts.js';
-import { dayName } from '../texts/time.js';
-import { ActionRow, classes, Spinner } from '../ui/basics.js';
+import { texts } from '../texts/texts.js';
+import { ActionRow, Spinner } from '../ui/basics.js';
 import { confirmAction, showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html, useState } from '../vendor/preact.js';
-import { confirmSendHistory, showGetHistory } from './history.js';
+import { DeviceRow } from './device-row.js';
+import { showGetHistory } from './history.js';
 import { checkKeys } from './missing-keys.js';
 import { keys, nameIn, peopleIn } from './people.js';
 import { isEncrypted, useEncryption } from './state.js';
 
-/** @import { Device, Trust } from '../../client/omemo.js' */
+/** @import { Choice, Device } from '../../client/omemo.js' */
 
 /** In a larger group, a person's devices load on request. */
 const OPEN_PEOPLE_MAX = 4;
-/** @type {Record<Trust, keyof typeof texts>} */
-const TRUST_LABELS = {
-    trusted: 'keyTrusted',
-    verified: 'keyVerified',
-    distrusted: 'keyDistrusted',
-    changed: 'keyChanged',
-};
 
 /** @param {string} [chat] Without it, the dialog has the user's own devices. @param {string} [person] Only this one's. */
 export const showEncryption = (chat, person) =>
@@ -100,7 +93,7 @@ function DeviceList({ chat, person, name }) {
 
     const reload = () => setChoices((count) => count + 1);
 
-    /** @param {Device} device @param {Exclude<Trust, 'changed'>} trust */
+    /** @param {Device} device @param {Choice} trust */
     async function choose(device, trust) {
         await attempt(keys().setTrust(person, device, trust));
         reload();
@@ -118,43 +111,5 @@ function DeviceList({ chat, person, name }) {
             `,
             )}
         </ul>
-    `;
-}
-
-/** @param {{device: Device, onChoose(device: Device, trust: Exclude<Trust, 'changed'>): void, onVerified(): void}} props */
-function DeviceRow({ device, onChoose, onVerified }) {
-    const { fingerprint, trust, isThisDevice, name, lastUsed, takesHistory } = device;
-    const sendHistory = () => confirmSendHistory(device, onVerified);
-    const isRefused = trust === 'distrusted' || trust === 'changed';
-    /** @param {string} label @param {Exclude<Trust, 'changed'>} choice */
-    const button = (label, choice) =>
-        html`<button class="link" onClick=${() => onChoose(device, choice)}>${label}</button>`;
-    return html`
-        <li>
-            ${
-                'name' in device &&
-                html`
-                <div class="device-name">
-                    <bdi>${name ?? texts.otherApp}</bdi>
-                    ${lastUsed && !isThisDevice && html`<small>${fill(texts.lastUsed, { day: dayName(lastUsed) })}</small>`}
-                </div>
-            `
-            }
-            <code>${fingerprint}</code>
-            <div class="device-trust">
-                <span class=${classes('chip', { warning: isRefused })}>
-                    ${isThisDevice ? texts.thisBrowser : texts[TRUST_LABELS[trust]]}
-                </span>
-                ${
-                    !isThisDevice &&
-                    html`
-                    ${trust !== 'verified' && button(texts.verifyKey, 'verified')}
-                    ${trust === 'distrusted' && button(texts.trustKey, 'trusted')}
-                    ${!isRefused && button(texts.distrustKey, 'distrusted')}
-                    ${takesHistory && !isRefused && html`<button class="link" onClick=${sendHistory}>${texts.sendHistory}</button>`}
-                `
-                }
-            </div>
-        </li>
     `;
 }

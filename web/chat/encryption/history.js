@@ -12,7 +12,7 @@ import { attempt, showToast } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
 import { keys } from './people.js';
 
-/** @import { Device, HistoryTransfer } from '../../client/omemo.js' */
+/** @import { Choice, Device, HistoryTransfer } from '../../client/omemo.js' */
 
 /** @param {HistoryTransfer | undefined} transfer */
 export function announceTransfer(transfer) {
@@ -21,7 +21,38 @@ export function announceTransfer(transfer) {
         received: texts.historyLoaded,
         failed: texts.historyFailed,
     };
-    if (transfer) showToast(notes[transfer.state]);
+    if (transfer?.state !== 'waiting') return transfer && showToast(notes[transfer.state]);
+    const { device } = transfer;
+    if (device)
+        showDialog(
+            texts.getHistory,
+            (close) => html`<${Acceptance} device=${device} close=${close} />`,
+        );
+}
+
+/** @param {{device: Pick<Device, 'id' | 'fingerprint'>, close(): void}} props */
+function Acceptance({ device, close }) {
+    // She may answer in another tab.
+    useLayoutEffect(() => keys().incomingHistory.subscribe(close), []);
+    /** @param {Choice} choice */
+    const choose = (choice) => keys().setTrust(client().address, device, choice);
+    return html`
+        <${Form} action=${texts.verifyKey} onCancel=${close} onSubmit=${() => choose('verified')}>
+            <p>${texts.acceptHistoryHint}</p>
+            <div class="fingerprint"><code>${device.fingerprint}</code></div>
+            <p><button type="button" class="link" onClick=${() => attempt(choose('distrusted'))}>${texts.refuseKey}</button></p>
+        <//>
+    `;
+}
+
+function OwnFingerprint() {
+    const device = useLive(keys().device);
+    return html`
+        <div class="fingerprint">
+            ${texts.thisBrowser}
+            ${device ? html`<code>${device.fingerprint}</code>` : html`<${Spinner} />`}
+        </div>
+    `;
 }
 
 /** @param {Device} device @param {() => void} [onSent] */
@@ -33,7 +64,11 @@ export function confirmSendHistory(device, onSent) {
         await keys().sendHistory(device);
         await keys().dismiss(own);
         close();
-        showToast(texts.historySent);
+        showDialog(
+            texts.sendHistory,
+            () =>
+                html`<div class="encryption-text"><p>${texts.historySent}</p><${OwnFingerprint} /></div>`,
+        );
         onSent?.();
     }
     showDialog(
@@ -59,12 +94,14 @@ export function HistoryOffer({ id }) {
     );
 }
 
-export const showGetHistory = () =>
-    showDialog(texts.getHistory, (close) => html`<${GetHistory} close=${close} />`);
+export function showGetHistory() {
+    const transfer = keys().incomingHistory.get();
+    if (transfer?.state === 'waiting') announceTransfer(transfer);
+    else showDialog(texts.getHistory, (close) => html`<${GetHistory} close=${close} />`);
+}
 
 /** @param {{close(): void}} props */
 function GetHistory({ close }) {
-    const device = useLive(keys().device);
     const input = useRef(/** @type {HTMLInputElement | null} */ (null));
     useLayoutEffect(
         () =>
@@ -92,10 +129,7 @@ function GetHistory({ close }) {
     return html`
         <div class="encryption-text">
             <p>${texts.getHistoryHint}</p>
-            <div class="fingerprint">
-                ${texts.thisBrowser}
-                ${device ? html`<code>${device.fingerprint}</code>` : html`<${Spinner} />`}
-            </div>
+            <${OwnFingerprint} />
         </div>
         <div class="section">
             <${ActionRow} icon="FileText" label=${texts.loadHistory} onClick=${() => input.current?.click()} />

@@ -1,4 +1,4 @@
-// Names the people who could not read an encrypted message. The library refuses to send until the user has decided.
+// Names the people and the new devices that could not read an encrypted message. The library refuses to send until the user has decided.
 
 import { liveValue, useLive } from '../state/live.js';
 import { membersOf } from '../state/members.js';
@@ -7,13 +7,25 @@ import { codeOf } from '../texts/errors.js';
 import { fill, LOCALE, texts } from '../texts/texts.js';
 import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
-import { html, useLayoutEffect } from '../vendor/preact.js';
+import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
 import { ask } from './consent.js';
-import { keys, nameIn } from './people.js';
+import { DeviceRow } from './device-row.js';
+import { keys, nameIn, peopleIn } from './people.js';
 import { encryptionOf } from './state.js';
 
-/** @typedef {{people: string[], unreachable?: string[], isImpossible?: boolean}} Gap
- * It is impossible in a group that has become public or anonymous. */
+/** @import { Message } from '../../client/api.js' */
+/** @import { Choice, Device } from '../../client/omemo.js' */
+
+/**
+ * @typedef {object} Gap
+ * @property {string[]} people
+ * @property {string[]} [unreachable]
+ * @property {(Device & {person: string})[]} [waiting]
+ * @property {boolean} [isImpossible] In a group that has become public or anonymous.
+ */
+
+/** Only some people's new keys are announced. */
+const RECHECK_MS = 20_000;
 
 const gapOf = perAddress(() => liveValue(/** @type {Gap} */ ({ people: [] })));
 
@@ -21,9 +33,9 @@ const gapOf = perAddress(() => liveValue(/** @type {Gap} */ ({ people: [] })));
 export async function checkKeys(address) {
     const gap = gapOf(address);
     try {
-        const missing = await keys().missingKeys(address);
+        const { missing, waiting } = await keys().checkKeys(address);
         const unreachable = missing.filter((one) => one.isUnreachable).map((one) => one.address);
-        gap.set({ people: missing.map((one) => one.address), unreachable });
+        gap.set({ people: missing.map((one) => one.address), unreachable, waiting });
     } catch (error) {
         if (codeOf(error) === 'cannot-encrypt' && !keys().problem.get())
             gap.set({ people: [], isImpossible: true });
@@ -33,17 +45,18 @@ export async function checkKeys(address) {
 
 /** @param {string} address */
 function needsDecision(address) {
-    const { people, isImpossible } = gapOf(address).get();
+    const { people, waiting, isImpossible } = gapOf(address).get();
     return (
-        Boolean(isImpossible) ||
+        Boolean(isImpossible || waiting?.length) ||
         people.some((person) => !encryptionOf(address)?.leftOut.includes(person))
     );
 }
 
 /** @param {string} address */
 function describe(address) {
-    const { people, unreachable = [], isImpossible } = gapOf(address).get();
-    if (isImpossible) return texts.cannotEncrypt;
+    const { people, unreachable = [], waiting = [], isImpossible } = gapOf(address).get();
+    if (isImpossible)
+        return summaryOf(address).isGroup ? texts.groupNotPrivate : texts.cannotEncrypt;
     /** @param {string} text @param {string[]} named */
     function about(text, named) {
         const names = new Intl.ListFormat(LOCALE).format(
@@ -51,14 +64,51 @@ function describe(address) {
         );
         return named.length > 0 ? fill(text, { names }) : [];
     }
-    const keyless = people.filter((person) => !unreachable.includes(person));
+    const keyless = people.filter(
+        (person) => !unreachable.includes(person) && !waiting.some((one) => one.person === person),
+    );
     return [about(texts.withoutKeys, keyless), about(texts.keysUnreachable, unreachable)]
         .flat()
         .join(' ');
 }
 
-/** @param {{address: string}} props */
-export function MissingKeys({ address }) {
+/**
+ * A device can turn up only while a message is being encrypted. The user is then asked at once, and need not send again.
+ * @param {string} address
+ * @param {readonly Message[]} messages
+ */
+function useLateQuestion(address, messages) {
+    const question = useRef({
+        isOpen: false,
+        /** The keys of the messages that were on their way while the chat was open. @type {Set<string>} */
+        sending: new Set(),
+        refused: /** @type {Message[]} */ ([]),
+    }).current;
+
+    async function askAndRetry() {
+        await checkKeys(address);
+        const isAllowed =
+            gapOf(address).get().waiting?.length && (await askAboutMissingKeys(address, false));
+        const refused = question.refused.splice(0);
+        question.isOpen = false;
+        if (!isAllowed) return;
+        for (const message of refused) await attempt(client().conversation(address).retry(message));
+    }
+
+    useLayoutEffect(() => {
+        for (const message of messages) {
+            if (message.state === 'queued') question.sending.add(message.key);
+            else if (question.sending.delete(message.key) && message.error?.code === 'missing-keys')
+                question.refused.push(message);
+        }
+        if (question.isOpen || question.refused.length === 0) return;
+        question.isOpen = true;
+        askAndRetry();
+    }, [messages]);
+}
+
+/** @param {{address: string, messages: readonly Message[]}} props */
+export function MissingKeys({ address, messages }) {
     const { people } = useLive(gapOf(address));
     const { state } = useLive(client().status);
     const members = useLive(membersOf(address))
@@ -67,23 +117,70 @@ export function MissingKeys({ address }) {
     const failures = useLive(client().unsent).filter(
         ({ conversation, error }) => conversation === address && error,
     ).length;
+    const notices = useLive(keys().notices).length;
     // Somebody who has written probably has keys by now.
     const latest = people.length > 0 && summaryOf(address).latest?.key;
     useLayoutEffect(() => {
         if (state === 'online') checkKeys(address);
-    }, [state, members, failures, latest, summaryOf(address).isPublic]);
+    }, [state, members, failures, notices, latest, summaryOf(address).isPublic]);
+    useLayoutEffect(() => {
+        if (state !== 'online' || people.length === 0) return undefined;
+        const timer = setInterval(() => document.hidden || checkKeys(address), RECHECK_MS);
+        return () => clearInterval(timer);
+    }, [address, state, people.length]);
+    useLayoutEffect(
+        () =>
+            keys().onDevicesChanged(
+                (person) => peopleIn(address).includes(person) && checkKeys(address),
+            ),
+        [address],
+    );
+    useLateQuestion(address, messages);
 
+    const text = describe(address);
+    if (!text) return null;
     if (needsDecision(address))
-        return html`<div class="note warning" role="status"><p>${describe(address)}</p></div>`;
-    return people.length > 0 && html`<small class="composer-hint">${describe(address)}</small>`;
+        return html`<div class="note warning" role="status"><p>${text}</p></div>`;
+    return html`<small class="composer-hint">${text}</small>`;
+}
+
+/** @param {{address: string, waiting: NonNullable<Gap['waiting']>}} props */
+function NewDevices({ address, waiting }) {
+    /** @param {Device & {person: string}} device @param {Choice} choice */
+    async function choose(device, choice) {
+        const { person } = device;
+        await attempt(keys().setTrust(person, device, choice));
+        await checkKeys(address);
+    }
+
+    return html`
+        <p>${texts.newDevicesHint}</p>
+        ${[...new Set(waiting.map(({ person }) => person))].map((person) => {
+            const name = person === client().address ? texts.yourDevices : nameIn(address, person);
+            const rows = waiting
+                .filter((device) => device.person === person)
+                .map(
+                    (device) =>
+                        html`<${DeviceRow} key=${device.id} device=${device} onChoose=${choose} />`,
+                );
+            return html`
+                <div key=${person} class="devices new-devices">
+                    <h3><bdi>${name}</bdi> <small>${person}</small></h3>
+                    <ul aria-label=${name}>${rows}</ul>
+                </div>
+            `;
+        })}
+        <small>${texts.compareHint}</small>
+    `;
 }
 
 /** @param {{address: string, mayTurnOff: boolean, agree(): void, close(): void}} props */
 function Decision({ address, mayTurnOff, agree, close }) {
-    const { people, unreachable, isImpossible } = useLive(gapOf(address));
+    const { people, unreachable, waiting, isImpossible } = useLive(gapOf(address));
     // The keys may have appeared since the last look.
     useLayoutEffect(() => void checkKeys(address), []);
     useLayoutEffect(() => void (needsDecision(address) || agree()), [people]);
+    if (waiting?.length) return html`<${NewDevices} address=${address} waiting=${waiting} />`;
 
     const turnOff = () => keys().setEncrypted(address, false).then(agree);
     const leaveOut = () => keys().leaveOut(address, people).then(agree);
@@ -112,8 +209,9 @@ function Decision({ address, mayTurnOff, agree, close }) {
 /** The user's answer, if one is needed. @param {string} address @param {boolean} mayTurnOff */
 export function askAboutMissingKeys(address, mayTurnOff) {
     if (!needsDecision(address)) return undefined;
+    const { waiting, isImpossible } = gapOf(address).get();
     return ask(
-        texts.missingKeys,
+        isImpossible ? texts.encryption : waiting?.length ? texts.keyWaiting : texts.missingKeys,
         (answers) =>
             html`<${Decision} address=${address} mayTurnOff=${mayTurnOff} ...${answers} />`,
     );

@@ -1,12 +1,12 @@
 // How the rest of the page shows that something is encrypted, or cannot be.
 
 import { newestTimeline } from '../conversation/timelines.js';
-import { summaryOf } from '../state/session.js';
+import { client, summaryOf } from '../state/session.js';
 import { serverSettings } from '../state/settings.js';
 import { texts } from '../texts/texts.js';
 import { Icon, IconButton } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
-import { othersEncrypt } from './consent.js';
+import { isUndecided, othersEncrypt } from './consent.js';
 import {
     encryptedChats,
     encryption,
@@ -18,6 +18,14 @@ import {
 
 /** @import { Message } from '../../client/api.js' */
 
+/** Only a group that announces its members shows that. @param {Message} message */
+function isBeforeJoining({ conversation, time }) {
+    if (!summaryOf(conversation).isGroup) return false;
+    const { messages } = newestTimeline(conversation).get();
+    const next = messages.find((one) => one.event?.address === client().address && one.time > time);
+    return next?.event?.type === 'joined';
+}
+
 /** Why this browser cannot read a message, and what helps. @param {Message} message */
 function whyUnreadable(message) {
     const { obstacle, hasFailed } = encryption.get();
@@ -28,7 +36,11 @@ function whyUnreadable(message) {
     if (!message.encryption) return texts.unreadable;
     if (hasFailed) return texts.unreadableUnavailable;
     if (message.encryption.problem === 'failed') return texts.unreadableFailed;
-    return message.encryption.isEarlier ? texts.unreadableEarlier : texts.unreadableLeftOut;
+    if (isBeforeJoining(message)) return texts.unreadableBeforeJoining;
+    const reason = message.encryption.isEarlier ? texts.unreadableEarlier : texts.unreadableLeftOut;
+    return summaryOf(message.conversation).isGroup
+        ? `${reason} ${texts.unreadableInGroup}`
+        : reason;
 }
 
 /** Whether the next bubble has the same explanation. @param {Message} message @param {Message | undefined} next */
@@ -39,7 +51,10 @@ export const isExplainedBy = (message, next) =>
 /** @param {{message: Message}} props */
 export function UnreadableHint({ message }) {
     const { loaded, obstacle } = useEncryption();
-    const mayGet = !obstacle && message.encryption?.problem === 'not-for-this-device';
+    const mayGet =
+        !obstacle &&
+        message.encryption?.problem === 'not-for-this-device' &&
+        !isBeforeJoining(message);
     return html`
         <small>${whyUnreadable(message)}</small>
         ${loaded && mayGet && html`<button class="link" onClick=${loaded.showGetHistory}>${texts.getHistory}</button>`}
@@ -96,7 +111,7 @@ export function LockButton({ address }) {
 export function ComposerNotes({ address, messages }) {
     const { loaded, obstacle } = useEncryption();
     if (loaded && isEncrypted(address))
-        return html`<${loaded.DeviceNotices} address=${address} /><${loaded.MissingKeys} address=${address} />`;
+        return html`<${loaded.DeviceNotices} address=${address} /><${loaded.MissingKeys} key=${address} address=${address} messages=${messages} />`;
     const isExpected = (!obstacle && encryptionOf(address)) || othersEncrypt(address, messages);
     return isExpected && html`<small class="composer-hint">${texts.notEncrypted}</small>`;
 }
@@ -124,6 +139,7 @@ export function encryptionItem(address) {
 export const searchesHere = (address) =>
     Boolean(encryptionOf(address)) ||
     wasEncrypted(address) ||
+    isUndecided(address) ||
     othersEncrypt(address, newestTimeline(address).get().messages);
 
 /** @param {{address?: string}} props Without an address, the search covers all chats. */

@@ -42,7 +42,11 @@ async function load(isTrusted) {
         return { obstacle: 'unavailable' };
     try {
         const loaded = await Promise.race([import('./index.js'), timeOut()]);
-        return { loaded, omemo: loaded.omemo({ isOff }), obstacle: isOff ? 'off' : undefined };
+        return {
+            loaded,
+            omemo: loaded.omemo({ isOff, asksUser: true }),
+            obstacle: isOff ? 'off' : undefined,
+        };
     } catch (error) {
         console.warn('The page runs without encryption.', error);
         return { obstacle: isOff ? 'off' : 'unavailable', hasFailed: !isOff };

@@ -18,6 +18,7 @@ import { Usage } from './usage.js';
 import { openVault } from './vault.js';
 
 /** @import { Reason } from '../api.js' */
+/** @import { OmemoOptions } from '../omemo.js' */
 /** @import { Parts } from '../src/chat.js' */
 /** @import { Cipher, Tools } from '../src/cipher.js' */
 
@@ -29,6 +30,7 @@ import { openVault } from './vault.js';
  * @property {Directory} directory
  * @property {RemoteServers} remoteServers
  * @property {boolean} isOff
+ * @property {boolean} asksUser
  * @property {(error: unknown) => void} report Tells the app why this device cannot encrypt, or with nothing that it can again.
  * @property {() => void} assertLoaded
  *
@@ -49,10 +51,10 @@ async function features(own) {
 /**
  * @param {Parts} parts
  * @param {Tools} tools
- * @param {boolean} isOff
+ * @param {Required<OmemoOptions>} options
  * @returns {Promise<Base & {problem: Value<Reason | undefined>}>}
  */
-async function openBase({ session, groups, entries, contacts }, tools, isOff) {
+async function openBase({ session, groups, entries, contacts }, tools, options) {
     if (!globalThis.WebAssembly || !crypto.subtle) {
         throw new tools.ChatError(
             'unsupported',
@@ -98,7 +100,7 @@ async function openBase({ session, groups, entries, contacts }, tools, isOff) {
         vault,
         directory: new Directory(tools),
         remoteServers: new RemoteServers(),
-        isOff,
+        ...options,
         report,
         assertLoaded,
     };
@@ -115,9 +117,9 @@ function followRevisions({ feed, entries }, { vault }) {
     });
 }
 
-/** @param {Parts} parts @param {Tools} tools @param {boolean} isOff */
-export async function assemble(parts, tools, isOff) {
-    const base = await openBase(parts, tools, isOff);
+/** @param {Parts} parts @param {Tools} tools @param {Required<OmemoOptions>} options */
+export async function assemble(parts, tools, options) {
+    const base = await openBase(parts, tools, options);
     const shared = {
         people: new People(base),
         own: new OwnDevice(base),

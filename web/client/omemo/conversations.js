@@ -57,7 +57,7 @@ export class Conversations {
         await group?.ready(connection);
         if (resourceOf(address) || (group && !canEncrypt(group))) return false;
         const page = await new tools.Archive(connection, groups, address)
-            .rawPage({ before: '' })
+            .lastWrittenPage()
             .catch(tools.ignoreRefusal);
         // A store that was damaged or restored can have lost a conversation in which only this device has written.
         const includesOwn = !this.get(address);

@@ -7,13 +7,25 @@ import { xml } from '../vendor/xmpp.js';
 import { fromBase64, toBase64 } from './bytes.js';
 import { decryptText, encryptText } from './envelope.js';
 import { download, encryptFile } from './files.js';
-import { deviceOf, fingerprintOf, untrustedIdentities } from './trust.js';
+import {
+    deviceOf,
+    fingerprintOf,
+    isAccepted,
+    isTrusted,
+    isWaiting,
+    untrustedIdentities,
+} from './trust.js';
 
 /** @import { HistoryTransfer } from '../omemo.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { Element } from '../vendor/xmpp.js' */
 /** @import { Bytes } from './bytes.js' */
 /** @import { MessageKey } from './vault.js' */
+
+/**
+ * @typedef {{id: number, identity: string}} Source The user's device that has sent a history.
+ * @typedef {{name: string, link?: string, from?: Source}} Transfer Version 0.6 stored only a trusted one, without its source.
+ */
 
 const FORMAT = 'eider-message-keys-1';
 const FILE_BYTES_MAX = 200_000_000;
@@ -56,6 +68,7 @@ export class History {
             session.storage.lock('omemo-history', () => this.#fetchAll(connection)),
         );
         session.online.on(() => this.#job.schedule());
+        base.vault.choices.subscribe(() => this.#job.schedule());
     }
 
     async export() {
@@ -132,11 +145,11 @@ export class History {
     }
 
     /**
-     * Stores the link in an empty message from one of the user's trusted devices, if it has one.
+     * Stores the link in an empty message from one of the user's devices, if it has one.
      * @param {Element} stanza
-     * @param {{name: string, key: Bytes, iv: Bytes}} message
+     * @param {{name: string, key: Bytes, iv: Bytes, from: Source}} message
      */
-    async receive(stanza, { name, key, iv }) {
+    async receive(stanza, { name, key, iv, from }) {
         const { transfers } = this.#base.vault;
         const payload = fromBase64(stanza.getChildText('history', ns.EIDER_CLIENT));
         const link = payload.length > 0 && (await decryptText(key, { iv, payload }));
@@ -144,16 +157,38 @@ export class History {
         await transfers.update((all) =>
             all.some((one) => one.name === name)
                 ? all
-                : [...all, { name, link }].slice(-TRANSFERS_MAX),
+                : [...all, { name, link, from }].slice(-TRANSFERS_MAX),
         );
         this.#job.schedule();
+    }
+
+    /**
+     * A history can hold forged keys, under anybody's identity.
+     * @param {Source | undefined} source
+     * @returns {Promise<'take' | 'ask' | 'refuse'>}
+     */
+    async #judge(source) {
+        const { vault, session, asksUser } = this.#base;
+        if (!source) return 'take';
+        const own = await vault.people.get(session.account);
+        const device = own && deviceOf(own, source.id);
+        if (isAccepted(device, source.identity)) return 'take';
+        if (device?.identity !== source.identity) return 'refuse';
+        if (!isTrusted(device, source.identity)) return isWaiting(device) ? 'ask' : 'refuse';
+        return asksUser ? 'ask' : 'take';
     }
 
     /** @param {Connection} connection */
     async #fetchAll(connection) {
         const { vault, session, tools } = this.#base;
-        for (const { name, link } of await vault.transfers.load()) {
+        /** @type {Source | undefined} */
+        let waiting;
+        for (const { name, link, from } of await vault.transfers.load()) {
             if (!link) continue;
+            const verdict = await this.#judge(from);
+            if (verdict === 'ask') waiting = from;
+            if (verdict !== 'take') continue;
+
             this.incoming.set({ state: 'receiving' });
             const outcome = await this.#fetch(connection, link);
             await tools.deleteFiles(session, connection, [link]);
@@ -166,6 +201,11 @@ export class History {
             this.#failures = 0;
             this.incoming.set(outcome);
         }
+
+        if (waiting) {
+            const device = { id: waiting.id, fingerprint: fingerprintOf(waiting.identity) };
+            this.incoming.set({ state: 'waiting', device });
+        } else if (this.incoming.get()?.state === 'waiting') this.incoming.set(undefined);
     }
 
     /**

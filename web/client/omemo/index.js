@@ -1,11 +1,13 @@
 // The entry point `eider-client/omemo`: OMEMO 0.3 (XEP-0384). omemo.d.ts describes it.
 
-import { Value } from '../src/live.js';
+import { Signal, Value } from '../src/live.js';
 import { bare, normalise } from '../src/protocol/address.js';
+import { toBase64 } from './bytes.js';
 import { assemble } from './cipher.js';
 import { OMEMO } from './envelope.js';
 import { download } from './files.js';
-import { choose, describeDevice, deviceOf } from './trust.js';
+import { bundleOf } from './picomemo.js';
+import { choose, describeDevice, deviceOf, isWaiting, labelOf, verificationOf } from './trust.js';
 import { readUsage } from './usage.js';
 
 /** @import * as api from '../omemo.js' */
@@ -14,8 +16,8 @@ import { readUsage } from './usage.js';
 const CHOICES = ['trusted', 'verified', 'distrusted'];
 
 /** @type {typeof api.omemo} */
-export function omemo({ isOff = false } = {}) {
-    return new Omemo(isOff);
+export function omemo({ isOff = false, asksUser = false } = {}) {
+    return new Omemo({ isOff, asksUser });
 }
 
 /** @implements {api.Omemo} */
@@ -26,16 +28,19 @@ class Omemo {
     notices = new Value(/** @type {api.DeviceNotice[]} */ ([]));
     problem = new Value(/** @type {ReturnType<api.Omemo['problem']['get']>} */ (undefined));
     incomingHistory = new Value(/** @type {api.HistoryTransfer | undefined} */ (undefined));
-    #isOff;
+    #options;
+    /** @type {Signal<string>} */
+    #devicesChanged = new Signal();
+    onDevicesChanged = this.#devicesChanged.on;
     #isAttached = false;
     /** @type {(parts: Promise<Assembled>) => void} */
     #provide = () => {};
     /** Calls wait for the client to open its store. @type {Promise<Assembled>} */
     #parts = new Promise((resolve) => (this.#provide = resolve));
 
-    /** @param {boolean} isOff */
-    constructor(isOff) {
-        this.#isOff = isOff;
+    /** @param {Required<api.OmemoOptions>} options */
+    constructor(options) {
+        this.#options = options;
     }
 
     /** @type {import('../src/cipher.js').Extension['attach']} */
@@ -43,8 +48,9 @@ class Omemo {
         if (this.#isAttached)
             throw new tools.ChatError('invalid', 'Each client needs its own omemo().');
         this.#isAttached = true;
-        this.#provide(assemble(parts, tools, this.#isOff));
-        const { own, vault, cipher, problem, history } = await this.#parts;
+        this.#provide(assemble(parts, tools, this.#options));
+        const { own, vault, cipher, problem, history, people } = await this.#parts;
+        people.listChanged.on((person) => this.#devicesChanged.emit(person));
         const publish = () => {
             this.device.set(own.published.get());
             this.problem.set(problem.get());
@@ -75,7 +81,7 @@ class Omemo {
         const { conversations, session, tools } = await this.#parts;
         if (typeof isEncrypted !== 'boolean')
             throw new tools.ChatError('invalid', 'isEncrypted must be true or false.');
-        if (isEncrypted && this.#isOff)
+        if (isEncrypted && this.#options.isOff)
             throw new tools.ChatError('cannot-encrypt', 'Encryption is turned off.');
         await conversations.change(normalise(conversation), () => ({
             isEncrypted,
@@ -90,8 +96,13 @@ class Omemo {
 
     /** @param {string} conversation */
     async missingKeys(conversation) {
+        return (await this.checkKeys(conversation)).missing;
+    }
+
+    /** @param {string} conversation */
+    async checkKeys(conversation) {
         const { sender, session } = await this.#parts;
-        return sender.withoutKeys(await session.connected(), normalise(conversation));
+        return sender.checkKeys(await session.connected(), normalise(conversation));
     }
 
     /** @param {string} group @param {readonly string[]} people */
@@ -160,20 +171,31 @@ class Omemo {
 
     /** @type {api.Omemo['setTrust']} */
     async setTrust(given, { id, fingerprint }, trust) {
-        const { people, tools, vault } = await this.#parts;
+        const { people, session, tools, vault } = await this.#parts;
         const address = bare(normalise(given));
         if (!CHOICES.includes(trust))
             throw new tools.ChatError('invalid', `The trust must be one of ${CHOICES.join(', ')}.`);
-        await vault.locked(async () => {
+        await vault.locked(async (keys) => {
             const person = await people.get(address);
             const device = deviceOf(person, id);
-            if (!device || !choose(device, fingerprint, trust)) {
+            const hasWaited = device && isWaiting(device);
+            const isFirst = !verificationOf(person);
+            const decision = { fingerprint, choice: trust, now: session.clock.now() };
+            if (!device || !choose(person, device, decision)) {
                 throw new tools.ChatError(
                     'invalid',
                     'The person has no device with this id and fingerprint.',
                 );
             }
+            // The user's other devices learn of the verification from the backup, and must go on trusting this one.
+            if (isFirst && address === session.account)
+                person.verification?.known.push(
+                    labelOf({ id: keys.id, identity: toBase64(bundleOf(keys.store).identity) }),
+                );
             await vault.people.set(address, person);
+            await vault.choices.update((count) => count + 1);
+            if (hasWaited && trust !== 'distrusted' && device.heardAt)
+                await vault.revision.update((revision) => revision + 1);
         });
     }
 

@@ -1,5 +1,6 @@
 // Reads and changes the stored people, and compares them with what their servers publish.
 
+import { Signal } from '../src/live.js';
 import { eventOf } from '../src/protocol/items.js';
 import { DEVICE_LIST } from './directory.js';
 import { sendingSession, startSession } from './sessions.js';
@@ -39,6 +40,8 @@ export function limitList(ids, person) {
 }
 
 export class People {
+    /** The address of a person whose server has reported a new device list. @type {Signal<string>} */
+    listChanged = new Signal();
     #base;
     /** By address, the lists that were read on this connection. @type {Map<string, {ids: number[], time: number}>} */
     #lists = new Map();
@@ -49,7 +52,10 @@ export class People {
         this.#base = base;
         session.online.on(() => this.#lists.clear());
         session.stanzas.on((stanza) => {
-            if (eventOf(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
+            if (!eventOf(stanza, DEVICE_LIST)) return;
+            const address = stanza.attrs.from ?? session.account;
+            this.forgetList(address);
+            this.listChanged.emit(address);
         });
     }
 
@@ -138,7 +144,7 @@ export class People {
 
         const changes = [];
         for (const [id, { identity }] of started) {
-            const { device, change } = meet(person, id, identity);
+            const { device, change } = meet(person, id, identity, this.#base.session.clock.now());
             if (device) device.published = identity;
             if (change) changes.push(change);
         }

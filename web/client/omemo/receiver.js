@@ -12,7 +12,7 @@ import { rivalOf } from './exchanges.js';
 import { splitLink, withDetails } from './files.js';
 import { readKeyMessage } from './protobuf.js';
 import { decryptKey, SKIPPED_MAX } from './sessions.js';
-import { deviceOf, isTrusted, limitSkippedKeys, meet } from './trust.js';
+import { deviceOf, isAccepted, isTrusted, limitSkippedKeys, meet, setChoice } from './trust.js';
 
 /** @import { Message } from '../api.js' */
 /** @import { Source } from '../src/cipher.js' */
@@ -144,9 +144,10 @@ export class Receiver {
     /** @param {Incoming} incoming @param {MessageKey} found */
     async #isTrusted({ sender, envelope }, { identity, isUntrusted }) {
         if (!identity) return true;
-        const device = deviceOf(await this.#people.get(sender), envelope.device);
-        const isVerified = device?.identity === identity && device.choice === 'verified';
-        return isVerified || (!isUntrusted && isTrusted(device, identity));
+        const person = await this.#people.get(sender);
+        const device = deviceOf(person, envelope.device);
+        if (isAccepted(device, identity)) return true;
+        return !isUntrusted && (device ? isTrusted(device, identity) : !person.hasForgotten);
     }
 
     /** @param {Incoming} incoming @param {Element} stanza @param {MessageKey | 'too-far' | undefined} found */
@@ -156,13 +157,13 @@ export class Receiver {
         const keys = vault.keys.get();
         const isOwn = sender === session.account;
         if (typeof found === 'object') {
-            const mayBeHistory =
-                isOwn && found.identity && !envelope.payload && envelope.keys.length > 0;
-            if (mayBeHistory && (await this.#isTrusted(incoming, found)))
+            const { identity } = found;
+            if (isOwn && identity && !envelope.payload && envelope.keys.length > 0)
                 await this.#history.receive(stanza, {
                     name,
                     key: fromBase64(found.key),
                     iv: envelope.iv,
+                    from: { id: envelope.device, identity },
                 });
             return;
         }
@@ -303,11 +304,11 @@ export class Receiver {
 
     /** Needs the lock. For a copy that was read before its original. @param {import('./exchanges.js').Claim} claim */
     async #distrust({ person: address, device: id }) {
-        const { vault } = this.#base;
+        const { vault, session } = this.#base;
         const person = await this.#people.get(address);
         const device = deviceOf(person, id);
         if (!device) return;
-        device.choice = 'distrusted';
+        setChoice(device, 'distrusted', session.clock.now());
         await vault.people.set(address, person);
         await vault.revision.update((revision) => revision + 1);
     }
@@ -320,7 +321,8 @@ export class Receiver {
     async #store(incoming, person, { key, session, sessions }) {
         const { name, sender, envelope, time, app } = incoming;
         const { vault } = this.#base;
-        const { device, change } = meet(person, envelope.device, session.identity);
+        const now = this.#base.session.clock.now();
+        const { device, change } = meet(person, envelope.device, session.identity, now);
         if (!device) return undefined;
         device.sessions = sessions;
         device.heardAt = Math.max(device.heardAt ?? 0, time);

@@ -11,11 +11,12 @@ import { encryptText, nameOf, OMEMO, writeEnvelope } from './envelope.js';
 import { writeDetails } from './files.js';
 import { describesText } from './receiver.js';
 import { encryptFor } from './sessions.js';
+import { describeDevice } from './trust.js';
 
 /** @import { Entry } from '../src/outbox/outbox.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { Published } from './people.js' */
-/** @import { KnownDevice } from './trust.js' */
+/** @import { KnownDevice, Person } from './trust.js' */
 
 const FALLBACK = 'This message is encrypted with OMEMO, which your app does not support.';
 /** These say nothing about a message's content. */
@@ -75,6 +76,13 @@ export class Sender {
                     `There are no trusted keys for ${missing.join(', ')}.`,
                 );
 
+            const [waiting] = this.#base.asksUser ? waitingDevices(readers) : [];
+            if (waiting)
+                throw new tools.ChatError(
+                    'missing-keys',
+                    `The user has not decided about a new device of ${waiting.person}.`,
+                );
+
             const now = session.clock.now();
             const keys = readers.flatMap(({ recipients, started }) =>
                 recipients.map((device) =>
@@ -108,9 +116,10 @@ export class Sender {
     }
 
     /** @param {Connection} connection @param {string} address */
-    async withoutKeys(connection, address) {
+    async checkKeys(connection, address) {
         const published = await this.#lookUp(connection, address);
-        return this.#lacking(await this.#base.vault.locked(() => this.#learn(published)));
+        const readers = await this.#base.vault.locked(() => this.#learn(published));
+        return { missing: this.#lacking(readers), waiting: waitingDevices(readers) };
     }
 
     /** @param {string} reason */
@@ -143,6 +152,15 @@ export class Sender {
         );
     }
 }
+
+/** Only those that would get messages once they are accepted. @param {(Published & {person: Person})[]} readers */
+const waitingDevices = (readers) =>
+    readers.flatMap(({ address, started, person }) =>
+        person.devices
+            .filter(({ id }) => started.has(id))
+            .map((device) => ({ ...describeDevice(device), person: address }))
+            .filter(({ trust }) => trust === 'waiting'),
+    );
 
 /** Like `Promise.all`, but no write is still running when the lock is released. @template T @param {Promise<T>[]} work */
 async function settled(work) {

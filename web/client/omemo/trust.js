@@ -1,16 +1,20 @@
-// What is known about a person's devices. The first identity key of each is trusted, and any other only by the user's choice.
+// What is known about a person's devices. A new device is trusted until the user has verified one of that person, and waits for
+// her choice from then on. Another key for a known device always needs her choice.
 
 import { fromBase64, toHex } from './bytes.js';
 import { SKIPPED_MAX } from './sessions.js';
 
-/** @import { Device, DeviceNotice, Trust } from '../omemo.js' */
+/** @import { Choice, Device, DeviceNotice } from '../omemo.js' */
 /** @import { RatchetSession } from './sessions.js' */
 
 /**
  * @typedef {object} KnownDevice
  * @property {number} id
  * @property {string} identity
- * @property {Exclude<Trust, 'changed'>} [choice] The user's, about `identity`.
+ * @property {Choice} [choice] The user's, about `identity`.
+ * @property {number} [chosenAt]
+ * @property {boolean} [isUndecided] It is `distrusted` only until the user has chosen. Version 0.6 thus sends it no keys either.
+ * @property {number} [metAt] Version 0.6 did not record it.
  * @property {string} [published] The identity in its bundle. A message alone is no reason to encrypt for a key, because a remote
  *     group can name any sender.
  * @property {string} [changed] The last other identity that has claimed this id.
@@ -24,11 +28,18 @@ import { SKIPPED_MAX } from './sessions.js';
  * @property {KnownDevice[]} devices The oldest first.
  * @property {number[]} [listed] Her device list, as it was last read.
  * @property {number[]} [initial] The first such list that was not empty.
+ * @property {Verification} [verification]
+ * @property {boolean} [hasForgotten] A device that was waiting has made room for another.
+ *
+ * @typedef {object} Verification The user's first one of a person's devices.
+ * @property {number} time
+ * @property {string[]} known The devices that were trusted then, and stay so, each by its `labelOf`.
  *
  * @typedef {Pick<DeviceNotice, 'type' | 'device'>} Change
  */
 
 const DEVICES_MAX = 100;
+export const WAITING = /** @type {const} */ ({ choice: 'distrusted', isUndecided: true });
 
 /** @param {string} identity */
 export const fingerprintOf = (identity) =>
@@ -41,9 +52,16 @@ export const deviceOf = (person, id) => person.devices.find((device) => device.i
 export const mayReceive = ({ identity, published, choice }) =>
     published === identity && choice !== 'distrusted';
 
-/** A device is forgotten only while it is trusted. @param {KnownDevice | undefined} device @param {string} identity */
+/** @param {KnownDevice} device */
+export const isWaiting = ({ choice, isUndecided }) =>
+    choice === 'distrusted' && Boolean(isUndecided);
+
+/** Whether the user herself has trusted or verified this key. @param {KnownDevice | undefined} device @param {string} identity */
+export const isAccepted = (device, identity) =>
+    device?.identity === identity && (device.choice === 'trusted' || device.choice === 'verified');
+
+/** @param {KnownDevice} device @param {string} identity */
 export function isTrusted(device, identity) {
-    if (!device) return true;
     return identity === device.identity
         ? device.choice !== 'distrusted'
         : Boolean(device.former?.includes(identity));
@@ -57,14 +75,50 @@ export const untrustedIdentities = ({ devices }) =>
         ),
     );
 
+/** A distrusted key must not return under another id. @param {{id: number, identity: string}} device */
+export const labelOf = ({ id, identity }) => `${id} ${identity}`;
+
+/** @param {Person} person @param {number} time @returns {Verification} */
+const verificationAt = ({ devices }, time) => ({
+    time,
+    known: devices.filter(({ choice }) => !choice).map(labelOf),
+});
+
+/** Version 0.6 recorded only the choice. @param {Person} person */
+export const verificationOf = (person) =>
+    person.verification ??
+    (person.devices.some(({ choice }) => choice === 'verified')
+        ? verificationAt(person, 0)
+        : undefined);
+
+/**
+ * Returns false if the person has too many devices about which the user has decided.
+ * @param {Person} person
+ * @param {KnownDevice} device
+ */
+export function addDevice(person, device) {
+    if (person.devices.length >= DEVICES_MAX) {
+        const unused = person.devices.find(
+            (one) =>
+                (!one.choice || isWaiting(one)) && !one.changed && !person.listed?.includes(one.id),
+        );
+        if (!unused) return false;
+        if (isWaiting(unused)) person.hasForgotten = true;
+        person.devices = person.devices.filter((one) => one !== unused);
+    }
+    person.devices.push(device);
+    return true;
+}
+
 /**
  * Records an identity whose owner has proven it. There is no device if the person has too many.
  * @param {Person} person
  * @param {number} id
  * @param {string} identity
+ * @param {number} now
  * @returns {{device?: KnownDevice, change?: Change}}
  */
-export function meet(person, id, identity) {
+export function meet(person, id, identity, now) {
     const known = deviceOf(person, id);
     if (known) {
         if (
@@ -77,47 +131,60 @@ export function meet(person, id, identity) {
         return { device: known, change: { type: 'changed-key', device: id } };
     }
 
-    if (person.devices.length >= DEVICES_MAX) {
-        const unused = person.devices.find(
-            (one) => !one.choice && !one.changed && !person.listed?.includes(one.id),
-        );
-        if (!unused) return {};
-        person.devices = person.devices.filter((one) => one !== unused);
-    }
     const isNews = person.initial ? !person.initial.includes(id) : person.devices.length > 0;
-    const device = { id, identity, sessions: [] };
-    person.devices.push(device);
-    return { device, change: isNews ? { type: 'new-device', device: id } : undefined };
+    person.verification = verificationOf(person);
+    const waits =
+        person.verification && !person.verification.known.includes(labelOf({ id, identity }));
+    /** @type {KnownDevice} */
+    const device = { id, identity, sessions: [], metAt: now, ...(waits && WAITING) };
+    if (!addDevice(person, device)) return {};
+    return { device, change: isNews || waits ? { type: 'new-device', device: id } : undefined };
 }
 
 /**
  * Returns false if the device has no such key.
+ * @param {Person} person
  * @param {KnownDevice} device
- * @param {string} fingerprint
- * @param {KnownDevice['choice']} choice
+ * @param {{fingerprint: string, choice: Choice, now: number}} decision
  */
-export function choose(device, fingerprint, choice) {
+export function choose(person, device, { fingerprint, choice, now }) {
     const identity = [device.identity, device.published, device.changed].find(
         (one) => one && fingerprintOf(one) === fingerprint,
     );
     if (!identity) return false;
+    // It outlasts the verified device: a thief's next login must not be trusted because the stolen one no longer is.
+    person.verification =
+        verificationOf(person) ?? (choice === 'verified' ? verificationAt(person, now) : undefined);
     if (identity !== device.identity) {
         // The old key keeps its trust for the messages that it has sent.
         if (device.choice !== 'distrusted')
             device.former = [...(device.former ?? []), device.identity];
         Object.assign(device, { identity, changed: undefined });
     }
-    device.choice = choice;
+    setChoice(device, choice, now);
     return true;
 }
 
+/**
+ * A choice is later than the one that it replaces, whatever the clock says.
+ * @param {KnownDevice} device
+ * @param {Choice} choice
+ * @param {number} now
+ */
+export function setChoice(device, choice, now) {
+    const chosenAt = Math.max(now, (device.chosenAt ?? 0) + 1);
+    Object.assign(device, { choice, chosenAt, isUndecided: undefined });
+}
+
 /** @param {KnownDevice} device @returns {Device} */
-export function describeDevice({ id, identity, published, changed, choice = 'trusted' }) {
+export function describeDevice(device) {
+    const { id, identity, published, changed, choice = 'trusted' } = device;
     const current = published ?? changed ?? identity;
+    const trust = isWaiting(device) ? 'waiting' : choice;
     return {
         id,
         fingerprint: fingerprintOf(current),
-        trust: current === identity ? choice : 'changed',
+        trust: current === identity ? trust : 'changed',
         isThisDevice: false,
     };
 }

@@ -142,7 +142,7 @@ export async function openVault(session, { ChatError }, onFailure) {
             return value;
         }
     }
-    const [keys, conversations, notices, revision] = await Promise.all([
+    const [keys, conversations, notices, revision, choices] = await Promise.all([
         follow('omemo/keys', /** @type {OwnKeys | null} */ (null), { isReplaceable: false }),
         follow('omemo/conversations', /** @type {StoredConversation[]} */ ([]), {
             isReplaceable: true,
@@ -150,11 +150,13 @@ export async function openVault(session, { ChatError }, onFailure) {
         follow('omemo/notices', /** @type {DeviceNotice[]} */ ([]), { isReplaceable: true }),
         // It changes when messages that were read before would now read differently.
         follow('omemo/revision', 0, { isReplaceable: true }),
+        // It changes with each of the user's choices about a device.
+        follow('omemo/choices', 0, { isReplaceable: true }),
     ]);
     /** The histories that other devices have sent. One without a link is finished. */
     const transfers = storage.value(
         'omemo/transfers',
-        /** @type {{name: string, link?: string}[]} */ ([]),
+        /** @type {import('./history.js').Transfer[]} */ ([]),
     );
     /** By archive, the time up to which its messages have been decrypted. */
     const positions = storage.value(
@@ -185,6 +187,7 @@ export async function openVault(session, { ChatError }, onFailure) {
         notices,
         positions,
         revision,
+        choices,
         transfers,
         people,
         messageKeys,
@@ -227,7 +230,7 @@ export async function openVault(session, { ChatError }, onFailure) {
                 hasHadKeys = false;
                 await Promise.all([
                     clearSessions(),
-                    ...[conversations, notices, revision].map(erase),
+                    ...[conversations, notices, revision, choices].map(erase),
                 ]);
             }),
     };

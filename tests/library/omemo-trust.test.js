@@ -1,0 +1,122 @@
+// What verifying a device means for the person's later devices, against a real server.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { equals } from "./support/devices.js";
+import { Puppet } from "./support/encrypted.js";
+import { deviceAs, helpersFor, reload, shown, trust } from "./support/keys.js";
+import { Eider, eventually } from "./support/servers.js";
+
+const server = await new Eider({
+  options: "federation.enabled = false\nlogin.iterations = 4096",
+}).start();
+const { open, encryptedChat } = helpersFor(server);
+
+const failed = (tab, peer) =>
+  eventually(() => tab.messages(peer).find(({ state }) => state === "failed") ?? false);
+
+describe("verified people", { concurrency: 3 }, () => {
+  test("a later device gets no keys until the user accepts it, and an earlier one keeps them", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const earlier = await open(t, bert.address);
+    await trust(anna, bert, "verified");
+    const later = await open(t, bert.address);
+
+    await anna.say(bert, "third");
+    for (const tab of [bert, earlier]) await tab.sees(anna, "third");
+    await later.say(anna, "fourth");
+    await equals(() => shown(later, anna).slice(2), ["not-for-this-device", "fourth"]);
+    await equals(() => shown(anna, bert).slice(2), ["third", "untrusted"]);
+    const { missing, waiting } = await anna.omemo.checkKeys(bert.address);
+    assert.deepEqual(
+      [missing, waiting.map(({ person, id, trust }) => [person, id, trust])],
+      [[], [[bert.address, later.id, "waiting"]]],
+    );
+    assert.ok(!anna.sent.join().includes(`rid="${later.id}"`));
+
+    await trust(anna, later, "trusted");
+    await anna.say(bert, "fifth");
+    await later.sees(anna, "fifth");
+    await equals(() => shown(anna, bert).slice(2), ["third", "fourth", "fifth"]);
+  });
+
+  test("distrusting the verified device does not let the next one in, nor its key under another id", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const stolen = await new Puppet(server, bert.address, 7).publish();
+    await trust(anna, stolen, "verified");
+    await trust(anna, stolen, "distrusted");
+    await bert.chat.close();
+    for (const next of [
+      new Puppet(server, bert.address, 8),
+      Object.assign(new Puppet(server, bert.address, 9), { store: stolen.store }),
+    ]) {
+      await next.publish();
+      assert.equal((await deviceAs(anna, next)).trust, "waiting");
+      assert.deepEqual(await anna.omemo.withoutKeys(bert.address), [bert.address]);
+    }
+  });
+
+  test("the devices in a store of version 0.6 keep their trust", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const known = await open(t, bert.address);
+    await trust(anna, bert, "verified");
+    await anna.crash();
+    const added = ["verification", "metAt", "chosenAt"];
+    for (const [key, value] of anna.browser.values) {
+      if (!key.includes("/omemo/people/")) continue;
+      const json = JSON.stringify(JSON.parse(Buffer.from(value)), (name, part) =>
+        added.includes(name) ? undefined : part,
+      );
+      anna.browser.values.set(key, Buffer.from(json));
+    }
+    anna.start();
+
+    const later = await open(t, bert.address);
+    const trusts = [];
+    for (const tab of [bert, known, later]) trusts.push((await deviceAs(anna, tab)).trust);
+    assert.deepEqual(trusts, ["verified", "trusted", "waiting"]);
+  });
+
+  test("with asksUser, nothing is sent until she has decided, also about her own devices", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    await reload(anna, { asksUser: true });
+    await trust(anna, await open(t, anna.address), "verified");
+    const intruder = await open(t, anna.address);
+
+    await anna.with(bert).send({ text: "third" });
+    const message = await failed(anna, bert);
+    assert.equal(message.error.code, "missing-keys");
+    assert.ok(!anna.sent.join().includes("<payload"));
+
+    await trust(anna, intruder, "distrusted");
+    await anna.with(bert).retry(message);
+    await bert.sees(anna, "third");
+    await equals(() => shown(intruder, bert).slice(2), ["not-for-this-device"]);
+  });
+
+  for (const [reason, prepare] of [
+    ["with asksUser", (_, laptop) => reload(laptop, { asksUser: true })],
+    [
+      "from a waiting device",
+      async (t, laptop) => trust(laptop, await open(t, laptop.address), "verified"),
+    ],
+  ]) {
+    test(`a history ${reason} is loaded only once its sender is accepted`, async (t) => {
+      const [anna, bert] = await encryptedChat(t);
+      const file = await anna.omemo.exportHistory();
+      const laptop = await open(t, anna.address);
+      await prepare(t, laptop);
+      const sender = await open(t, anna.address);
+      await sender.omemo.importHistory(file);
+      await sender.omemo.sendHistory(await trust(sender, laptop, "verified"));
+
+      const device = sender.omemo.device.get();
+      await equals(() => laptop.omemo.incomingHistory.get(), { state: "waiting", device });
+      await trust(laptop, sender, "distrusted");
+      await equals(() => laptop.omemo.incomingHistory.get(), undefined);
+      await equals(() => shown(laptop, bert), ["not-for-this-device", "not-for-this-device"]);
+
+      await trust(laptop, sender, "trusted");
+      await equals(() => shown(laptop, bert), ["first", "second"]);
+    });
+  }
+});

@@ -1,0 +1,47 @@
+// The steps that the tests of trust, history and backups share.
+import { Tab } from "./encrypted.js";
+
+let count = 0;
+
+/** Each message's text, or what is wrong with it. */
+export const shown = (tab, peer) =>
+  tab.messages(peer).map(({ text, encryption }) => encryption?.problem ?? text);
+
+export const deviceAs = async (tab, other) =>
+  (await tab.omemo.devices(other.address)).find(({ id }) => id === other.id);
+
+export async function trust(tab, other, choice) {
+  const device = await deviceAs(tab, other);
+  await tab.omemo.setTrust(other.address, device, choice);
+  return device;
+}
+
+export async function reload(tab, options) {
+  await tab.crash();
+  tab.start(options);
+  await tab.online();
+}
+
+export function helpersFor(server) {
+  const addUser = (name) => server.addUser(`${name}-${++count}`);
+
+  async function open(t, address, browser) {
+    const tab = await Tab.open(server, address, browser);
+    t.after(() => tab.chat.close());
+    return tab;
+  }
+
+  const people = (t, ...names) =>
+    Promise.all(names.map(async (name) => open(t, await addUser(name))));
+
+  async function encryptedChat(t) {
+    const [anna, bert] = await people(t, "anna", "bert");
+    await anna.omemo.setEncrypted(bert.address, true);
+    await anna.say(bert, "first");
+    await bert.say(anna, "second");
+    await anna.sees(bert, "second");
+    return [anna, bert];
+  }
+
+  return { addUser, open, people, encryptedChat };
+}
