@@ -466,7 +466,7 @@ export const ENGLISH = {
     chatUnencrypted:
         'This chat is not end-to-end encrypted. It will be once somebody turns that on, here or in an app.',
     newBrowserHint:
-        'A new browser can read earlier encrypted messages only if you send it your history.',
+        'A new browser needs your recovery code, or your history from another browser, to read earlier encrypted messages.',
     compareHint:
         'To verify a device, compare its fingerprint with the one that it shows itself, in person or in a call.',
     yourDevices: 'Your devices',
@@ -505,9 +505,7 @@ export const ENGLISH = {
         'This browser searches the messages itself, 1,000 at a time. The server does not see your words.',
     keysUnreachable: 'The keys of {names} cannot be loaded, because their server does not answer.',
     turnOnHint:
-        'The server can then no longer read the messages that you send here. The search across chats will not find them, ' +
-        'and notifications will not show their text while the page is closed. A new browser can read them only if you send ' +
-        'it your history.',
+        'The server can then no longer read the messages that you send here. The search across chats will not find them, and notifications will not show their text while the page is closed. A new browser needs your recovery code or your history to read them.',
     otherApp: 'App',
     lastUsed: 'Last used: {day}',
     sendHistory: 'Send my history',
@@ -530,6 +528,29 @@ export const ENGLISH = {
     saveHistory: 'Save keys as a file',
     saveHistoryHint:
         'After your next login, load it with “Get earlier messages”. Keep it private: with your password, it opens these messages.',
+    recoveryCode: 'Recovery code',
+    createRecoveryCode: 'Create a recovery code',
+    enterRecoveryCode: 'Enter the code',
+    replaceRecoveryCode: 'Replace the code',
+    replaceRecoveryCodeHint:
+        'The old code then stops working. Enter the new one in your other browsers.',
+    recoveryCodeHint:
+        'With this code and your password, a new browser can read your encrypted messages. Keep it somewhere safe: nobody can show it again.',
+    codeSaved: 'I have saved it',
+    wrongRecoveryCode: 'This is not your current recovery code.',
+    lostRecoveryCode:
+        'If you have lost it, replace it under “Encryption” in a browser that has it.',
+    backupNone: 'If this browser loses its data, you lose your encrypted messages.',
+    backupOn: 'Your keys are backed up. Your recovery code brings your encrypted messages back.',
+    backupLocked: 'This browser needs your current recovery code to read and update your backup.',
+    backupFull:
+        'Your backup is full, so new keys are not saved. Ask your administrator for more space.',
+    backupFailed: 'Your newest keys could not be backed up.',
+    backupGone: 'Your backup is no longer on the server.',
+    backupDamaged: 'Your backup is partly damaged. Some messages may stay unreadable.',
+    deleteBackup: 'Delete the backup',
+    deleteBackupHint:
+        'Your recovery code stops working. Messages that none of your browsers can read now are lost for good.',
     logOutKeys: 'This browser’s encryption keys are deleted.',
     reportText: 'Include the decrypted message',
     reportTextHint: 'Without it, your administrators cannot read this message or open its file.',
