@@ -1,4 +1,5 @@
 // Deletes a conversation as the user saw it. The server deletes all that it has, so a later message cancels the request.
+// The device checks up to the newest row that it can read, and the server checks the rest.
 
 import { ChatError, ignoreRefusal } from '../errors.js';
 import { Archive, recordsOf } from '../messages/archive.js';
@@ -29,11 +30,11 @@ export async function deleteSeen(parts, address, seen) {
         !(keys.has(message.key) || ids.has(message.ids.stanza ?? ''));
 
     const connection = await session.connected();
-    const later = await archivedAfter(parts, connection, address, ids, since);
+    const { later, seen: last, row } = await archivedAfter(parts, connection, address, ids, since);
     if (connection.error) throw connection.error;
     if ([...later, unlisted.summary(address).latest].some(isNew))
         throw new ChatError('conflict', 'A new message has arrived, so nothing was deleted.');
-    await changeFlags(parts, address, { deleted: true });
+    await changeFlags(parts, address, { deleted: true, seen: last, row });
 }
 
 /**
@@ -42,6 +43,7 @@ export async function deleteSeen(parts, address, seen) {
  * @param {string} address
  * @param {Set<string>} ids The stanza-ids that the device had.
  * @param {number} since
+ * @returns {Promise<{later: Message[]} & Pick<import('./flags.js').Change, 'seen' | 'row'>>}
  */
 async function archivedAfter({ groups }, connection, address, ids, since) {
     const group = groups.find(address);
@@ -49,12 +51,16 @@ async function archivedAfter({ groups }, connection, address, ids, since) {
     if (!group || group.isLocal) {
         const page = await inboxPage(connection, { addresses: [address] }).catch(ignoreRefusal);
         const result = page?.results[0]?.getChild('result', ns.MAM);
-        if (result && (!result.attrs.id || ids.has(result.attrs.id))) return [];
+        const seen = result && (result.attrs.id ?? '');
+        if (seen === '' || (seen && ids.has(seen))) return { later: [], seen };
     }
-    if (group?.membership === 'removed') return [];
+    if (group?.membership === 'removed') return { later: [] };
 
     const found = await new Archive(connection, groups, address)
         .backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX)
         .catch(ignoreRefusal);
-    return fold(recordsOf(found?.rows ?? []), { hasOlder: true });
+    if (!found) return { later: [] };
+    const row = found.rows.at(-1);
+    const seen = group?.isLocal === false ? undefined : (row?.id ?? '');
+    return { later: fold(recordsOf(found.rows), { hasOlder: true }), seen, row };
 }

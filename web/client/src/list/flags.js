@@ -12,7 +12,15 @@ import { changeRequest } from './inbox.js';
 
 /** @import { Parts } from '../chat.js' */
 /** @import { Group } from '../groups/group.js' */
-/** @typedef {Partial<import('../../api.js').Flags> & {deleted?: true}} Change */
+
+/**
+ * @typedef {object} Deletion
+ * @property {true} [deleted]
+ * @property {string} [seen] The server refuses if a message follows this stanza-id. An empty one stands for an empty archive.
+ * @property {import('../messages/archive.js').Row} [row] Where the mark in a bookmark goes. The default is the archive's end.
+ *
+ * @typedef {Partial<import('../../api.js').Flags> & Deletion} Change
+ */
 
 /** @param {Parts} parts @param {string} address @param {Change} change */
 export async function changeFlags(parts, address, change) {
@@ -51,14 +59,13 @@ async function marksFor(
     { groups, unlisted },
     connection,
     group,
-    { archived, markedUnread, deleted },
+    { archived, markedUnread, deleted, row: checked },
 ) {
     const last = unlisted.lastId(group.address);
     if (deleted) {
-        const page = await new Archive(connection, groups, group.address)
-            .page({ before: '', max: 1 })
-            .catch(ignoreRefusal);
-        const row = page?.rows[0];
+        const archive = new Archive(connection, groups, group.address);
+        const row =
+            checked ?? (await archive.page({ before: '', max: 1 }).catch(ignoreRefusal))?.rows[0];
         const unarchived = group.hasArchive ? {} : { deleted: last };
         const end = row
             ? { deleted: row.id, 'deleted-at': String(row.record?.time ?? 0) }
