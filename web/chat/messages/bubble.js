@@ -17,7 +17,7 @@ import { authorOf } from '../state/members.js';
 import { client } from '../state/session.js';
 import { explain } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
-import { clockTime } from '../texts/time.js';
+import { clockTime, startOfDay } from '../texts/time.js';
 import { Avatar, hueOf } from '../ui/avatar.js';
 import { classes, Icon, IconButton } from '../ui/basics.js';
 import { contextGestures, isTouchScreen } from '../ui/input.js';
@@ -136,6 +136,8 @@ export function Bubble(props) {
         mayReact,
         members,
         name,
+        // It changes with the time zone.
+        startOfDay(message.time),
     ]);
 }
 

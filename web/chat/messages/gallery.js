@@ -6,8 +6,8 @@ import { isEncryptedUrl, useSource } from '../encryption/files.js';
 import { useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { client, useWhenOnline } from '../state/session.js';
-import { fill, LOCALE, sizeText, texts } from '../texts/texts.js';
-import { listTime } from '../texts/time.js';
+import { fill, sizeText, texts } from '../texts/texts.js';
+import { listTime, timeFormat } from '../texts/time.js';
 import { Icon, Placeholder, Spinner } from '../ui/basics.js';
 import { useIsOffline } from '../ui/connection.js';
 import { showDialog } from '../ui/dialog.js';
@@ -25,7 +25,7 @@ import { showViewer } from './viewer.js';
 
 /** @typedef {{message: Message, file: NonNullable<Message['file']>, timeline: Timeline}} Item */
 
-const MONTH = new Intl.DateTimeFormat(LOCALE, { month: 'long', year: 'numeric' });
+const MONTH = timeFormat({ month: 'long', year: 'numeric' });
 
 /** @param {string} address */
 export const showGallery = (address) =>

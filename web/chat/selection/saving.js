@@ -6,12 +6,13 @@ import { fetchFile, saveBlob, saveFile } from '../messages/saving.js';
 import { nameOf } from '../state/profiles.js';
 import { summaryOf } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
-import { fill, LOCALE, sizeText, texts } from '../texts/texts.js';
+import { fill, sizeText, texts } from '../texts/texts.js';
+import { timeFormat } from '../texts/time.js';
 import { zip, ZIP_BYTES_MAX } from './zip.js';
 
 /** @import { Selected } from './keys.js' */
 
-const STAMP = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'short', timeStyle: 'short' });
+const STAMP = timeFormat({ dateStyle: 'short', timeStyle: 'short' });
 
 /** A file appears by its name, because its link can have a key. @param {Selected[]} selected */
 export function transcriptOf(selected) {
