@@ -78,6 +78,17 @@ test(
       await equals(() => bert.messages(anna).at(-1).text.slice(0, 6), "später");
     });
 
+    await t.test("it finds words and links without Unicode's properties", async () => {
+      const found = await phone.evaluate(
+        (conversation) =>
+          chat.search("GRUSSE 🎉", { conversation }).then((all) => all.map(({ text }) => text)),
+        bert.address,
+      );
+      assert.deepEqual(found, ["Grüße 🎉"]);
+      const links = await phone.evaluate(() => library.findLinks("见https://example.orgを見て"));
+      assert.equal(links[0].url, "https://example.org");
+    });
+
     await t.test("a group", async () => {
       const group = await phone.evaluate(
         (member) => chat.groups.create({ name: "Trip", members: [member] }),

@@ -1,5 +1,6 @@
 // Where the user writes, replies, edits and attaches.
 
+import { isEqual } from '../../client/src/live.js';
 import { useTypingAnywhere } from '../conversation/keyboard.js';
 import { askBeforeSending } from '../encryption/consent.js';
 import { ComposerNotes, LockButton } from '../encryption/signs.js';
@@ -21,7 +22,7 @@ import { html, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 import { addToTray, attach, takeFiles, trayOf } from './attachments.js';
 import { useDraft } from './draft.js';
 import { DropTarget, FileTray } from './files.js';
-import { beginEdit, intentOf } from './intent.js';
+import { beginEdit, intentOf, textOfEdit } from './intent.js';
 import { findMentions } from './mentions.js';
 import { Recorder } from './recorder.js';
 import { TextField } from './text-field.js';
@@ -46,13 +47,11 @@ function useContent({ address, timeline, onShowNewest }) {
     const conversation = client().conversation(address);
     const intents = intentOf(address);
     const intent = useLive(intents);
-    const [draft, setDraft] = useDraft(conversation);
+    const draft = useDraft(conversation);
     const isEdit = intent?.kind === 'edit';
-    const text = intent?.text ?? draft;
-    const setText = isEdit
-        ? (/** @type {string} */ next) => intents.set({ ...intent, text: next })
-        : setDraft;
+    const { text, chosen, setText } = isEdit ? textOfEdit(intent) : draft;
     const trimmed = text.trim();
+    const mentions = () => findMentions(text, chosen, address);
 
     /** @param {Content & {attachment?: Chosen}} content */
     async function queue(content) {
@@ -62,7 +61,7 @@ function useContent({ address, timeline, onShowNewest }) {
             .send(content, { ...SEND_OPTIONS, keepsMetadata: true })
             .then((key) => attachment && keepOutgoingPhoto(key, attachment));
         if (await attempt(queued)) return;
-        if (content.text) setDraft(content.text);
+        if (content.text) draft.setText(content.text, content.mentions);
         if (attachment) addToTray(address, attachment);
     }
 
@@ -70,16 +69,11 @@ function useContent({ address, timeline, onShowNewest }) {
     function send() {
         /** @type {(Content & {attachment?: Chosen})[]} */
         const contents = takeFiles(address).map((attachment) => ({ attachment }));
-        if (trimmed)
-            contents.push({
-                ...contents.pop(),
-                text: trimmed,
-                mentions: findMentions(trimmed, address),
-            });
+        if (trimmed) contents.push({ ...contents.pop(), text: trimmed, mentions: mentions() });
         if (contents.length === 0) return;
 
         contents[0].replyTo = intent?.message;
-        if (text) setDraft('');
+        if (text) setText('');
         intents.set(undefined);
         onShowNewest();
         contents.forEach(queue);
@@ -90,11 +84,10 @@ function useContent({ address, timeline, onShowNewest }) {
     async function save(message) {
         // A message cannot be empty, and a caption is a message of its own.
         if (!trimmed && !message.file) return confirmDeletion([message]);
-        const mentions = findMentions(trimmed, address);
-        // Another app's mentions need no "@", and the library keeps those.
-        const edit = () =>
-            conversation.edit(message, trimmed, mentions.length > 0 ? { mentions } : {});
-        if (trimmed === message.text || (await attempt(edit()))) intents.set(undefined);
+        const content = { mentions: mentions() };
+        const isSame = trimmed === message.text && isEqual(chosen, message.mentions);
+        if (isSame || (await attempt(conversation.edit(message, trimmed, content))))
+            intents.set(undefined);
     }
 
     async function submit() {
@@ -105,13 +98,13 @@ function useContent({ address, timeline, onShowNewest }) {
         await (isEdit ? save(intent.message) : send());
     }
 
-    return { intent, isEdit, text, setText, submit };
+    return { intent, isEdit, text, chosen, setText, submit };
 }
 
 /** @param {ComposerProps} props */
 export function Composer(props) {
     const { address, timeline } = props;
-    const { intent, isEdit, text, setText, submit } = useContent(props);
+    const { intent, isEdit, text, chosen, setText, submit } = useContent(props);
     const { files, preparations } = useLive(trayOf(address));
     const { messages } = useLive(timeline);
     const [isRecording, setRecording] = useState(false);
@@ -148,7 +141,7 @@ export function Composer(props) {
     const editor = html`
         <div class="composer-row">
             <div class="composer-box">
-                <${TextField} onChange=${setText} ...${{ address, text, placeholder, field, keys }} />
+                <${TextField} onChange=${setText} ...${{ address, text, chosen, placeholder, field, keys }} />
                 <${LockButton} address=${address} />
                 ${!isEdit && html`<${FileButton} icon="Paperclip" label=${texts.attach} multiple onFiles=${onFiles} />`}
             </div>

@@ -3,17 +3,24 @@
 import { useLive } from '../state/live.js';
 import { useLayoutEffect } from '../vendor/preact.js';
 
-/** @import { Conversation } from '../../client/api.js' */
+/** @import { Conversation, Mention } from '../../client/api.js' */
 
-/** @param {Conversation} conversation @returns {[string, (text: string) => void]} */
+/**
+ * @typedef {object} Text
+ * @property {string} text
+ * @property {readonly Mention[]} chosen The mentions that the user has chosen from the suggestions.
+ * @property {(text: string, chosen?: readonly Mention[]) => void} setText Without `chosen`, they move with their names.
+ */
+
+/** @param {Conversation} conversation @returns {Text} */
 export function useDraft(conversation) {
     useLayoutEffect(() => () => conversation.setTyping(false), []);
-
-    /** @param {string} text */
-    function change(text) {
-        conversation.setDraft(text).catch(console.warn);
-        conversation.setTyping(text !== '');
-    }
-
-    return [useLive(conversation.draft), change];
+    return {
+        text: useLive(conversation.draft),
+        chosen: useLive(conversation.draftMentions),
+        setText(text, mentions) {
+            conversation.setDraft(text, { mentions }).catch(console.warn);
+            conversation.setTyping(text !== '');
+        },
+    };
 }

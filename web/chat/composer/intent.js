@@ -1,11 +1,16 @@
 // What each chat's composer is doing, if it is not writing a new message. It stays while another chat is open.
 
+import { keepMentions } from '../../client/src/messages/mentions.js';
 import { liveValue } from '../state/live.js';
 import { perAddress } from '../state/session.js';
 
-/** @import { Message } from '../../client/api.js' */
+/** @import { Mention, Message } from '../../client/api.js' */
 
-/** @typedef {{kind: 'reply' | 'edit', message: Message, text?: string}} Intent An edit has its own text, beside the draft. */
+/**
+ * An edit has its own text, beside the draft.
+ * @typedef {{kind: 'reply', message: Message} | Edit} Intent
+ * @typedef {{kind: 'edit', message: Message, text: string, mentions: readonly Mention[]}} Edit
+ */
 
 export const intentOf = perAddress(() => liveValue(/** @type {Intent | undefined} */ (undefined)));
 
@@ -14,5 +19,15 @@ export const beginReply = (message) =>
     intentOf(message.conversation).set({ kind: 'reply', message });
 
 /** @param {Message} message */
-export const beginEdit = (message) =>
-    intentOf(message.conversation).set({ kind: 'edit', message, text: message.text });
+export function beginEdit(message) {
+    const { conversation, text, mentions } = message;
+    intentOf(conversation).set({ kind: 'edit', message, text, mentions });
+}
+
+/** @param {Edit} edit @returns {import('./draft.js').Text} */
+export const textOfEdit = (edit) => ({
+    text: edit.text,
+    chosen: edit.mentions,
+    setText: (text, mentions = keepMentions(edit, text)) =>
+        intentOf(edit.message.conversation).set({ ...edit, text, mentions }),
+});

@@ -1,11 +1,12 @@
 // Asks for the chat to which another app's files and text should go. They wait in its composer until the user sends them.
 
+import { matchesName } from '../../client/src/messages/words.js';
 import '../app.js';
 import { NobodyFound, usePeople } from '../people/finder.js';
 import { Person } from '../people/person.js';
 import { useLive } from '../state/live.js';
 import { obstacleIn } from '../state/members.js';
-import { matchesName, nameOf } from '../state/profiles.js';
+import { nameOf } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';

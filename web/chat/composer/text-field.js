@@ -6,33 +6,32 @@ import { IconButton } from '../ui/basics.js';
 import { pickEmoji } from '../ui/emoji.js';
 import { isComposing } from '../ui/input.js';
 import { html } from '../vendor/preact.js';
-import { useMentions } from './mentions.js';
+import { useMentions, withChoice } from './mentions.js';
+
+/** @import { Mention, Person } from '../../client/api.js' */
 
 /**
  * @param {object} props
  * @param {string} props.address
  * @param {string} props.text
+ * @param {readonly Mention[]} props.chosen
  * @param {string} props.placeholder
  * @param {{current: HTMLTextAreaElement | null}} props.field
  * @param {Record<string, (() => unknown) | false>} props.keys What each key does instead of its default.
- * @param {(text: string) => void} props.onChange
+ * @param {import('./draft.js').Text['setText']} props.onChange
  */
-export function TextField({ address, text, placeholder, field, keys, onChange }) {
+export function TextField({ address, text, chosen, placeholder, field, keys, onChange }) {
     const mentions = useMentions(address, text.slice(0, field.current?.selectionStart), insert);
     const redraw = useRedraw();
 
-    /** @param {string} addition */
-    function insert(addition, replacedLength = 0) {
+    /** @param {string} addition @param {number} replacedLength @param {Person} [person] Whom the addition mentions. */
+    function insert(addition, replacedLength = 0, person) {
         const input = field.current;
         if (!input) return;
-        input.setRangeText(
-            addition,
-            input.selectionStart - replacedLength,
-            input.selectionEnd,
-            'end',
-        );
+        const replaced = { start: input.selectionStart - replacedLength, end: input.selectionEnd };
+        input.setRangeText(addition, replaced.start, replaced.end, 'end');
         input.focus();
-        onChange(input.value);
+        onChange(input.value, person && withChoice(chosen, replaced, addition, person));
     }
 
     /** @param {KeyboardEvent} event */

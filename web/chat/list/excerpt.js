@@ -1,6 +1,6 @@
 // Finds the place in a search result that has matched.
 
-import { simplify } from '../../client/src/messages/search.js';
+import { simplify, wordsOf } from '../../client/src/messages/words.js';
 
 /** The most characters of a message that are shown before the match. */
 const LEAD = 18;
@@ -20,13 +20,14 @@ export function leadOf(before) {
  * @returns {{start: number, end: number} | undefined}
  */
 export function matchIn(text, query) {
-    const word = simplify(query).match(/[\p{L}\p{M}\p{N}]+/u)?.[0];
+    const [word] = wordsOf(query);
     if (!word) return undefined;
 
     let plain = '';
     /** For each code unit of `plain`, where its character starts in the text. */
     const starts = [];
-    for (const { 0: character, index } of text.matchAll(/./gsu)) {
+    // The last two are the voicing marks of half-width kana.
+    for (const { 0: character, index } of text.matchAll(/.[\p{M}\uff9e\uff9f]*/gsu)) {
         plain += simplify(character);
         while (starts.length < plain.length) starts.push(index);
     }

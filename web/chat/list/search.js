@@ -1,12 +1,14 @@
 // Search results: chats and people by name, and messages by their words.
 
+import { matchesName } from '../../client/src/messages/words.js';
 import { searchesHere, SearchNote } from '../encryption/signs.js';
+import { filesOf } from '../messages/media.js';
 import { previewOf } from '../messages/preview.js';
 import { PeopleList, SEARCH_DELAY_MS, usePeople } from '../people/finder.js';
 import { isLocal } from '../state/address.js';
 import { useLive, useLoaded } from '../state/live.js';
 import { authorOf } from '../state/members.js';
-import { matchesName, nameOf, useName } from '../state/profiles.js';
+import { nameOf, useName } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
 import { client, session, summaryOf } from '../state/session.js';
 import { explain } from '../texts/errors.js';
@@ -139,7 +141,7 @@ function Pages({ query, first, hasOthers, isOneChat }) {
 /** @param {Message} message @param {string} query */
 function excerpt(message, query) {
     const own = previewOf(message).text;
-    for (const text of [own, message.file?.name ?? '']) {
+    for (const text of [own, ...filesOf(message).map(({ name }) => name)]) {
         const match = matchIn(text, query);
         if (!match) continue;
 

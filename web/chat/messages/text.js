@@ -1,5 +1,6 @@
 // The text of a message, with its styling, links and mentions. Nothing in it is read as HTML.
 
+import { findLinks } from '../../client/index.js';
 import { isLongText } from '../conversation/folding.js';
 import { useUnfolded } from '../conversation/places.js';
 import { openGroup } from '../groups/forms.js';
@@ -8,12 +9,10 @@ import { openChat } from '../state/route.js';
 import { texts } from '../texts/texts.js';
 import { classes } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
-import { findLinks } from './links.js';
 import { actorOf, ME } from './preview.js';
 import { parseStyling } from './styling.js';
 
-/** @import { Message } from '../../client/api.js' */
-/** @import { Link } from './links.js' */
+/** @import { Link, Message } from '../../client/api.js' */
 /** @import { Part, Range } from './styling.js' */
 
 const EMOJI_ONLY =

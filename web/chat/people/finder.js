@@ -1,8 +1,9 @@
 // Finds people by name or address, to write to them or to select them.
 
+import { matchesName } from '../../client/src/messages/words.js';
 import { asUsername, domainOf, isAddress, typedAddress } from '../state/address.js';
 import { useLive, useLoaded } from '../state/live.js';
-import { matchesName, nameOf } from '../state/profiles.js';
+import { nameOf } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
 import { client } from '../state/session.js';
 import { fill, LOCALE, texts } from '../texts/texts.js';

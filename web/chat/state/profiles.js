@@ -53,14 +53,6 @@ export function useName(address, known) {
     return nameOf(address, known);
 }
 
-/** Ignores case and accents. @param {string} name @param {string} query */
-export function matchesName(name, query) {
-    /** @param {string} text */
-    const plain = (text) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase();
-    const words = plain(query).split(/\s+/);
-    return words.every((word) => plain(name).includes(word));
-}
-
 /** @param {string} address */
 export function refreshProfile(address) {
     if (profileOf(address).get().isLoaded) loadProfile(address);

@@ -1,7 +1,7 @@
 // The emoji picker. Its data is loaded when it first opens.
 
+import { matchesName } from '../../client/src/messages/words.js';
 import { useEvent, useLoaded } from '../state/live.js';
-import { matchesName } from '../state/profiles.js';
 import { session } from '../state/session.js';
 import { fill, LANGUAGE, texts } from '../texts/texts.js';
 import { html, useMemo, useRef, useState } from '../vendor/preact.js';

@@ -113,12 +113,7 @@ export function createChat(options) {
             summaries,
             (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0,
         ),
-        unsent: derive(parts.outbox.entries, (entries) =>
-            entries.map(({ to, failure }) => ({
-                conversation: to,
-                ...(failure ?? { state: /** @type {const} */ ('queued') }),
-            })),
-        ),
+        unsent: parts.outbox.unsent,
         conversation(given) {
             const address = normalise(given);
             const conversation =
@@ -126,7 +121,7 @@ export function createChat(options) {
             conversations.set(address, conversation);
             return conversation;
         },
-        onMessage: announceMessages(feed),
+        ...announceMessages(feed),
         onRetraction: (listener) =>
             feed.arrived.on(
                 ({ record }) => record.kind === 'retraction' && listener(record.conversation),

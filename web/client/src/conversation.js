@@ -77,6 +77,7 @@ export class Conversation {
         this.#flags = flags;
         this.#draft = new Draft(parts.session, address);
         this.draft = this.#draft.text;
+        this.draftMentions = this.#draft.mentions;
         this.#typing = new Typing(parts, address);
         this.typing = this.#typing.names;
         this.typists = this.#typing.people;
@@ -144,7 +145,11 @@ export class Conversation {
         }));
         payloads.push({ ...payloads.pop(), text });
         return this.#submit(
-            payloads.map((payload) => ({ ...payload, isForwarded: true })),
+            payloads.map((payload) => ({
+                ...payload,
+                isForwarded: true,
+                keepsMetadata: options.keepsMetadata || undefined,
+            })),
             options,
         );
     }
@@ -281,9 +286,9 @@ export class Conversation {
         if (draft && draft === this.draft.get()) await this.setDraft('');
     }
 
-    /** @param {string} text */
-    setDraft(text) {
-        return this.#draft.set(text);
+    /** @param {string} text @param {Pick<api.Content, 'mentions'>} options */
+    setDraft(text, { mentions } = {}) {
+        return this.#draft.set(text, mentions);
     }
 
     /** @param {boolean} isTyping */

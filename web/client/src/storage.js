@@ -18,7 +18,7 @@ import { serial } from './tasks.js';
  * @property {number} [clockOffsetMs] How far the server's clock is ahead.
  * @property {boolean} [waits] Whether its sessions stay in remote groups. See groups/waiting.js.
  *
- * @typedef {{conversation: string, text: string}} Draft
+ * @typedef {{conversation: string, text: string, mentions?: readonly import('../api.js').Mention[]}} Draft
  * @typedef {{group: string, name?: string, from: string, reason?: string, password?: string, isMember?: boolean,
  *   isDirect?: boolean}} Invitation
  */
@@ -141,8 +141,12 @@ export class AccountStorage {
             `${account}/flags`,
             /** @type {import('./list/pending.js').FlagChange[]} */ ([]),
         );
-        /** The URLs of files whose deletion must be requested again. */
-        this.deletions = new Stored(store, `${account}/deletions`, /** @type {string[]} */ ([]));
+        /** The files whose deletion must be requested again. */
+        this.deletions = new Stored(
+            store,
+            `${account}/deletions`,
+            /** @type {import('./outbox/deletions.js').Deletion[]} */ ([]),
+        );
         this.#values = [
             this.device,
             this.outbox,

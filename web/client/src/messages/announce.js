@@ -1,24 +1,29 @@
-// Reports others' new messages to the app: `chat.onMessage`.
+// Reports others' new messages and their edits to the app: `chat.onMessage` and `chat.onEdit`.
 
 import { isEqual, Signal } from '../live.js';
 import * as ns from '../protocol/ns.js';
 import { fold } from './fold.js';
 import { OWN } from './record.js';
 
+/** @import { Chat, Message } from '../../api.js' */
 /** @import { MessageRecord } from './record.js' */
 
 const ORIGINALS_MAX = 100;
 
-/** @param {import('./feed.js').Feed} feed */
+/** @param {import('./feed.js').Feed} feed @returns {Pick<Chat, 'onMessage' | 'onEdit'>} */
 export function announceMessages(feed) {
-    /** @type {Signal<import('../../api.js').Message>} */
+    /** @type {Signal<Message>} */
     const announced = new Signal();
+    /** @type {Signal<{message: Message, previous: Message}>} */
+    const edited = new Signal();
     /** The newest messages, so that a later part can be reported under the key of its original. @type {MessageRecord[]} */
     let originals = [];
+    /** @type {MessageRecord[]} */
+    let edits = [];
 
     feed.arrived.on(({ record, stanza, isDelayed }) => {
         if (record.kind !== 'message' || record.author === OWN || record.isStep) return;
-        /** @param {import('../../api.js').Message} message */
+        /** @param {Message} message */
         const announce = (message) =>
             announced.emit(isDelayed ? { ...message, isDelayed } : message);
         const { text, file, sources } = record.content;
@@ -30,14 +35,31 @@ export function announceMessages(feed) {
         }
 
         // The edit that completes a streamed answer asks for a notification.
-        if (!sources && !stanza?.getChild('alert', ns.EIDER_NOTIFY)) return;
-        const versions = originals.filter(
-            ({ conversation }) => conversation === record.conversation,
-        );
-        const before = fold(versions);
-        const messages = fold([...versions, record]);
-        const changed = messages.find((message, position) => !isEqual(message, before[position]));
-        if (changed) announce(changed);
+        if (sources || stanza?.getChild('alert', ns.EIDER_NOTIFY)) {
+            const { message } = changeBy(record, originals);
+            if (message) announce(message);
+        } else {
+            const { message, previous } = changeBy(record, [...originals, ...edits], true);
+            if (message && previous) edited.emit({ message, previous });
+        }
+        if (record.target) edits = [...edits, record].slice(-ORIGINALS_MAX);
     });
-    return announced.on;
+    return {
+        onMessage: announced.on,
+        onEdit: (listener) => edited.on(({ message, previous }) => listener(message, previous)),
+    };
+}
+
+/**
+ * @param {MessageRecord} record
+ * @param {MessageRecord[]} earlier
+ * @param {boolean} [hasOlder]
+ * @returns {{message?: Message, previous?: Message}}
+ */
+function changeBy(record, earlier, hasOlder) {
+    const versions = earlier.filter(({ conversation }) => conversation === record.conversation);
+    const before = fold(versions, { hasOlder });
+    const after = fold([...versions, record], { hasOlder });
+    const position = after.findIndex((message, index) => !isEqual(message, before[index]));
+    return { message: after[position], previous: before[position] };
 }

@@ -3,12 +3,22 @@
 import { xml } from '../../vendor/xmpp.js';
 import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
+import { LETTER } from './words.js';
 
 /** @import { Mention } from '../../api.js' */
+/** @typedef {{start: number, end: number}} Range */
 
 const MENTIONS_MAX = 100;
-/** Thai, Lao, Burmese, Khmer, Japanese and Chinese have no spaces between words. */
+/** Thai, Lao, Burmese, Khmer, Japanese and Chinese have no spaces between words. Korean has them. */
 const UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff]/;
+/** The variation selector of an emoji is a combining mark, too. */
+const IN_WORD = `(?!${UNSPACED.source}|[\ufe00-\ufe0f])${LETTER}`;
+const JOINED_BEFORE = new RegExp(`${IN_WORD}[-_.@]?$`, 'u');
+/** Korean attaches titles and particles to a name. */
+const JOINED_AFTER = new RegExp(`^(?:[-_.@]|(?![\uac00-\ud7a3]))${IN_WORD}`, 'u');
+const QUOTED_LINE = /^>.*/gm;
+/** From where a URL could have a name as a whole word. */
+const URL_PATH = new RegExp(`(:(?=//)|\\.[a-z]{2,}(?=/))(?:(?!${UNSPACED.source})\\S)*`, 'g');
 
 /** @param {import('../outbox/outbox.js').Entry} entry @param {string} quotation It precedes the text in the body. */
 export function writeMentions({ to, text = '', mentions = [] }, quotation) {
@@ -52,16 +62,54 @@ export function readMentions(stanza, body, text, skipped) {
     return mentions;
 }
 
-/** Those whose names are still in an edited text. @param {import('../../api.js').Message} message @param {string} edited */
+/**
+ * Those whose names are still in an edited text.
+ * @param {{text: string, mentions: readonly Mention[]}} original
+ * @param {string} edited
+ */
 export function keepMentions({ text, mentions }, edited) {
-    let end = 0;
-    return mentions.flatMap((mention) => {
+    if (edited === text) return [...mentions];
+    /** @type {Mention[]} */
+    const kept = [];
+    // "Anna" must not take the place of "Anna Berg".
+    for (const mention of [...mentions].sort((one, other) => lengthOf(other) - lengthOf(one))) {
         const name = text.slice(mention.start, mention.end);
-        const start = edited.indexOf(name, end);
-        if (start < 0) return [];
-        end = start + name.length;
-        return { ...mention, start, end };
-    });
+        const wasWord = isWord(text, mention);
+        const place = placesOf(name, edited).find(
+            (one) => isFree(one, kept) && (!wasWord || isWord(edited, one)),
+        );
+        if (place) kept.push({ ...mention, ...place });
+    }
+    return kept.sort(byStart);
+}
+
+/** @param {Range} range */
+const lengthOf = ({ start, end }) => end - start;
+
+/** @param {Range} one @param {Range} other */
+export const byStart = (one, other) => one.start - other.start;
+
+/** @param {Range} range @param {readonly Range[]} taken */
+export const isFree = ({ start, end }, taken) =>
+    taken.every((other) => other.end <= start || other.start >= end);
+
+/** @param {string} name @param {string} text */
+export function placesOf(name, text) {
+    /** @type {Range[]} */
+    const places = [];
+    if (!name) return places;
+    for (let start = text.indexOf(name); start >= 0; start = text.indexOf(name, start + 1))
+        places.push({ start, end: start + name.length });
+    return places;
+}
+
+/** Whether a name stands alone, unlike "Anna" in "Annabel" or "Anna-Lena". @param {string} text @param {Range} range */
+export function isWord(text, { start, end }) {
+    const before = text.slice(Math.max(0, start - 3), start);
+    return (
+        (UNSPACED.test(text[start]) || !JOINED_BEFORE.test(before)) &&
+        (UNSPACED.test(text[end - 1]) || !JOINED_AFTER.test(text.slice(end, end + 3)))
+    );
 }
 
 /**
@@ -83,23 +131,23 @@ export function mentionsUser(
     return (
         replyTo?.author === `${group.address}/${nickname}` ||
         mentions.some((mention) => mention.nickname === nickname) ||
-        hasWord(text.toLowerCase(), nickname.toLowerCase())
+        hasNickname(text, mentions, nickname)
     );
 }
 
-/** @param {string} text @param {string} word */
-function hasWord(text, word) {
-    /** Older versions of Hermes lack `\p{L}`. @param {string} inner @param {string} outer */
-    const continues = (inner, outer) =>
-        (/\d/.test(outer) ||
-            outer !== outer.toUpperCase() ||
-            /[\u05d0-\u0dff\uac00-\ud7a3]/.test(outer)) &&
-        !UNSPACED.test(inner);
-    for (let start = text.indexOf(word); start >= 0; start = text.indexOf(word, start + 1)) {
-        const [before, after] = [text.charAt(start - 1), text.charAt(start + word.length)];
-        if (!continues(word[0], before) && !continues(word[word.length - 1], after)) return true;
-    }
-    return false;
+/**
+ * References count by their target, and quotations and links not at all. tests/cases/mentions.json checks this and the server.
+ * @param {string} text
+ * @param {readonly Mention[]} mentions
+ * @param {string} nickname
+ */
+function hasNickname(text, mentions, nickname) {
+    const plain = mentions
+        .reduceRight((rest, { start, end }) => `${rest.slice(0, start)} ${rest.slice(end)}`, text)
+        .toLowerCase()
+        .replace(QUOTED_LINE, '')
+        .replace(URL_PATH, '$1 ');
+    return placesOf(nickname.toLowerCase(), plain).some((place) => isWord(plain, place));
 }
 
 function personIn(uri = '') {

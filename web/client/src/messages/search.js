@@ -6,6 +6,7 @@ import { ignoreRefusal } from '../errors.js';
 import { Archive, PAGE_ROWS, recordsOf } from './archive.js';
 import { laterChanges } from './changes.js';
 import { fold } from './fold.js';
+import { matchesText } from './words.js';
 
 /** @import { Message, SearchResults } from '../../api.js' */
 /** @import { Parts } from '../chat.js' */
@@ -26,9 +27,6 @@ import { fold } from './fold.js';
 const ON_DEVICE_ROWS = 1000;
 /** For each of them, the server compares up to 50,000 rows. */
 const REQUESTS_MAX = 4;
-const SEPARATORS = /[\s!-/:-@]+/;
-/** @type {Record<string, string>} */
-const SPECIAL_LETTERS = { ß: 'ss', ı: 'i', ø: 'o', ł: 'l', đ: 'd', æ: 'ae', œ: 'oe', ς: 'σ' };
 
 export class Search {
     #parts;
@@ -73,7 +71,7 @@ export class Search {
         const group = groups.find(address);
         if (group?.takesPart) await group.ready(connection).catch(ignoreRefusal);
         if (group?.hasArchive === false)
-            return { messages: matches(feed.unarchived(address), words) };
+            return { messages: matches(feed.unarchived(address), words, true) };
 
         const known = this.#loaded?.address === address ? this.#loaded : undefined;
         const archive = new Archive(connection, groups, address);
@@ -99,7 +97,7 @@ export class Search {
  */
 function resultsAmong(parts, words, loaded, limit) {
     const { address, rows, isComplete } = loaded;
-    const found = matches(recordsOf(rows), words);
+    const found = matches(recordsOf(rows), words, true);
 
     async function loadOlder() {
         if (found.length > limit) return resultsAmong(parts, words, loaded, limit + PAGE_ROWS);
@@ -112,13 +110,13 @@ function resultsAmong(parts, words, loaded, limit) {
     return { messages: found.slice(0, limit), ...(hasOlder && { loadOlder }) };
 }
 
-/** The newest first. @param {MessageRecord[]} records @param {string} words */
-function matches(records, words) {
-    const wanted = simplify(words).split(SEPARATORS).filter(Boolean);
-    const found = fold(records).filter(({ text, file }) => {
-        const content = simplify(`${text} ${file?.name ?? ''}`);
-        return wanted.length > 0 && wanted.every((word) => content.includes(word));
+/** The newest first. @param {MessageRecord[]} records @param {string} words @param {boolean} [findsMiddles] */
+function matches(records, words, findsMiddles) {
+    const found = fold(records).filter(({ text, file, moreFiles = [] }) => {
+        const names = [file, ...moreFiles].map((one) => one?.name ?? '');
+        return matchesText([text, ...names].join(' '), words, findsMiddles);
     });
+    // The quoted message may have been retracted since.
     return found.reverse().map(withoutQuotation);
 }
 
@@ -173,45 +171,23 @@ async function searchFurther({ groups }, connection, words, progress) {
         if (added.length >= PAGE_ROWS) break;
     }
 
-    // A group erases a retracted message, but an account's archive need not.
-    const isGroup = address && groups.find(address);
     const records = recordsOf(added).sort((one, other) => one.time - other.time);
-    const later = isGroup ? [] : await laterChanges(archive, records, records[0]?.ids.stanza);
+    const later = await laterChanges(archive, records, records[0]?.ids.stanza);
     return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
 
-/** @param {string} address @param {MessageRecord[]} records @param {MessageRecord[]} changes @param {string} words */
+/**
+ * The server compares each stanza. It also finds replaced and retracted text, and in older rows quotations and the URLs of files.
+ * @param {string} address
+ * @param {MessageRecord[]} records
+ * @param {MessageRecord[]} changes
+ * @param {string} words
+ */
 function resultsIn(address, records, changes, words) {
-    /** @param {MessageRecord} record */
-    const belongs = ({ conversation }) => conversation === address;
-    const found = records.filter(
-        (record) => belongs(record) && !isEncrypted(record) && !isOnlyQuoted(record, words),
-    );
-    const current = fold([...found, ...changes.filter(belongs)]);
-    const retracted = new Set(current.filter((message) => message.retracted).map(({ key }) => key));
-    // The quoted message may have been retracted since.
-    return fold(found)
-        .filter(({ key }) => !retracted.has(key))
-        .map(withoutQuotation);
-}
-
-/** The server has found only its fallback text. @param {MessageRecord} record */
-const isEncrypted = (record) => record.kind === 'message' && record.content.encryption;
-
-/** Removes case and accents, as the server's search does. @param {string} text */
-export const simplify = (text) =>
-    text
-        .normalize('NFKD')
-        .toLowerCase()
-        .replace(/[\u0300-\u036F\u0591-\u05C7\u064B-\u065F\u0670]/g, '')
-        .replace(/[ßıøłđæœς]/g, (letter) => SPECIAL_LETTERS[letter]);
-
-/** Older and other servers also search a reply's quotation. @param {MessageRecord} record @param {string} words */
-function isOnlyQuoted(record, words) {
-    if (record.kind !== 'message' || !record.content.reply) return false;
-    const { text, file, reply } = record.content;
-    const [own, quoted] = [`${text} ${file?.name ?? ''}`, reply.text].map(simplify);
-    return simplify(words)
-        .split(SEPARATORS)
-        .some((word) => quoted.includes(word) && !own.includes(word));
+    // Edits within one millisecond keep the order that they have among the changes.
+    const changeIds = new Set(changes.map(({ ids }) => ids.stanza));
+    const versions = [...records.filter(({ ids }) => !changeIds.has(ids.stanza)), ...changes]
+        .filter(({ conversation }) => conversation === address)
+        .sort((one, other) => one.time - other.time);
+    return matches(versions, words).filter((message) => !message.encryption);
 }

@@ -3,6 +3,7 @@
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal } from '../errors.js';
 import { readMembers } from '../groups/members.js';
+import { matchesName } from '../messages/words.js';
 import { domainOf, userOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -49,10 +50,10 @@ export class Finder {
         const found = new Map();
         for (const { address = '', name, nickname } of candidates) {
             const known = [names.of(address), name, nickname];
-            const searched = [...known, userOf(address)].join(' ').toLowerCase();
+            const searched = [...known, userOf(address)].join(' ');
             // A whole domain can be a member.
             const isPerson = address.includes('@') && address !== session.account;
-            if (isPerson && words.every((word) => searched.includes(word))) {
+            if (isPerson && matchesName(searched, text)) {
                 found.set(address, found.get(address) ?? known.find(Boolean));
             }
         }

@@ -1,18 +1,19 @@
-// A message's text, in which HTTP(S) URLs are links.
-
-/** A URL can contain pairs of parentheses. Punctuation at its end belongs to the sentence. */
-const URL_PATTERN = /(https?:\/\/(?:[^\s<>"()]|\([^\s<>"()]*\))+(?<![.,;:!?']))/i;
+// A message's text, in which web addresses are links.
+import { findLinks } from "eider-client";
+import type { ReactNode } from "react";
 
 export function LinkedText({ text }: { text: string }) {
-  // `split` puts the matches at the odd positions.
-  const parts = text.split(URL_PATTERN).map((part, index) =>
-    index % 2 === 0 ? (
-      part
-    ) : (
-      <a key={index} href={part} target="_blank" rel="noreferrer">
-        {part}
-      </a>
-    ),
-  );
-  return <p dir="auto">{parts}</p>;
+  const parts: ReactNode[] = [];
+  let position = 0;
+  for (const { start, end, url } of findLinks(text)) {
+    if (!url.startsWith("http")) continue;
+    parts.push(
+      text.slice(position, start),
+      <a key={start} href={url} target="_blank" rel="noreferrer">
+        {text.slice(start, end)}
+      </a>,
+    );
+    position = end;
+  }
+  return <p dir="auto">{[...parts, text.slice(position)]}</p>;
 }

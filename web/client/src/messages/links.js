@@ -1,16 +1,23 @@
 // Finds links as people type them. Only `https:`, `http:`, `mailto:` and `xmpp:` can result.
 
-/** @typedef {{start: number, end: number, url: string, isPlace?: boolean}} Link */
+import { UNSPACED } from './words.js';
 
+/** @import { Link } from '../../api.js' */
+
+// Older versions of Hermes lack named groups and Unicode's properties.
+const INVISIBLE = String.raw`\xad\u061c\u180e\u200b-\u200f\u202a-\u202e\u2060-\u206f`;
 /** Quotation marks, and the punctuation of Chinese and Japanese, end a link. */
-const REST = String.raw`[^\s<>"“”„«»‹›\p{Cf}\u3000-\u303f\uff00-\uff20]`;
-const LETTER = String.raw`[\p{Script=Latin}\d_-]`;
-const DOMAIN = String.raw`(?:${LETTER}{1,63}\.){1,6}(?<ending>[a-z]{2,24})(?!${LETTER}|://)`;
+const STOP = String.raw`[\s<>"“”„«»‹›${INVISIBLE}\u3000-\u303f\uff00-\uff20]`;
+const UNBROKEN = `(?:(?!${STOP}).)`;
+/** The sentence goes on in `/docを見て`. Such a script belongs to a link only after a delimiter, as in `/wiki/東京2020大会`. */
+const REST = `(?:[/=#_:+-](?=${UNSPACED.source})${UNBROKEN}+|(?!${UNSPACED.source})${UNBROKEN})`;
+const LETTER = String.raw`[\w\xc0-\xd6\xd8-\xf6\xf8-\u024f\u1e00-\u1eff-]`;
+const DOMAIN = String.raw`(?:${LETTER}{1,63}\.){1,6}([a-z]{2,24})(?!${LETTER}|://)`;
 const CANDIDATE = new RegExp(
     [
-        String.raw`(?<scheme>https?://|xmpp:|mailto:)${REST}+`,
-        String.raw`geo:(?<latitude>-?[\d.]+),(?<longitude>-?[\d.]+)${REST}*`,
-        String.raw`(?<user>[\p{Script=Latin}\w.+-]{1,64}@)?${DOMAIN}(?::\d+)?(?<path>/${REST}*)?`,
+        String.raw`(https?:(?=//)|xmpp:|mailto:)(?:(?://www\.)?${UNSPACED.source}${UNBROKEN}*|${REST}+)`,
+        String.raw`geo:(-?[\d.]+),(-?[\d.]+)${REST}*`,
+        String.raw`((?:${LETTER}|[.+]){1,64}@)?${DOMAIN}(?::\d+)?((?=/)${REST}+)?`,
         // This skips the rest of a word, in which no link can begin.
         `${LETTER}+`,
     ].join('|'),
@@ -33,12 +40,13 @@ function trimmed(candidate) {
     return candidate.slice(0, end);
 }
 
-/** @param {string} text @returns {Link[]} */
+/** @type {typeof import('../../api.js').findLinks} */
 export function findLinks(text) {
     /** @type {Link[]} */
     const links = [];
-    for (const { 0: candidate, index: start, groups = {} } of text.matchAll(CANDIDATE)) {
-        const { scheme, latitude, longitude, user, ending, path } = groups;
+    for (const match of text.matchAll(CANDIDATE)) {
+        const [candidate, scheme, latitude, longitude, user, ending, path] = match;
+        const start = match.index;
         if (!scheme && !latitude && !ending) continue;
 
         const typed = trimmed(candidate);
@@ -46,8 +54,8 @@ export function findLinks(text) {
         const add = (/** @type {string} */ url) =>
             links.push({ start, end, url, isPlace: Boolean(latitude) });
         if (scheme) {
-            if (typed.length > scheme.length)
-                add(scheme.toLowerCase() + typed.slice(scheme.length));
+            const rest = typed.slice(scheme.length);
+            if (/[^/]/.test(rest)) add(scheme.toLowerCase() + rest);
         } else if (latitude) {
             add(`https://www.openstreetmap.org/?mlat=${latitude}&mlon=${longitude}&zoom=16`);
         } else if (!/[/@\\.]/.test(text.charAt(start - 1)) || text.endsWith('..', start)) {
