@@ -232,6 +232,7 @@ describe("the history", () => {
         find() {},
       }),
     );
+  const seconds = (count) => `<seconds xmlns='urn:eider:client:0'>${count}</seconds>`;
   const call = bert(propose("c"));
   const answered = [call, anna(step("ringing", "c")), anna(step("proceed", "c"))];
 
@@ -256,6 +257,20 @@ describe("the history", () => {
       [...answered, anna(step("finish", "c", reason("success"))), bert(step("finish", "c"))],
       "answered 10",
     ],
+    [
+      "an end that reaches the server late",
+      [
+        ...answered,
+        bert(step("finish", "c", `${reason("connectivity-error")}${seconds(9)}`)),
+        anna(step("finish", "c", `${reason("success")}${seconds(4)}`)),
+      ],
+      "answered 4",
+    ],
+    ...[999, -1, "soon"].map((stated) => [
+      `an end that states ${stated} seconds`,
+      [...answered, bert(step("finish", "c", seconds(stated)))],
+      "answered 10",
+    ]),
     [
       "no connection",
       [...answered, bert(step("finish", "c", reason("failed-transport")))],

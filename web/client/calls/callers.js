@@ -1,5 +1,7 @@
 // Decides who may ring: contacts, and the members of the user's private groups.
 
+import { bare, domainOf } from '../src/protocol/address.js';
+
 /** @import { Tools } from '../src/calls.js' */
 /** @import { Parts } from '../src/chat.js' */
 /** @import { Group } from '../src/groups/group.js' */
@@ -30,6 +32,20 @@ export class Callers {
         const isPresent = ({ info, isPublic, occupants }) =>
             info && !isPublic && [...occupants.values()].some((one) => one.address === address);
         return this.#parts.contacts.has(address) || this.#groups().some(isPresent);
+    }
+
+    /** @param {string} address That of a person, or of a device. */
+    isBlocked(address) {
+        const entries = [address, bare(address), domainOf(address)];
+        return this.#parts.contacts.blocked.get().some((one) => entries.includes(one));
+    }
+
+    /** Whether the user is known to be allowed to ring at somebody's devices. @param {string} address */
+    async ringsAt(address) {
+        const { contacts } = this.#parts;
+        // A subscription in either direction puts the user into the other's roster.
+        const isContact = contacts.hasAccepted(address) || contacts.seesPresence(address);
+        return isContact || this.isMember(address);
     }
 
     /** Whether somebody is a member of one of the groups. It does not wait for the slower ones. @param {string} address */

@@ -4,12 +4,12 @@ import { RING_MS } from '../src/calls.js';
 import { hasRungOut } from '../src/messages/calls.js';
 import { bare } from '../src/protocol/address.js';
 import * as ns from '../src/protocol/ns.js';
-import { Callers } from './callers.js';
 import { proposalId } from './messages.js';
 
-/** @import { CallMessage, Tools } from '../src/calls.js' */
+/** @import { CallMessage } from '../src/calls.js' */
 /** @import { Parts } from '../src/chat.js' */
 /** @import { Element } from '../vendor/xmpp.js' */
+/** @import { Callers } from './callers.js' */
 /** @import { Event, State } from './states.js' */
 
 /**
@@ -39,10 +39,10 @@ export class Inbox {
     /** The server's time of the current call's proposal. */
     #proposedAt = Infinity;
 
-    /** @param {Parts} parts @param {Tools} tools @param {Listener} listener */
-    constructor(parts, tools, listener) {
+    /** @param {Parts} parts @param {Callers} callers @param {Listener} listener */
+    constructor(parts, callers, listener) {
         this.#session = parts.session;
-        this.#callers = new Callers(parts, tools);
+        this.#callers = callers;
         this.#listener = listener;
         // A page that has just been opened learns of its groups one by one.
         for (const { on } of [parts.groups.changed, parts.groups.listed])
@@ -138,6 +138,8 @@ export class Inbox {
     /** @param {Arrived} proposal */
     #ring(proposal) {
         this.#settle(keyOf(bare(proposal.from), proposal.id));
+        // The archive still has the proposals from before the block.
+        if (this.#callers.isBlocked(proposal.from)) return;
         if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
         if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - RING_MS;
     }

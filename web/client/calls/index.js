@@ -8,6 +8,7 @@ import { bare, normalise } from '../src/protocol/address.js';
 import { capabilities } from '../src/protocol/discovery.js';
 import * as ns from '../src/protocol/ns.js';
 import { xml } from '../vendor/xmpp.js';
+import { Callers } from './callers.js';
 import { Capture } from './capture.js';
 import { Inbox } from './inbox.js';
 import { Messages } from './messages.js';
@@ -42,7 +43,7 @@ class Calls {
 
     #platform;
     #devices;
-    /** @type {(Parts & {tools: Tools, inbox: Inbox, messages: Messages}) | undefined} */
+    /** @type {(Parts & {tools: Tools, callers: Callers, inbox: Inbox, messages: Messages}) | undefined} */
     #attached;
     #noteAttached = () => {};
     /** The client attaches it once its store is open. @type {Promise<void>} */
@@ -57,6 +58,12 @@ class Calls {
     #sharesPresence = false;
     /** @type {number | undefined} */
     #since;
+    /** For how long the call has been active, without the present stretch. */
+    #talkedMs = 0;
+    /** When that stretch began, by `performance.now()`. */
+    #activeAt = 0;
+    /** The id of an outgoing call to somebody whose devices will probably stay silent. @type {string | undefined} */
+    #unheardId;
     /** The proposal that is ringing. @type {Arrived | undefined} */
     #proposal;
     /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -82,15 +89,21 @@ class Calls {
     attach(parts, tools) {
         if (this.#attached)
             throw new tools.ChatError('invalid', 'Each client needs its own calls().');
-        const { session } = parts;
-        const inbox = new Inbox(parts, tools, {
+        const { session, contacts } = parts;
+        const callers = new Callers(parts, tools);
+        const inbox = new Inbox(parts, callers, {
             call: () => this.#ongoing,
             apply: (event) => this.#apply(event),
             propose: (proposal) => this.#propose(proposal),
         });
-        this.#attached = { ...parts, tools, inbox, messages: new Messages(session) };
+        this.#attached = { ...parts, tools, callers, inbox, messages: new Messages(session) };
         session.handlers.set(ns.JINGLE, (request, connection) => this.#answer(request, connection));
         session.savers.push(async () => this.#apply({ type: 'leave' }));
+        // No message passes a block, so nothing else would end the call.
+        contacts.blocked.subscribe(() => {
+            const call = this.#ongoing;
+            if (call && callers.isBlocked(call.device ?? call.peer)) this.#apply({ type: 'leave' });
+        });
         this.#noteAttached();
     }
 
@@ -103,14 +116,20 @@ class Calls {
     start = async (address, { video = false } = {}) => {
         if (!this.isSupported) throw new ChatError('unsupported', 'This platform has no WebRTC.');
         await this.#attaching;
-        const { session, groups, tools } = this.#parts;
+        const { session, groups, tools, callers } = this.#parts;
         const peer = bare(normalise(address));
         if (peer === session.account || groups.find(peer))
             throw new tools.ChatError('invalid', 'Only another person can be called.');
         await session.connected();
         if (this.#ongoing) throw new tools.ChatError('busy', 'Another call has not ended.');
         this.#wantsCamera = video;
-        this.#apply({ type: 'start', id: randomId(), peer, isVideo: video });
+        const id = randomId();
+        this.#apply({ type: 'start', id, peer, isVideo: video });
+        callers.ringsAt(peer).then((rings) => {
+            if (rings || this.#call?.id !== id) return;
+            this.#unheardId = id;
+            this.#publish();
+        });
     };
 
     /** @type {api.Calls['accept']} */
@@ -172,8 +191,12 @@ class Calls {
         this.#call = call;
         if (!before && this.#ongoing) this.#begin(this.#ongoing);
         if (call?.state === 'active') this.#since ??= Date.now();
+        const now = performance.now();
+        if (before?.state === 'active') this.#talkedMs += now - this.#activeAt;
+        this.#activeAt = now;
 
         if (call) for (const effect of effects) this.#carryOut(effect, call);
+        if (call?.id !== before?.id) this.#talkedMs = 0;
         if (before && !this.#ongoing) this.#end();
         if (call?.state !== before?.state || call?.id !== before?.id) this.#startTimeout();
         this.#publish();
@@ -185,7 +208,7 @@ class Calls {
         if ('send' in effect) {
             if (effect.send === 'propose' || effect.send === 'proceed')
                 this.#sharePresence(call.peer);
-            messages.send(effect);
+            messages.send({ ...effect, seconds: Math.round(this.#talkedMs / 1000) });
             if (effect.send === 'ringing' && this.#proposal)
                 messages.sendReceipt(this.#proposal.stanza);
         } else if (effect.do === 'open-devices') {
@@ -325,7 +348,7 @@ class Calls {
 
     #publish() {
         if (!this.#call) return this.current.set(undefined);
-        const { id, peer, isIncoming, isVideo, state, isPeerRinging, ending } = this.#call;
+        const { id, peer, isIncoming, isVideo, state, isPeerRinging, ending, device } = this.#call;
         const capture = this.#capture;
         this.current.set({
             id,
@@ -334,6 +357,7 @@ class Calls {
             isVideo,
             state,
             isPeerRinging,
+            isStranger: id === this.#unheardId && !isPeerRinging && !device,
             ending,
             since: this.#since,
             problem: capture?.problem,

@@ -16,7 +16,9 @@ const UNCONFIRMED_MAX = 50;
 export const proposalId = (id) => `jm-propose-${id}`;
 
 /** @param {Outgoing} outgoing */
-function compose({ send, id, to, reason, isVideo, isTieBreak, isAutomatic, migratedTo }) {
+function compose(outgoing) {
+    const { send, id, to, reason, isVideo, isTieBreak, isAutomatic, migratedTo, seconds } =
+        outgoing;
     const media = send === 'propose' ? ['audio', ...(isVideo ? ['video'] : [])] : [];
     const messageId = send === 'propose' ? proposalId(id) : randomId();
     return xml(
@@ -29,6 +31,7 @@ function compose({ send, id, to, reason, isVideo, isTieBreak, isAutomatic, migra
             reason && xml('reason', { xmlns: ns.JINGLE }, xml(reason)),
             isTieBreak && xml('tie-break'),
             migratedTo && xml('migrated', { to: migratedTo }),
+            send === 'finish' && xml('seconds', { xmlns: ns.EIDER_CLIENT }, `${seconds}`),
         ),
         isAutomatic && xml('automatic', { xmlns: ns.CONVERSATIONS }),
         xml('origin-id', { xmlns: ns.STANZA_ID, id: messageId }),

@@ -33,6 +33,7 @@ import { bare } from '../src/protocol/address.js';
  * @property {boolean} [isTieBreak]
  * @property {boolean} [isAutomatic] The user has not been asked, so the call counts as missed.
  * @property {string} [migratedTo]
+ * @property {number} [seconds] For how long the call was connected.
  *
  * @typedef {Outgoing | {do: 'open-devices' | 'open-session'} | {do: 'terminate', reason: string}
  *     | {do: 'report-missed', call: Pick<Call, 'id' | 'peer' | 'isVideo'>}} Effect

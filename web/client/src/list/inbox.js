@@ -4,6 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { decryptRows } from '../cipher.js';
 import { ChatError, ignoreRefusal, logUnexpected } from '../errors.js';
 import { collect, readRow } from '../messages/archive.js';
+import { withListedOutcome } from '../messages/calls.js';
 import { readData } from '../messages/data.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
@@ -61,7 +62,7 @@ export function readFlags(state) {
     return flags;
 }
 
-/** @param {string} jid @param {Partial<Flags> & {deleted?: true}} flags */
+/** @param {string} jid @param {Partial<Flags> & {deleted?: true, seen?: string}} flags */
 export function changeRequest(jid, flags) {
     const { pinned, muted, mutedUntil, mentionsOnly, archived, markedUnread, deleted } = flags;
     const read = markedUnread === undefined ? undefined : !markedUnread;
@@ -76,6 +77,7 @@ export function changeRequest(jid, flags) {
         archived,
         read,
         deleted,
+        seen: flags.seen,
     });
 }
 
@@ -177,7 +179,7 @@ export async function readEntries(connection, { results }, groups) {
         const isGroup = Boolean(group) || message?.attrs.type === 'groupchat';
         // The list also has the groups of the server's other hosts.
         if (isGroup) groups.get(address);
-        const latest = await readLatest(result, groups);
+        const latest = withListedOutcome(await readLatest(result, groups), state?.attrs.call);
         /** @type {Entry} */
         const fields = {
             ...readFlags(state),

@@ -6,6 +6,7 @@ import { ChatError, expectReturn, ignoreRefusal } from '../errors.js';
 import { randomId } from '../platform.js';
 import * as ns from '../protocol/ns.js';
 import { form, isTrue } from '../protocol/xml.js';
+import { isWritten } from './calls.js';
 import { readRecord } from './record.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
@@ -21,6 +22,8 @@ import { readRecord } from './record.js';
 
 export const PAGE_ROWS = 50;
 export const PAGE_ROWS_MAX = 250;
+/** The most pages that are read to find some messages among other rows. */
+export const STEP_PAGES_MAX = 20;
 
 /**
  * Sends a request whose results arrive as messages before its answer. Only its addressee can supply them.
@@ -162,6 +165,16 @@ export class Archive {
             /** Where a search continues backwards, which it can after an empty page too. */
             olderBefore: deleted > 0 ? undefined : (compared ?? first ?? undefined),
         };
+    }
+
+    /** The newest page that has a written message. A few calls fill a page. */
+    async lastWrittenPage() {
+        let page = await this.rawPage({ before: '' });
+        for (let pages = 1; pages < STEP_PAGES_MAX; pages++) {
+            if (page.isComplete || recordsOf(page.rows).some(isWritten)) break;
+            page = await this.rawPage({ before: page.rows[0].id, max: PAGE_ROWS_MAX });
+        }
+        return page;
     }
 
     /**

@@ -13,10 +13,12 @@ import * as ns from '../protocol/ns.js';
  * @property {string} step The name of its element.
  * @property {string} [reason] A condition of XEP-0166 §7.4.
  * @property {boolean} isTieBreak
+ * @property {number} [seconds] For how long the sender was connected. Only this library states that.
  */
 
 const UNANSWERED_MS = 29_000;
 const STEPS = ['proceed', 'reject', 'retract', 'finish'];
+const LISTED_OUTCOMES = /** @type {const} */ (['answered', 'declined', 'busy', 'missed']);
 /** With any other reason, the call has never been connected. */
 const REASONS_AFTER_TALK = [undefined, 'success', 'expired', 'gone', 'connectivity-error'];
 
@@ -33,13 +35,26 @@ export function readProposal(stanza) {
 export function readCallStep(stanza) {
     const element = STEPS.map((name) => stanza.getChild(name, ns.CALLS)).find(Boolean);
     if (!element?.attrs.id || stanza.attrs.type === 'groupchat') return undefined;
+    const seconds = element.getChildText('seconds', ns.EIDER_CLIENT) ?? '';
     return {
         kind: 'call',
         target: element.attrs.id,
         step: element.getName(),
         reason: reasonIn(element),
         isTieBreak: Boolean(element.getChild('tie-break')),
+        ...(/^\d{1,9}$/.test(seconds) && { seconds: Number(seconds) }),
     };
+}
+
+/** Whether somebody has written it. Only such a message shows whether a chat is encrypted. @param {MessageRecord} record */
+export const isWritten = (record) =>
+    record.kind === 'message' && !record.target && record.content.unsupported !== 'call';
+
+/** Adds the outcome that the conversation list states. @param {MessageRecord | undefined} record @param {string} [name] */
+export function withListedOutcome(record, name) {
+    const outcome = LISTED_OUTCOMES.find((one) => one === name);
+    if (!outcome || record?.kind !== 'message' || !record.content.call) return record;
+    return { ...record, content: { ...record.content, call: { ...record.content.call, outcome } } };
 }
 
 /** @param {Element} parent */
@@ -74,10 +89,13 @@ export function withOutcome(call, { author: caller, time }, records) {
         return { ...call, outcome: answer.isAutomatic ? 'busy' : 'declined' };
 
     const ends = steps.filter(({ step }) => step === 'finish' || step === 'retract');
-    const end = ends.find(
+    const talks = ends.filter(
         ({ step, reason }) => step === 'finish' && REASONS_AFTER_TALK.includes(reason),
     );
-    if (!end) return { ...call, outcome: ends.length > 0 ? 'failed' : 'answered' };
-    const seconds = Math.max(0, Math.round((end.time - answer.time) / 1000));
+    if (talks.length === 0) return { ...call, outcome: ends.length > 0 ? 'failed' : 'answered' };
+
+    // The archive's times include the wait for a lost connection, and the side that stays on needs some seconds to notice.
+    const archived = Math.max(0, Math.round((talks[0].time - answer.time) / 1000));
+    const seconds = talks.reduce((least, one) => Math.min(least, one.seconds ?? least), archived);
     return { ...call, outcome: 'answered', seconds };
 }

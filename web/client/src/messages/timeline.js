@@ -3,7 +3,8 @@
 import { ignoreRefusal, reasonOf } from '../errors.js';
 import { reuse, Value } from '../live.js';
 import { Job, serial } from '../tasks.js';
-import { Archive, PAGE_ROWS, PAGE_ROWS_MAX, recordsOf } from './archive.js';
+import { Archive, PAGE_ROWS, PAGE_ROWS_MAX, recordsOf, STEP_PAGES_MAX } from './archive.js';
+import { isWritten } from './calls.js';
 import { laterChanges } from './changes.js';
 import { Folder } from './folder.js';
 import { interleave } from './order.js';
@@ -19,7 +20,6 @@ export const VERIFY_MS = 10_000;
 const CATCH_UP_ROWS_MAX = 500;
 /** Rows can be edits, markers and reactions, so paging continues until it has this many messages. */
 const STEP_MESSAGES = 20;
-const STEP_PAGES_MAX = 20;
 /** A group's first page, which has no markers. Its rows are larger than a chat's. */
 const FIRST_GROUP_ROWS = 25;
 
@@ -323,11 +323,10 @@ export class Timeline {
     /** @param {Archive} archive @param {'hasOlder' | 'hasNewer'} side */
     async #extend(archive, side) {
         const isOlder = side === 'hasOlder';
-        for (
-            let pages = 0, messages = 0;
-            pages < STEP_PAGES_MAX && messages < STEP_MESSAGES;
-            pages++
-        ) {
+        // Calls alone would not show whether the chat is encrypted.
+        const isEnough = (/** @type {number} */ messages) =>
+            messages >= STEP_MESSAGES && recordsOf(this.#rows).some(isWritten);
+        for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && !isEnough(messages); pages++) {
             const query = isOlder
                 ? { before: this.#rows[0]?.id ?? '' }
                 : { after: this.#rows.at(-1)?.id };
