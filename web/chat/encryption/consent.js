@@ -54,9 +54,11 @@ const askUnencrypted = (reason) =>
 /** @param {string} address */
 export const chatName = (address) => nameOf(address, summaryOf(address).name);
 
-/** Calls and invitations are sent in the clear in every chat. @param {Message} message */
+/** Calls, invitations and what is left of a deleted message are in the clear in every chat. @param {Message} message */
 const isNeverEncrypted = (message) =>
-    isEvent(message) || message.unsupported === 'call' || Boolean(message.invitesTo);
+    isEvent(message) ||
+    message.unsupported === 'call' ||
+    Boolean(message.invitesTo || message.retracted);
 
 /**
  * Whether somebody's newest message is encrypted. A browser that never had keys has no other sign of an encrypted chat.
@@ -66,7 +68,7 @@ const isNeverEncrypted = (message) =>
 export function othersEncrypt(address, messages) {
     const { latest } = summaryOf(address);
     const written = [...messages, ...(latest ? [latest] : [])].filter(
-        (message) => !isNeverEncrypted(message) && !message.retracted,
+        (message) => !isNeverEncrypted(message),
     );
     const newest = new Map(written.map((message) => [message.isOwn || message.nickname, message]));
     // The stored list can have a preview that an earlier visit has decrypted.
@@ -75,11 +77,68 @@ export function othersEncrypt(address, messages) {
     );
 }
 
-/** @param {string} address @param {readonly Message[]} messages */
-function wouldFallBack(address, messages) {
+/** Whether this browser cannot encrypt, and the user has not yet agreed to that in the chat. @param {string} address */
+function lacksConsent(address) {
     const { obstacle } = encryption.get();
-    if (!obstacle || obstacle === 'off' || allowedIn(address).messages) return false;
-    return wasEncrypted(address) || othersEncrypt(address, messages);
+    return Boolean(obstacle) && obstacle !== 'off' && !allowedIn(address).messages;
+}
+
+/** @param {string} address @param {readonly Message[]} messages */
+const wouldFallBack = (address, messages) =>
+    lacksConsent(address) && (wasEncrypted(address) || othersEncrypt(address, messages));
+
+/** Whether the chat's entry in the list cannot show whether it is encrypted. @param {string} address */
+function needsHistory(address) {
+    const { latest } = summaryOf(address);
+    return Boolean(latest && isNeverEncrypted(latest));
+}
+
+/** Whether the history cannot show that either, because it has not been loaded far enough. @param {string} address */
+export function isUndecided(address) {
+    if (!needsHistory(address)) return false;
+    const { messages, isLoading, hasOlder, error } = newestTimeline(address).get();
+    return Boolean(isLoading || hasOlder || error) && messages.every(isNeverEncrypted);
+}
+
+/** @param {string} address */
+const isHistoryComing = (address) =>
+    newestTimeline(address).get().isLoading && client().status.get().state === 'online';
+
+/** @param {string} address @returns {Promise<void>} */
+const historyLoaded = (address) =>
+    new Promise((resolve) => {
+        const subscriptions = [newestTimeline(address), client().status].map((source) =>
+            source.subscribe(() => {
+                if (isHistoryComing(address)) return;
+                for (const unsubscribe of subscriptions) unsubscribe();
+                resolve();
+            }),
+        );
+    });
+
+/** The chats whose history a message is waiting for. @type {Set<string>} */
+const waiting = new Set();
+
+/** @param {string} address @param {readonly Message[]} messages */
+async function askWithHistory(address, messages) {
+    // A second press of Enter would send the same text again.
+    if (waiting.has(address)) return false;
+    waiting.add(address);
+    await historyLoaded(address);
+    waiting.delete(address);
+    return askAboutFallback(address, messages) ?? true;
+}
+
+/** @param {string} address @param {readonly Message[]} loaded */
+function askAboutFallback(address, loaded) {
+    // Those that are loaded can be from long ago, for example around a search result.
+    const messages = needsHistory(address) ? newestTimeline(address).get().messages : loaded;
+    const isKnown = wouldFallBack(address, messages);
+    if (!isKnown && !isUndecided(address)) return undefined;
+
+    const reason = isKnown ? texts.cannotEncryptHere : texts.mayBeEncrypted;
+    const answer = askUnencrypted(fill(reason, { name: chatName(address) }));
+    return answer.then((isAllowed) => (allowedIn(address).messages = isAllowed));
 }
 
 /**
@@ -89,9 +148,10 @@ function wouldFallBack(address, messages) {
  */
 export function askBeforeSending(address, messages) {
     if (isEncrypted(address)) return encryption.get().loaded?.askAboutMissingKeys(address, true);
-    if (!wouldFallBack(address, messages)) return undefined;
-    const answer = askUnencrypted(fill(texts.cannotEncryptHere, { name: chatName(address) }));
-    return answer.then((isAllowed) => (allowedIn(address).messages = isAllowed));
+    if (!lacksConsent(address)) return undefined;
+    return needsHistory(address) && isHistoryComing(address)
+        ? askWithHistory(address, messages)
+        : askAboutFallback(address, messages);
 }
 
 /** A queued message stays encrypted, so turning encryption off would not help it. @param {Message} message */
@@ -111,34 +171,12 @@ export async function reactionOptions(message) {
     return allowed.reactions ? { mayBeUnencrypted: true } : undefined;
 }
 
-/**
- * The messages of a chat that may not be open, if its entry in the list does not show whether it is encrypted.
- * @param {string} address
- * @returns {Promise<readonly Message[]>}
- */
-async function messagesBehindEntry(address) {
-    const { latest } = summaryOf(address);
-    const { obstacle } = encryption.get();
-    if (!obstacle || obstacle === 'off' || !latest || !isNeverEncrypted(latest)) return [];
-
-    const timeline = newestTimeline(address);
-    while (timeline.get().isLoading) {
-        let unsubscribe = () => {};
-        await new Promise(
-            (resolve) => (unsubscribe = timeline.subscribe(() => resolve(undefined))),
-        );
-        unsubscribe();
-    }
-    return timeline.get().messages;
-}
-
 /** The options for `forward`, unless the user declines. @param {Message} message @param {string} address */
 export async function forwardOptions(message, address) {
     const { loaded } = encryption.get();
     if (isEncrypted(address) && client().status.get().state === 'online')
         await loaded?.checkKeys(address);
-    const known = await messagesBehindEntry(address);
-    if (!(await (askBeforeSending(address, known) ?? true))) return undefined;
+    if (!(await (askBeforeSending(address, []) ?? true))) return undefined;
     if (!message.encryption || isEncrypted(address)) return {};
     const isAllowed = await askUnencrypted(
         fill(texts.forwardUnencrypted, { name: chatName(address) }),
