@@ -237,5 +237,7 @@ fn item(
         shows_jids: config.shows_jids,
         occupants,
     };
-    query.finds(&channel).then(|| channel.to_element())
+    query
+        .finds(&channel, eider_storage::fold)
+        .then(|| channel.to_element())
 }

@@ -34,6 +34,7 @@ pub mod disk;
 mod dsn;
 mod erasures;
 mod error;
+mod folding;
 mod group_states;
 mod groups;
 mod heads;
@@ -118,6 +119,7 @@ pub use device_passwords::DevicePassword;
 pub use dsn::Dsn;
 pub use erasures::Erasures;
 pub use error::Error;
+pub use folding::{fold, name_spellings};
 pub use group_states::{GroupState, GroupStates};
 pub use groups::{ChannelNewcomer, GroupPerson, GroupProgress, Groups, SharedGroup};
 pub use hooks::{CompleteEvents, HookBacklog, HookCursor, HookEvent, HookEventHead, HookEvents};
@@ -146,7 +148,7 @@ pub use postgres::primaries::forget_primaries;
 pub use preferences::{ArchiveDefault, ArchivePreferences, BlockList, Preferences, VCard};
 pub use profiles::{
     AssignedName, Profile, ProfileSummary, Profiles, StoredName, UnclassifiedName,
-    restricted_name_key, unaccented,
+    restricted_name_key,
 };
 pub use progress::PERMILLE;
 pub use pubsub::{

@@ -7,9 +7,9 @@
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
-use unicode_normalization::UnicodeNormalization;
 
 use crate::codec::encode_strings;
+use crate::folding::{fold, name_spellings};
 use crate::groups::MARK_ACCOUNT;
 use crate::sql::{Dialect, Sql, Statement, Transaction, Workload, statement};
 use crate::words::is_unspaced;
@@ -18,17 +18,6 @@ use crate::{AccountFilter, AccountId, Error};
 /// The most entries that a search reads from each of its two indexes.
 const CANDIDATES_MAX: u32 = 10_000;
 const WORDS_MAX: usize = 16;
-/// Characters that Unicode does not decompose, with their usual replacements.
-pub(crate) const SPECIAL_LETTERS: [(char, &str); 8] = [
-    ('ß', "ss"),
-    ('ı', "i"),
-    ('ø', "o"),
-    ('ł', "l"),
-    ('đ', "d"),
-    ('æ', "ae"),
-    ('œ', "oe"),
-    ('’', "'"),
-];
 
 /// The [`restricted_name_key`] of the account `a`.
 const RESTRICTED_KEY: &str = "'name/' || a.host || '/restricted/' || a.id";
@@ -312,6 +301,28 @@ pub trait Profiles: Sql {
         filter: &AccountFilter,
         limit: u32,
     ) -> Result<Vec<String>, Error> {
+        let mut found = Vec::new();
+        for spelling in name_spellings(text) {
+            found.extend(
+                self.profile_search_as_spelt(host, &spelling, after, filter, limit)
+                    .await?,
+            );
+        }
+        found.sort_unstable();
+        found.dedup();
+        found.truncate(limit as usize);
+        Ok(found)
+    }
+
+    /// Like [`Profiles::profile_search`], but does not fold the text.
+    async fn profile_search_as_spelt(
+        &self,
+        host: &str,
+        text: &str,
+        after: &str,
+        filter: &AccountFilter,
+        limit: u32,
+    ) -> Result<Vec<String>, Error> {
         let (infixes, prefixes): (Vec<String>, Vec<String>) = words(text)
             .into_iter()
             .partition(|word| word.contains(is_unspaced));
@@ -358,19 +369,11 @@ fn words(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Removes the accents from a lower-case word, and replaces its special letters.
-pub fn unaccented(word: &str) -> String {
-    let is_accent = |letter: &char| ('\u{300}'..='\u{36f}').contains(letter);
-    let word: String = word.nfd().filter(|c| !is_accent(c)).nfc().collect();
-    let replace = |word: String, (letter, plain): &(char, &str)| word.replace(*letter, plain);
-    SPECIAL_LETTERS.iter().fold(word, replace)
-}
-
-/// The value of the column `words`: each word of the name, with and without accents, and its parts after any apostrophe.
+/// The value of the column `words`: each word of the name, in lower case and folded, and its parts after any apostrophe.
 fn words_of(profile: &Profile) -> String {
     let mut all = Vec::new();
     for word in words(profile.name.as_deref().unwrap_or_default()) {
-        let plain = unaccented(&word);
+        let plain = fold(&word);
         for spelling in [word, plain] {
             all.extend(spelling.split(['\'', '’']).skip(1).map(str::to_owned));
             all.push(spelling);

@@ -1,4 +1,4 @@
-//! The search that users see (XEP-0431). It ignores accents, and finds the beginnings of words.
+//! The search that users see (XEP-0431). It compares folded text, and finds the beginnings of words.
 //!
 //! The indexes know only whole words, so this search reads the stored words of each row and compares them here. That works for
 //! rows of any age and format, but its cost grows with their number. One page therefore compares a limited number of rows. If

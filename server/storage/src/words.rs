@@ -1,5 +1,6 @@
 //! Splits text into words for full-text search. Both engines index and search exactly these words, so their results agree. A
-//! *run* is a sequence of letters and digits: one word in most scripts, but a whole phrase in scripts without spaces.
+//! *run* is a sequence of letters and digits: one word in most scripts, but a whole phrase in scripts without spaces. Each
+//! emoji is a word too.
 //!
 //! A combining mark belongs to the letter before it: `ệ` is one, two or three code points depending on the keyboard, and Thai
 //! tone marks distinguish words. Earlier versions split words at marks, so a search also looks for the words that they would
@@ -7,10 +8,11 @@
 
 use std::borrow::Cow;
 
+use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
-use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
+use unicode_properties::emoji::{UnicodeEmoji, is_regional_indicator};
 
-use crate::profiles::SPECIAL_LETTERS;
+use crate::folding::{fold, folded, is_ignored};
 
 /// The limits on the number and total size of a text's words. PostgreSQL indexes at most 1 MiB. That includes a pseudo-word `:ID`
 /// for each account or room that has the message in its archive, by which a search is limited to one archive.
@@ -22,6 +24,9 @@ const UNSPACED_CHARS_MAX: usize = 500;
 /// Each term is compared with each stored word, so a long search could occupy a core for a minute. It was probably pasted, and
 /// is found by its whole words.
 const LOOSE_TERMS_MAX: usize = 12;
+/// A shorter term does not find a file's id, which no reader sees.
+const ID_TERM_BYTES_MIN: usize = 8;
+const ID_BYTES: usize = 32;
 /// A pseudo-word indexed with unspaced text to show that its combining marks were kept. No text or owner produces it.
 pub(crate) const MARKED: &str = ":m";
 
@@ -44,15 +49,30 @@ fn has_unspaced(run: &str) -> bool {
     !run.is_ascii() && run.chars().any(is_unspaced)
 }
 
-/// Normalises text to NFC.
+/// Normalises text to NFC, and removes the characters that would split a word, such as a stress mark or a soft hyphen.
 fn composed(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return text.into();
     }
-    match is_nfc_quick(text.chars()) {
-        IsNormalized::Yes => text.into(),
-        _ => text.nfc().collect(),
+    let stays = |letter: &char| !is_ignored(*letter) || letter.is_alphanumeric();
+    text.nfc().filter(stays).collect()
+}
+
+/// The emojis of a text, without their skin tones. A flag is one emoji, and a joined sequence several.
+fn emojis(text: &str) -> Vec<String> {
+    let is_emoji = |one: &char| {
+        !one.is_ascii() && one.is_emoji_char() && !one.is_alphanumeric() && !is_ignored(*one)
+    };
+    let mut characters = text.chars().filter(is_emoji).take(WORDS_MAX).peekable();
+    let mut emojis = Vec::new();
+    while let Some(first) = characters.next() {
+        let mut emoji = String::from(first);
+        if is_regional_indicator(first) {
+            emoji.extend(characters.next_if(|second| is_regional_indicator(*second)));
+        }
+        emojis.push(emoji);
     }
+    emojis
 }
 
 /// The runs of characters that satisfy `belongs`, in lower case.
@@ -93,6 +113,7 @@ pub(crate) fn words(text: &str) -> Vec<String> {
         }
         words.push(run);
     }
+    words.extend(emojis(text));
     let mut bytes = 0;
     words.retain(|word: &String| {
         bytes += word.len();
@@ -131,8 +152,8 @@ pub(crate) struct SearchTerms {
 impl SearchTerms {
     /// The alternative searches for a text: in the current index format, and in that of earlier versions.
     pub(crate) fn new(text: &str) -> Vec<SearchTerms> {
-        let current = SearchTerms::of(runs(&composed(text), is_run_char));
-        let mut earlier = SearchTerms::of(runs(text, char::is_alphanumeric));
+        let current = SearchTerms::of(runs(&composed(text), is_run_char).chain(emojis(text)));
+        let mut earlier = SearchTerms::of(runs(text, char::is_alphanumeric).chain(emojis(text)));
         if current == earlier {
             return vec![current];
         }
@@ -161,59 +182,53 @@ impl SearchTerms {
     }
 }
 
-/// The accents of Latin, Greek and Cyrillic letters, and the vowel signs that writers of Hebrew and Arabic usually leave out.
-fn is_accent(letter: char) -> bool {
-    matches!(letter, '\u{300}'..='\u{36f}' | '\u{591}'..='\u{5c7}' | '\u{64b}'..='\u{65f}' | '\u{670}')
+/// A folded term of a search that users see.
+enum LooseTerm {
+    Beginning(String),
+    /// The script has no spaces, or attaches articles and prepositions to a word, as Hebrew and Arabic do.
+    Anywhere(String),
 }
 
-/// The letters of a lower-case word without their accents and strokes. With `spells_out`, `ß`, `æ` and `œ` become two letters.
-fn plain_letters(word: &str, spells_out: bool) -> impl Iterator<Item = char> {
-    let letters = word.nfd().filter(|letter| !is_accent(*letter));
-    letters.flat_map(move |letter| {
-        let special = SPECIAL_LETTERS.iter().find(|(one, _)| *one == letter);
-        match special {
-            Some((_, plain)) if spells_out || plain.len() == 1 => plain.chars().chain(None),
-            // A beginning that ends with a sigma gets the form for the end of a word.
-            _ if letter == 'ς' => "".chars().chain(Some('σ')),
-            _ => "".chars().chain(Some(letter)),
-        }
-    })
-}
-
-/// A term that matches the words that begin with it, whatever their accents.
-struct Beginning {
-    letters: String,
-    /// Whether it was typed in ASCII, perhaps on a keyboard that lacks `ß`, `æ` and `œ`.
-    spells_out: bool,
-}
-
-impl Beginning {
-    fn new(term: &str) -> Beginning {
-        Beginning {
-            letters: plain_letters(term, false).collect(),
-            spells_out: term.is_ascii(),
+impl LooseTerm {
+    fn new(word: &str) -> Option<LooseTerm> {
+        let term = fold(word);
+        let is_found_anywhere =
+            |letter: char| is_unspaced(letter) || ('\u{590}'..='\u{6ff}').contains(&letter);
+        if term.is_empty() {
+            None
+        } else if term.contains(is_found_anywhere) {
+            Some(LooseTerm::Anywhere(term))
+        } else {
+            Some(LooseTerm::Beginning(term))
         }
     }
 
-    fn begins(&self, word: &str) -> bool {
-        if word.is_ascii() {
-            return word.starts_with(self.letters.as_str());
+    fn is_in(&self, joined: &str) -> bool {
+        match self {
+            LooseTerm::Beginning(term) => joined.split(' ').any(|word| begins(word, term)),
+            LooseTerm::Anywhere(term) => !joined.is_ascii() && fold(joined).contains(term),
         }
-        let mut letters = plain_letters(word, self.spells_out);
-        self.letters.chars().all(|one| letters.next() == Some(one))
     }
 }
 
-/// The terms of a search that ignores accents, and finds the beginnings of words. All of them must match.
+fn begins(word: &str, term: &str) -> bool {
+    if word.is_ascii() {
+        let is_id = || word.len() == ID_BYTES && word.bytes().all(|one| one.is_ascii_hexdigit());
+        return word.starts_with(term) && (term.len() >= ID_TERM_BYTES_MIN || !is_id());
+    }
+    let mut letters = folded(word);
+    term.chars().all(|one| letters.next() == Some(one))
+}
+
+/// The terms of a search that compares folded text, and finds the beginnings of words. All of them must match.
 pub(crate) struct LooseTerms {
-    beginnings: Vec<Beginning>,
-    parts: Vec<String>,
+    terms: Vec<LooseTerm>,
     /// The terms as earlier versions would have stored them, if that differs.
     earlier: Option<SearchTerms>,
 }
 
 impl LooseTerms {
-    /// `None` if the text is left to its [`SearchTerms`], because it has too many words, or none in a script with spaces.
+    /// `None` if the text is left to its [`SearchTerms`], because it has no words or too many.
     pub(crate) fn new(text: &str) -> Option<LooseTerms> {
         let mut alternatives = SearchTerms::new(text).into_iter();
         let current = alternatives.next()?;
@@ -221,26 +236,23 @@ impl LooseTerms {
             return None;
         }
 
-        let all = current.words.iter().map(|word| Beginning::new(word));
-        let beginnings: Vec<Beginning> = all.filter(|one| !one.letters.is_empty()).collect();
-        if beginnings.is_empty() {
+        let words = current.words.iter().chain(&current.parts);
+        let terms = Vec::from_iter(words.filter_map(|word| LooseTerm::new(word)));
+        if terms.is_empty() {
             return None;
         }
         Some(LooseTerms {
-            beginnings,
-            parts: current.parts,
+            terms,
             earlier: alternatives.find(|terms| !terms.is_empty()),
         })
     }
 
     /// Whether the stored words of a text have all terms. No term begins with a colon, so pseudo-words do not matter.
     pub(crate) fn are_in(&self, joined: &str) -> bool {
-        let has_beginning = |term: &Beginning| joined.split(' ').any(|word| term.begins(word));
-        let has_part = |part: &String| joined.contains(part.as_str());
         let is_in_earlier_format = |terms: &SearchTerms| {
             terms.are_in(joined) && (terms.parts.is_empty() || !joined.contains(MARKED))
         };
-        (self.parts.iter().all(has_part) && self.beginnings.iter().all(has_beginning))
+        self.terms.iter().all(|term| term.is_in(joined))
             || self.earlier.as_ref().is_some_and(is_in_earlier_format)
     }
 }
@@ -287,38 +299,41 @@ mod tests {
     }
 
     #[test]
-    fn loose_terms_ignore_accents_and_the_ends_of_words() {
-        for (typed, text, is_found) in [
-            ("cafe", "Im Café", true),
-            ("CAFÉ", "the cafeteria", true),
-            ("muller", "Mu\u{308}ller", true),
-            ("birthday cake", "Cakes for birthdays", true),
-            ("birthday cake", "Birthdays", false),
-            ("day", "birthday", false),
-            ("birthdays", "birthday", false),
-            ("strasse", "Straße", true),
-            ("straß", "Straße", true),
-            ("Maße", "Masse", false),
-            ("lodz", "Łódź", true),
-            ("Łódź", "Lodz", true),
-            ("istanbul", "İSTANBUL", true),
-            ("viet", "Việt Nam", true),
-            ("ΟΔΟΣ", "οδός", true),
-            ("елк", "Ёлка", true),
-            ("كتب", "كَتَبَ", true),
-            ("ipho 手机", "我买了iPhone手机", true),
-            ("ipho 电脑", "我买了iPhone手机", false),
-            ("m", "手机", false),
-        ] {
-            let terms = LooseTerms::new(typed).unwrap();
-            assert_eq!(terms.are_in(&joined_words(text)), is_found, "{typed}");
+    fn the_shared_cases_are_found() {
+        let cases: serde_json::Value =
+            serde_json::from_str(include_str!("../../../tests/cases/words.json")).unwrap();
+        let searches: Vec<(String, String, bool)> =
+            serde_json::from_value(cases["searches"].clone()).unwrap();
+        for (typed, text, is_found) in searches {
+            let finds = |terms: LooseTerms| terms.are_in(&joined_words(&text));
+            assert_eq!(
+                LooseTerms::new(&typed).is_some_and(finds),
+                is_found,
+                "{typed} in {text}"
+            );
         }
-        assert!(LooseTerms::new("手机 ?").is_none());
+    }
+
+    #[test]
+    fn only_a_long_term_finds_the_id_of_a_file() {
+        let id = "cafe456789abcdef0123456789abcdef";
+        for (typed, is_found) in [("cafe", false), ("cafe4567", true), (id, true)] {
+            assert_eq!(LooseTerms::new(typed).unwrap().are_in(id), is_found);
+        }
+    }
+
+    #[test]
+    fn the_words_of_earlier_versions_are_found() {
+        for (typed, stored) in [("Vie\u{323}\u{302}t", "t vie"), ("за\u{301}мок", "за мок")]
+        {
+            assert!(LooseTerms::new(typed).unwrap().are_in(stored), "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_long_search_is_left_to_the_index() {
         assert!(LooseTerms::new("a b c d e f g h i j k l").is_some());
         assert!(LooseTerms::new("a b c d e f g h i j k l 手机").is_none());
-
-        let decomposed = LooseTerms::new("Vie\u{323}\u{302}t").unwrap();
-        assert!(decomposed.are_in("t vie"), "stored by an earlier version");
     }
 
     #[test]

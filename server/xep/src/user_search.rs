@@ -8,7 +8,9 @@ use eider_base::errors::storage_error;
 use eider_config::Feature;
 use eider_core::account::cache::AccountCache;
 use eider_core::account::reach::PrivacyList;
-use eider_core::account::user_search::{FIELDS, card_without_name, index, is_always_listed, terms};
+use eider_core::account::user_search::{
+    FIELDS, card_without_name, index, is_always_listed, searches,
+};
 use eider_core::conversations::Conversations;
 use eider_core::names;
 use eider_storage::{AccountId, Storage};
@@ -99,17 +101,23 @@ impl UserSearch {
         {
             return Ok(Some(query));
         }
-        // Each word becomes a search term that is tied to its field by the field's number. A user must match all terms.
-        let mut wanted = Vec::new();
-        for (number, (name, _)) in FIELDS.into_iter().enumerate() {
-            let value = match &form {
-                Some(form) => form.value(name).map(str::to_owned),
-                None => request.payload.child_text(name, ns::SEARCH),
-            };
-            wanted.extend(terms(number, &value.unwrap_or_default()));
+        let values = FIELDS.map(|(name, _)| match &form {
+            Some(form) => form.value(name).unwrap_or_default().to_owned(),
+            None => request
+                .payload
+                .child_text(name, ns::SEARCH)
+                .unwrap_or_default(),
+        });
+        let mut found: Vec<Found> = Vec::new();
+        for terms in searches(&values) {
+            let more = self.find(request, searcher, &terms).await;
+            for user in more.map_err(|error| storage_error(&error))? {
+                if !found.contains(&user) {
+                    found.push(user);
+                }
+            }
         }
-        let found = self.find(request, searcher, &wanted).await;
-        let found = found.map_err(|error| storage_error(&error))?;
+        found.truncate(RESULTS_MAX as usize);
         Ok(Some(match form {
             Some(_) => query.with_child(table(found).to_element()),
             None => query.with_children(found.into_iter().map(item)),

@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 
 use eider_config::Host;
-use eider_storage::{AccountId, Error, Profile, SearchEntry, Storage, is_unspaced, unaccented};
+use eider_storage::{
+    AccountId, Error, Profile, SearchEntry, Storage, fold, is_unspaced, name_spellings,
+};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -27,9 +29,22 @@ pub fn is_always_listed(host: &Host, account: &BareJid) -> bool {
     host.source.list_users && host.is_from_source(account.localpart().unwrap_or_default())
 }
 
+/// The alternative searches for these values of the [`FIELDS`]. A user must match all terms of one of them.
+pub fn searches(values: &[String]) -> Vec<Vec<String>> {
+    let mut searches = vec![Vec::new(), Vec::new()];
+    for (field, value) in values.iter().enumerate() {
+        let spellings = name_spellings(&truncate(value));
+        for (search, spelling) in searches.iter_mut().zip(spellings.iter().cycle()) {
+            search.extend(terms(field, spelling));
+        }
+    }
+    searches.dedup();
+    searches
+}
+
 /// The terms that search the field with this number. A name in a script without spaces, such as Chinese, is divided into neither
 /// words nor fields, so such a term matches anywhere.
-pub fn terms(field: usize, value: &str) -> Vec<String> {
+fn terms(field: usize, value: &str) -> Vec<String> {
     let term = |word: String| {
         if word.contains(is_unspaced) {
             word
@@ -50,11 +65,11 @@ fn words(value: &str) -> Vec<String> {
         .collect()
 }
 
-/// The words by which a value is found: each with and without accents, and its parts after a hyphen.
+/// The words by which a value is found: each in lower case and folded, and its parts after a hyphen.
 fn spellings(value: &str) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     for word in words(value) {
-        for spelling in [unaccented(&word), word] {
+        for spelling in [fold(&word), word] {
             all.extend(spelling.split('-').skip(1).map(str::to_owned));
             all.insert(spelling);
         }

@@ -138,7 +138,6 @@ impl Query {
             (None, false) => return Err(Error::Nothing),
             (None, true) => Vec::new(),
             (Some(text), false) => {
-                let text = text.to_lowercase();
                 let words = text.split_whitespace();
                 let words = words.filter(|word| word.contains(char::is_alphanumeric));
                 let words: Vec<String> = words.map(str::to_owned).collect();
@@ -157,16 +156,16 @@ impl Query {
         })
     }
 
-    /// Whether a channel matches.
-    pub fn finds(&self, channel: &Channel<'_>) -> bool {
+    /// Whether a channel matches, if the words and its texts are compared in the form that `fold` gives them.
+    pub fn finds(&self, channel: &Channel<'_>, fold: fn(&str) -> String) -> bool {
         let texts = [channel.name, channel.description, channel.address];
         let texts = texts.into_iter().zip(self.search_in);
         let texts = texts
             .filter(|(_, is_searched)| *is_searched)
-            .map(|(text, _)| text.to_lowercase());
+            .map(|(text, _)| fold(text));
         let texts: Vec<String> = texts.collect();
-        let is_there = |word: &String| texts.iter().any(|text| text.contains(word));
-        self.rooms && self.words.iter().all(is_there)
+        let is_there = |word: String| texts.iter().any(|text| text.contains(&word));
+        self.rooms && self.words.iter().map(|word| fold(word)).all(is_there)
     }
 }
 
@@ -250,7 +249,11 @@ mod tests {
             shows_jids: false,
             occupants: None,
         };
-        let finds = |fields: &[(&str, &str)]| parse(fields).expect("valid").finds(&cave);
+        let finds = |fields: &[(&str, &str)]| {
+            parse(fields)
+                .expect("valid")
+                .finds(&cave, str::to_lowercase)
+        };
         assert!(finds(&[("q", "DARK witches coven")]));
         assert!(!finds(&[("q", "dark wizards")]));
         assert!(!finds(&[("q", "dark"), ("sinname", "0")]));
