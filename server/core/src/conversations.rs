@@ -16,6 +16,7 @@
 
 mod batch;
 mod cache;
+mod calls;
 mod change;
 mod deleted;
 mod entry;
@@ -38,6 +39,7 @@ use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
 pub(crate) use self::batch::BATCH_MAX;
+pub use self::calls::CallOutcome;
 pub use self::change::{Change, StateWriter, Target};
 pub use self::deleted::Deletions;
 use self::entry::Entries;

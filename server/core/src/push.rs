@@ -51,7 +51,7 @@ use eider_storage::{AccountId, Position, PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::visible::{is_silent, visible};
 use eider_xmpp::stanza::Stanza;
-pub use mentions::{MENTIONS_MAX, Mentions, is_unspaced};
+pub use mentions::{MENTIONS_MAX, Mentions};
 use parking_lot::Mutex;
 use queue::{Added, DeviceKey, PendingEvent, Queue};
 use quick_cache::sync::Cache;

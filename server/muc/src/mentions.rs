@@ -4,16 +4,20 @@
 //! nickname.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use eider_config::Config;
 use eider_core::messages::stanza_ids::StanzaIds;
-use eider_core::push::{MENTIONS_MAX, is_unspaced};
+use eider_core::push::MENTIONS_MAX;
 use eider_core::spec::Component;
 use eider_storage::{Error, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::explicit_mentions::{self, Mentioned};
 use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::plain_mentions::{
+    is_hangul, is_unspaced, is_whole_word, text_with_nicknames,
+};
 use eider_xmpp::payload::{mentions, occupant_id};
 use eider_xmpp::stanza::Stanza;
 
@@ -28,18 +32,20 @@ const PARTS_MAX: usize = 1_000;
 /// Maximum number of words and gaps in one nickname.
 const NICK_PARTS_MAX: usize = 24;
 
-/// Splits a text into words and the gaps between them. In scripts without spaces, each character counts as a word.
-fn parts(text: &str) -> impl Iterator<Item = &str> {
-    let mut rest = text;
+/// Splits a text into words and the gaps between them. In Korean and in scripts without spaces, each character counts as a word.
+fn parts(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let is_single = |c: char| is_unspaced(c) || is_hangul(c);
+    let mut start = 0;
     std::iter::from_fn(move || {
+        let rest = &text[start..];
         let first = rest.chars().next()?;
-        let end = if is_unspaced(first) {
+        let length = if is_single(first) {
             Some(first.len_utf8())
         } else {
-            rest.find(|c: char| c.is_alphanumeric() != first.is_alphanumeric() || is_unspaced(c))
+            rest.find(|c: char| c.is_alphanumeric() != first.is_alphanumeric() || is_single(c))
         };
-        let (part, more) = rest.split_at(end.unwrap_or(rest.len()));
-        rest = more;
+        let part = start..start + length.unwrap_or(rest.len());
+        start = part.end;
         Some(part)
     })
 }
@@ -63,7 +69,7 @@ impl Room {
             self.find_occupant_ids(&ids, &mut found);
         }
         if self.has_unused_nick()
-            && let Some(text) = explicit_mentions::text_with_nicknames(message)
+            && let Some(text) = text_with_nicknames(message)
         {
             self.find_nicks_in_text(&text, &mut found);
         }
@@ -112,19 +118,27 @@ impl Room {
 
     /// Adds the members whose reserved nickname, of one or more words, occurs in the text.
     fn find_nicks_in_text<'a>(&'a self, text: &str, found: &mut BTreeSet<&'a str>) {
-        let keys = parts(text).take(PARTS_MAX);
-        let keys: Vec<String> = keys.map(nick::fold).collect();
+        let parts = Vec::from_iter(parts(text).take(PARTS_MAX));
+        let keys = Vec::from_iter(parts.iter().map(|part| nick::fold(&text[part.clone()])));
+        // A gap can have spaces around the punctuation with which a nickname begins or ends.
+        let is_whole = |start: usize, end: usize| {
+            let words = text[start..end].trim_end();
+            let end = start + words.len();
+            is_whole_word(text, end - words.trim_start().len()..end)
+        };
         for (at, first) in keys.iter().enumerate() {
             if first.trim().is_empty() {
                 continue;
             }
             let mut words = String::new();
-            for part in keys[at..].iter().take(NICK_PARTS_MAX) {
-                words.push_str(part);
+            for last in (at..keys.len()).take(NICK_PARTS_MAX) {
+                words.push_str(&keys[last]);
                 let key = words.trim();
                 // The first reserved nickname that sorts at or after `key`. Add more words only while it starts with `key`.
                 match self.affiliations.nicks_from(key).next() {
-                    Some((nick, account)) if nick == key => {
+                    Some((nick, account))
+                        if nick == key && is_whole(parts[at].start, parts[last].end) =>
+                    {
                         found.extend(self.affiliations.if_notified(account));
                     }
                     Some((nick, _)) if nick.starts_with(key) => {}

@@ -13,9 +13,9 @@ use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
 use eider_storage::{AccountId, Cause};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
-use eider_xmpp::payload::hints;
 use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::visible::is_retraction;
+use eider_xmpp::payload::{hints, searchable};
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
@@ -72,7 +72,9 @@ impl Task {
             wakes,
             events: hooks.room_message(&self.jid, &from, &original, to_archive),
             rows: to_archive.then_some(row).into_iter().collect(),
-            text: full_text.then(|| hints::readable_text(&stanza)).flatten(),
+            text: full_text
+                .then(|| searchable::indexed_text(&stanza))
+                .flatten(),
             tombstones: std::mem::take(&mut redaction.tombstones),
             ..Message::new(original, from, self.jid.to_jid())
         };

@@ -172,6 +172,7 @@ fn details(conversation: &Conversation, label: Option<&Label>) -> String {
     let element = differences
         .to_element()
         .with_attr_opt("mentioned", conversation.is_mentioned.then_some("true"))
+        .with_attr_opt("call", conversation.call.map(|outcome| outcome.as_str()))
         .with_attr_opt("left", state.has_left.then_some("true"))
         .with_attr_opt("added-by", conversation.is_added_by_user.then_some("user"))
         .with_attr_opt("name", label.and_then(|one| one.name.as_deref()))

@@ -16,11 +16,11 @@ use eider_storage::{AccountId, AssignedName, Error, Profile, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::plain_mentions::is_unspaced;
 use eider_xmpp::stanza::{Child, Stanza};
 use eider_xmpp::{nick, ns};
 
 use super::cache::CachedAccount;
-use crate::push::is_unspaced;
 
 /// The most names in one profile. Each costs a query.
 const NAMES_MAX: usize = 32;

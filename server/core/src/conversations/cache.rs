@@ -11,11 +11,12 @@ use foldhash::fast::FixedState;
 use serde::{Deserialize, Serialize};
 
 use super::UNREAD_MAX;
+use super::calls::CallOutcome;
 use super::notices::Notices;
 use super::update::Room;
 
 /// The first byte of the stored form. A list in another format is computed again.
-const FORMAT: u8 = 5;
+const FORMAT: u8 = 6;
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 
 /// The state of one conversation.
@@ -23,6 +24,8 @@ const MICROS_PER_DAY: i64 = 86_400_000_000;
 pub(super) struct Summary {
     /// The time and position of the latest message.
     pub latest: Option<(i64, i64)>,
+    /// The outcome of the latest message, if that is a call that no longer rings.
+    pub call: Option<CallOutcome>,
     /// The positions of unread messages, newest first.
     pub unread: Vec<i64>,
     /// Pairs of positions: a message, and its newest correction (XEP-0308). Only the latest message and the newest unread one
@@ -38,6 +41,7 @@ impl Summary {
     pub fn append(&mut self, older: Summary) {
         if self.latest.is_none() {
             self.notices.reaction = older.notices.reaction;
+            self.call = older.call;
         }
         self.notices.mention = self.notices.mention.or(older.notices.mention);
         self.latest = self.latest.or(older.latest);

@@ -12,6 +12,7 @@ use std::collections::HashMap;
 use eider_storage::{AccountId, Position, Timestamp};
 
 use super::cache::Summary;
+use super::calls::CallOutcome;
 use super::deleted::Deletions;
 use super::group::Group;
 use super::notices::Notices;
@@ -38,6 +39,8 @@ pub struct Conversation {
     pub at: Timestamp,
     /// The row that has the latest message as it now reads: its newest correction, or the message itself.
     pub shown: Position,
+    /// The outcome of the latest message, if that is a call that no longer rings.
+    pub call: Option<CallOutcome>,
     /// Like `shown`, for the newest unread message.
     pub newest_unread: Option<Position>,
     /// The number of unread messages, up to 100. It is at least 1 if the user has marked the conversation as unread.
@@ -156,6 +159,7 @@ impl Entries<'_> {
             latest: Position(latest),
             at: Timestamp(at),
             shown: summary.current(latest),
+            call: summary.call,
             // `unread` has the newest message first.
             newest_unread: summary.unread.first().map(|one| summary.current(*one)),
             unread: (summary.unread.len() as u32).max(state.is_marked_unread.into()),

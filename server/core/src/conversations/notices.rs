@@ -80,10 +80,18 @@ impl NoticeSearch {
         }
     }
 
-    /// Whether a room's message mentions the account, by the rules of push notifications.
-    pub fn is_mention(&self, message: &Stanza, account: &str, room: &str) -> bool {
-        let includes = |nicks: &Vec<String>| Mentions::of(message).includes(account, room, nicks);
-        self.nicks.as_ref().is_some_and(includes)
+    /// Whether a room's message, as it reads after its newest `edit`, mentions the account by the rules of push notifications.
+    pub fn is_mention(
+        &self,
+        message: &Stanza,
+        edit: Option<&Stanza>,
+        account: &str,
+        room: &str,
+    ) -> bool {
+        self.nicks.as_ref().is_some_and(|nicks| match edit {
+            Some(edit) => Mentions::of_edited(message, edit).includes(account, room, nicks),
+            None => Mentions::of(message).includes(account, room, nicks),
+        })
     }
 
     /// Remembers somebody else's row if it is a reaction. Each replaces the same person's earlier ones.

@@ -14,13 +14,13 @@ use std::collections::{HashMap, HashSet};
 use eider_storage::{AccountId, ArchivePage, ArchivedRow, MessageKind, Position, Window};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::calls::{CallAnswer, answered_call, proposed_call, superseded_call};
 use eider_xmpp::payload::retraction;
 use eider_xmpp::payload::visible::{announced_file, has_custom_payload, is_retraction, visible};
 use eider_xmpp::stanza::{MessageType, Stanza};
 
 use super::UNREAD_MAX;
 use super::cache::Summary;
+use super::calls::{Call, Calls};
 use super::group::is_history_change;
 use super::notices::NoticeSearch;
 use super::update::Room;
@@ -70,6 +70,12 @@ fn marked_id(stanza: &Stanza) -> Option<String> {
     marker.attr("id").map(Cow::into_owned)
 }
 
+/// A correction (XEP-0308).
+struct Edit {
+    position: i64,
+    stanza: Stanza,
+}
+
 /// The progress through one conversation.
 pub(super) struct Scan {
     /// The contact or the room.
@@ -90,10 +96,9 @@ pub(super) struct Scan {
     /// Whether any row was a retraction, or has announced an erasure. Tombstones do not show what they corrected, so it may have
     /// reached any older row.
     has_retraction: bool,
-    /// The position of the newest correction of each message that has not been reached yet, by its id and its author.
-    edits: HashMap<(String, String), i64>,
-    /// The answers to the calls whose proposals have not been reached yet, by id, each with its time in microseconds.
-    handled_calls: HashMap<String, (CallAnswer, i64)>,
+    /// The newest correction of each message that has not been reached yet, by its id and its author.
+    edits: HashMap<(String, String), Edit>,
+    calls: Calls,
     /// The occupants whose messages are left out.
     blocked: Vec<String>,
     rows_read: u32,
@@ -139,7 +144,7 @@ impl Scan {
             retracted: HashSet::new(),
             has_retraction: false,
             edits: HashMap::new(),
-            handled_calls: HashMap::new(),
+            calls: Calls::default(),
             blocked: Vec::new(),
             rows_read: 0,
             notices: NoticeSearch::default(),
@@ -178,13 +183,12 @@ impl Scan {
             return;
         }
         // The range is exhausted, or the limit reached. If a marker, reaction, retraction or correction may name a message that
-        // `earlier` covers, discard that summary and read its rows again. Otherwise append it. A correction matters only if no
-        // newer unread message was found, because only the latest message and the newest unread one are shown.
+        // `earlier` covers, discard that summary and read its rows again. Otherwise append it.
         let needs_older_rows = !self.marked.is_empty()
             || self.notices.awaits_target(self.rows_read)
             || self.has_retraction
-            || !self.handled_calls.is_empty()
-            || (!self.edits.is_empty() && self.found.unread.is_empty());
+            || self.calls.awaits_proposal()
+            || self.has_edit_of_older_row(account);
         match self.earlier.take() {
             Some(_) if needs_older_rows && !is_at_limit => self.window.after = self.hidden_up_to,
             earlier => {
@@ -193,6 +197,24 @@ impl Scan {
                 self.is_done = true;
             }
         }
+    }
+
+    /// Whether a correction can change what `earlier` says: the latest message, the newest unread one, or the mention.
+    fn has_edit_of_older_row(&self, account: &str) -> bool {
+        let Some(earlier) = self.earlier.as_ref().filter(|_| !self.edits.is_empty()) else {
+            return false;
+        };
+        if self.found.unread.is_empty() {
+            return true;
+        }
+        if self.found.notices.mention.is_some() || earlier.unread.is_empty() {
+            return false;
+        }
+        let mentions = |edit: &Edit| {
+            self.notices
+                .is_mention(&edit.stanza, None, account, &self.with)
+        };
+        earlier.notices.mention.is_some() || self.edits.values().any(mentions)
     }
 
     /// Whether the result is complete, now that the row at `position` has been processed.
@@ -206,12 +228,13 @@ impl Scan {
             && !self.notices.awaits_target(self.rows_read)
     }
 
-    fn add_unread(&mut self, position: i64, message: &Stanza, account: &str) {
+    fn add_unread(&mut self, position: i64, message: &Stanza, edit: Option<&Edit>, account: &str) {
         if self.found.unread.len() < UNREAD_MAX {
             self.found.unread.push(position);
         }
         let mention = &mut self.found.notices.mention;
-        if mention.is_none() && self.notices.is_mention(message, account, &self.with) {
+        let edit = edit.map(|edit| &edit.stanza);
+        if mention.is_none() && self.notices.is_mention(message, edit, account, &self.with) {
             *mention = Some(position);
         }
     }
@@ -263,54 +286,53 @@ impl Scan {
         if is_retracted || self.blocked.iter().any(|one| from == Some(one.as_str())) {
             return;
         }
-        let is_handled_call = !is_room && self.follow_call(&stanza, is_own, row.at.0);
+        let call = if is_room {
+            Call::default()
+        } else {
+            self.calls.follow(&stanza, is_own, row.at.0)
+        };
         if !is_own && self.found.latest.is_none() {
             self.notices.add_reaction(row, &stanza);
         }
-        if is_message(&stanza) {
-            self.found.latest.get_or_insert((row.at.0, row.pos.0));
+        if is_message(&stanza) && !call.is_superseded {
+            if self.found.latest.is_none() {
+                self.found.latest = Some((row.at.0, row.pos.0));
+                self.found.call = call.outcome;
+            }
             if is_own {
                 self.found.notices.reaction = self.found.notices.reaction.max(reaction);
             }
-            if !is_own && !is_handled_call && row.pos.0 > self.read_up_to {
-                self.add_unread(row.pos.0, &stanza, account);
+            if !is_own && !call.is_handled() && row.pos.0 > self.read_up_to {
+                self.add_unread(row.pos.0, &stanza, edit.as_ref(), account);
             }
             // Only the latest message and the newest unread one are ever shown, so only their corrections are kept.
             if let Some(edit) = edit.filter(|_| self.found.may_show(row.pos.0)) {
-                self.found.edits.push((row.pos.0, edit));
+                self.found.edits.push((row.pos.0, edit.position));
             }
         } else if let Some(id) = corrected_id(&stanza).filter(|_| has_content(&stanza)) {
-            // This row is a correction. Some clients name their previous correction instead of the original, so it may have been
-            // corrected itself. In that case, pass the position of the newer correction, `edit`, on to the message that it names.
-            let newest = self.edits.entry((id, author.to_owned())).or_default();
-            *newest = edit.unwrap_or(row.pos.0).max(*newest);
+            // Some clients name their previous correction instead of the original, so this one may have been corrected itself.
+            let position = row.pos.0;
+            self.add_edit(id, author, edit.unwrap_or(Edit { position, stanza }));
         }
     }
 
-    /// Remembers the answer to a call. Returns whether the row proposes a call that the user has not missed.
-    fn follow_call(&mut self, stanza: &Stanza, is_own: bool, at: i64) -> bool {
-        if is_own {
-            let answered = answered_call(stanza).filter(|(_, answer)| *answer != CallAnswer::Busy);
-            self.handled_calls
-                .extend(answered.map(|(id, answer)| (id, (answer, at))));
-            return false;
+    /// Remembers a correction of the message with this id, unless a newer one is known.
+    fn add_edit(&mut self, id: String, author: &str, edit: Edit) {
+        let key = (id, author.to_owned());
+        let known = self.edits.get(&key);
+        if known.is_none_or(|known| known.position < edit.position) {
+            self.edits.insert(key, edit);
         }
-        if let Some(id) = superseded_call(stanza) {
-            self.handled_calls.insert(id, (CallAnswer::Accepted, at));
-        }
-        let handled = proposed_call(stanza).and_then(|id| self.handled_calls.remove(&id));
-        handled.is_some_and(|(answer, answered_at)| {
-            answer.after_ringing(answered_at - at) != CallAnswer::Busy
-        })
     }
 
-    /// The position of a message's newest correction. Only its author can correct a message.
-    fn take_edit(&mut self, stanza: &Stanza, author: &str) -> Option<i64> {
+    /// A message's newest correction. Only its author can correct a message.
+    fn take_edit(&mut self, stanza: &Stanza, author: &str) -> Option<Edit> {
         if self.edits.is_empty() {
             return None;
         }
         let take = |id: String| self.edits.remove(&(id, author.to_owned()));
-        sender_ids(stanza).into_iter().filter_map(take).max()
+        let edits = sender_ids(stanza).into_iter().filter_map(take);
+        edits.max_by_key(|edit| edit.position)
     }
 
     /// The ids by which a newer marker, reaction or retraction can refer to a row: the stanza-id in a room, and the sender's id

@@ -14,11 +14,11 @@ use eider_storage::{
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
-use eider_xmpp::payload::{hints, retraction};
+use eider_xmpp::payload::{retraction, searchable};
 use eider_xmpp::stanza::{Child, Fragment, Stanza};
 use futures_util::future::BoxFuture;
 
-use super::file_use::{FILES_MAX, is_file_id};
+use super::file_use::FILES_MAX;
 use super::versions::Version;
 use crate::conversations::States;
 
@@ -75,9 +75,8 @@ fn file_hash(id: &str) -> String {
 
 /// A `<file/>` for each upload that a message may have. If there are too many, one without a hash stands for any file.
 fn file_marks(message: &Stanza) -> Vec<Element> {
-    let text = hints::readable_text(message).unwrap_or_default();
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
-    let ids = BTreeSet::from_iter(words.filter(|word| is_file_id(word)));
+    let text = searchable::text_with_urls(message).unwrap_or_default();
+    let ids = BTreeSet::from_iter(searchable::file_ids(&text));
     let mark = || Element::new("file", ns::EIDER_UPLOAD);
     if ids.len() > FILES_MAX {
         return vec![mark()];
@@ -107,7 +106,7 @@ pub(super) async fn keep_for_administrators(
 ) -> Result<(), Error> {
     let copy = |stanza: &Stanza| NewMessage {
         bytes: stanza.as_bytes().clone(),
-        text: hints::readable_text(stanza),
+        text: searchable::indexed_text(stanza),
     };
     let intact = messages.iter().filter(|one| !one.is_retracted());
     let copies = Vec::from_iter(intact.map(|one| (one.position, copy(&one.stanza))));

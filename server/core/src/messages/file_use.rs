@@ -8,7 +8,8 @@ use eider_storage::{
     Storage, UploadPurpose,
 };
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::{hints, retraction, visible};
+use eider_xmpp::payload::searchable::{is_file_id, text_with_urls};
+use eider_xmpp::payload::{retraction, visible};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
@@ -29,20 +30,13 @@ const PAGE: PageRequest = PageRequest {
 
 /// The most files of one message that are considered.
 pub(super) const FILES_MAX: usize = 20;
-/// The length of a file's id, in hexadecimal digits.
-const ID_LENGTH: usize = 32;
 
 /// Limits the concurrent searches, because a command can retract thousands of messages.
 static SEARCHES: Semaphore = Semaphore::const_new(2);
 
-/// Whether a word has the form of a file's id.
-pub(super) fn is_file_id(word: &str) -> bool {
-    word.len() == ID_LENGTH && word.bytes().all(|byte| byte.is_ascii_hexdigit())
-}
-
 /// The parts of a message's links that could be the ids of uploaded files.
 pub fn ids_in(message: &Stanza) -> Vec<String> {
-    let text = hints::readable_text(message).unwrap_or_default();
+    let text = text_with_urls(message).unwrap_or_default();
     let mut ids = Vec::from_iter(
         text.split('/')
             .filter(|part| is_file_id(part))

@@ -28,7 +28,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::amp::can_expire;
 use eider_xmpp::payload::carbons::Copies;
-use eider_xmpp::payload::{hints, offline};
+use eider_xmpp::payload::{hints, offline, searchable};
 use eider_xmpp::stanza::{MessageType, Stanza, error_reply};
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -276,7 +276,9 @@ impl Pipeline {
     /// The text for the full-text index, if that is enabled and the message is archived.
     fn text_to_index(&self, out: &Outgoing<'_>, rows: &[Row], stanza: &Stanza) -> Option<String> {
         let is_indexed = out.config.archive.full_text && rows.iter().any(|row| row.archived);
-        is_indexed.then(|| hints::readable_text(stanza)).flatten()
+        is_indexed
+            .then(|| searchable::indexed_text(stanza))
+            .flatten()
     }
 
     /// The sender's side of a message to a room. Only a private message is archived and copied for the sender's account.

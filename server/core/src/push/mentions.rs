@@ -9,6 +9,7 @@ use std::sync::Arc;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::explicit_mentions::{self, Mentioned};
 use eider_xmpp::payload::hints;
+use eider_xmpp::payload::plain_mentions::{has_nickname, text_with_nicknames};
 use eider_xmpp::stanza::Stanza;
 
 /// The most mentions of one message that are compared with an account.
@@ -44,6 +45,14 @@ impl Mentions {
         Arc::new(Mentions::read(stanza))
     }
 
+    /// Like [`Mentions::of`], for a message as it reads after a correction, which need not repeat whom it answers.
+    pub(crate) fn of_edited(original: &Stanza, edit: &Stanza) -> Mentions {
+        let mut mentions = Mentions::read(edit);
+        let author = explicit_mentions::replied_to(original);
+        mentions.targets.extend(author);
+        mentions
+    }
+
     /// Like [`Mentions::of`], for a room on another server.
     pub(super) fn remote(stanza: &Stanza) -> Arc<Mentions> {
         Arc::new(Mentions {
@@ -53,7 +62,7 @@ impl Mentions {
     }
 
     fn read(stanza: &Stanza) -> Mentions {
-        let whole = explicit_mentions::text_with_nicknames(stanza).unwrap_or_default();
+        let whole = text_with_nicknames(stanza).unwrap_or_default();
         let start: String = whole.chars().take(SEARCHED_MAX).collect();
         let mut all = explicit_mentions::mentioned(stanza);
         let targets = all.by_ref().take(MENTIONS_MAX).collect();
@@ -94,7 +103,7 @@ impl Mentions {
             }
         }
         let mut words = nicks.iter().map(|nick| nick.to_lowercase());
-        if words.any(|nick| has_word(&self.text, &nick)) {
+        if words.any(|nick| has_nickname(&self.text, &nick)) {
             Verdict::Notify
         } else if is_undecided {
             Verdict::Undecided
@@ -102,23 +111,4 @@ impl Mentions {
             Verdict::Skip
         }
     }
-}
-
-/// Whether a character belongs to a script without spaces between words: Thai, Lao, Burmese, Khmer, Japanese or Chinese.
-pub fn is_unspaced(c: char) -> bool {
-    matches!(
-        u32::from(c),
-        0xE00..=0xEFF | 0x1000..=0x109F | 0x1780..=0x17FF | 0x3040..=0x30FF | 0x3400..=0x9FFF | 0x20000..=0x3FFFF
-    )
-}
-
-/// Whether `word` occurs in `text`, other than as a part of a longer word. Scripts without spaces do not show where words end, so
-/// next to one of their characters any position counts as a boundary.
-fn has_word(text: &str, word: &str) -> bool {
-    let continues = |c: char| c.is_alphanumeric() && !is_unspaced(c);
-    let stands_alone = |(at, _): (usize, &str)| {
-        (word.starts_with(is_unspaced) || !text[..at].ends_with(continues))
-            && (word.ends_with(is_unspaced) || !text[at + word.len()..].starts_with(continues))
-    };
-    !word.is_empty() && text.match_indices(word).any(stands_alone)
 }

@@ -1,4 +1,4 @@
-//! XEP-0353: Jingle Message Initiation. The server only reads it, for unread counts and push notifications.
+//! XEP-0353: Jingle Message Initiation. The server only reads it, for the conversation list and push notifications.
 
 use std::borrow::Cow;
 
@@ -61,11 +61,29 @@ pub fn answered_call(stanza: &Stanza) -> Option<(String, CallAnswer)> {
     Some((element.attr("id")?.to_owned(), answer))
 }
 
-/// The id of a call that its caller has withdrawn in favour of one that crossed it (§4.1).
-pub fn superseded_call(stanza: &Stanza) -> Option<String> {
-    let retract = stanza.child("retract", ns::JINGLE_MESSAGE)?;
-    if !retract.has("tie-break", ns::JINGLE_MESSAGE) {
-        return None;
-    }
-    retract.attr("id").map(str::to_owned)
+/// A message that follows the proposal of a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CallStep {
+    Answer(CallAnswer),
+    /// The callee has refused the call in favour of one that crossed it (§4.1).
+    RejectedInTieBreak,
+    /// The caller has withdrawn it for the same reason.
+    RetractedInTieBreak,
+    Retracted,
+    Finished,
+}
+
+/// The id of the call that a message answers or ends, and how it does that.
+pub fn call_step(stanza: &Stanza) -> Option<(String, CallStep)> {
+    let mut children = stanza.children();
+    let child = children.find(|child| child.ns == ns::JINGLE_MESSAGE)?;
+    let is_tie_break = child.element().has("tie-break", ns::JINGLE_MESSAGE);
+    let step = match child.name {
+        "reject" if is_tie_break => CallStep::RejectedInTieBreak,
+        "retract" if is_tie_break => CallStep::RetractedInTieBreak,
+        "retract" => CallStep::Retracted,
+        "finish" => CallStep::Finished,
+        _ => CallStep::Answer(answered_call(stanza)?.1),
+    };
+    Some((child.attr("id")?.into_owned(), step))
 }

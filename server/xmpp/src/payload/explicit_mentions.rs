@@ -4,7 +4,7 @@
 use crate::element::Element;
 use crate::jid::Jid;
 use crate::ns;
-use crate::payload::{hints, references};
+use crate::payload::references;
 use crate::stanza::Stanza;
 
 /// §3.2.1.1: the group of everybody in a room.
@@ -25,22 +25,23 @@ pub enum Mentioned {
 
 /// Everybody who is to be notified of a message because it mentions them.
 pub fn mentioned(stanza: &Stanza) -> impl Iterator<Item = Mentioned> + '_ {
-    let reply = stanza.find("reply", ns::REPLY);
-    let author = reply.map(|reply| address(reply.attr("to").as_deref()));
     // §3.5: a user whose device has to be woken is not active.
     let notifying = elements(stanza).filter(|one| !has(one, "noping") && !has(one, "active"));
-    author
+    replied_to(stanza)
         .into_iter()
         .chain(references::mentioned(stanza).map(Mentioned::Address))
         .chain(notifying.map(|one| target(&one)))
 }
 
-/// The text in which nicknames count as mentions. §3.5.2: there is none if the sender names somebody without notifying them.
-pub fn text_with_nicknames(stanza: &Stanza) -> Option<String> {
-    if elements(stanza).any(|one| has(&one, "noping")) {
-        return None;
-    }
-    hints::body_text(stanza)
+/// The author of the message that this one answers.
+pub fn replied_to(stanza: &Stanza) -> Option<Mentioned> {
+    let reply = stanza.find("reply", ns::REPLY)?;
+    Some(address(reply.attr("to").as_deref()))
+}
+
+/// §3.5.2: whether the sender names somebody without notifying them.
+pub(super) fn has_silent_mention(stanza: &Stanza) -> bool {
+    elements(stanza).any(|one| has(&one, "noping"))
 }
 
 fn elements(stanza: &Stanza) -> impl Iterator<Item = Element> + '_ {

@@ -1,11 +1,7 @@
 //! XEP-0334: Message Processing Hints
 
-use percent_encoding::percent_decode_str;
-
-use crate::element::Element;
 use crate::ns;
 use crate::payload::carbons;
-use crate::payload::preview::{FILE_METADATA, without_fallbacks};
 use crate::payload::visible::is_only_chat_state;
 use crate::stanza::{MessageType, Stanza};
 
@@ -89,39 +85,4 @@ pub fn is_encrypted(stanza: &Stanza) -> bool {
         matches!(child.name, "encrypted" | "encryption" | "openpgp")
             || child.is("x", ns::OPENPGP_OLD)
     })
-}
-
-/// The text by which a search finds a message, unless that is end-to-end encrypted: the body, and the URLs and names of its files.
-/// A reply's quotation is left out, because it would outlast a retraction of the original.
-pub fn readable_text(stanza: &Stanza) -> Option<String> {
-    if is_encrypted(stanza) {
-        return None;
-    }
-    let mut text = without_fallbacks(stanza, &[ns::REPLY]);
-    for child in stanza.children() {
-        if child.ns == ns::OOB || child.ns == ns::FILE_SHARING {
-            for detail in file_details(&child.element()) {
-                text.push(' ');
-                text.push_str(&percent_decode_str(&detail).decode_utf8_lossy());
-            }
-        }
-    }
-    (!text.is_empty()).then_some(text)
-}
-
-/// The URLs and the file name in an element of XEP-0066 or XEP-0447.
-fn file_details(element: &Element) -> Vec<String> {
-    let file = element.child("file", FILE_METADATA);
-    let name = file.and_then(|file| file.child_text("name", FILE_METADATA));
-    let sources = element
-        .child("sources", ns::FILE_SHARING)
-        .unwrap_or(element);
-    let targets = sources
-        .children()
-        .filter_map(|source| source.attr("target"));
-
-    let mut details = Vec::from_iter(targets.map(str::to_owned));
-    details.extend(element.child_text("url", ns::OOB));
-    details.extend(name);
-    details
 }

@@ -83,18 +83,26 @@ fn own_words(stanza: &Stanza, url: Option<&str>) -> String {
 /// XEP-0428: the body without the characters that only stand in for the specifications with these namespaces.
 pub(super) fn without_fallbacks(stanza: &Stanza, namespaces: &[&str]) -> String {
     let body = hints::body_text(stanza).unwrap_or_default();
-    let fallbacks = fallbacks(stanza, namespaces);
-    if fallbacks.is_empty() {
-        return body;
-    }
-    body.chars()
-        .enumerate()
-        .filter(|(at, _)| !fallbacks.iter().any(|range| range.contains(at)))
-        .map(|(_, character)| character)
-        .collect()
+    without_ranges(body, &fallbacks(stanza, namespaces), "")
 }
 
-fn fallbacks(stanza: &Stanza, namespaces: &[&str]) -> Vec<Range<usize>> {
+/// A text with `gap` in place of the characters in these ranges, which count code points (XEP-0426).
+pub(super) fn without_ranges(text: String, ranges: &[Range<usize>], gap: &str) -> String {
+    if ranges.is_empty() {
+        return text;
+    }
+    let mut kept = String::with_capacity(text.len());
+    for (at, character) in text.chars().enumerate() {
+        match ranges.iter().find(|range| range.contains(&at)) {
+            Some(range) if range.start == at => kept.push_str(gap),
+            Some(_) => {}
+            None => kept.push(character),
+        }
+    }
+    kept
+}
+
+pub(super) fn fallbacks(stanza: &Stanza, namespaces: &[&str]) -> Vec<Range<usize>> {
     let mut ranges = Vec::new();
     for child in stanza
         .children()

@@ -1,15 +1,32 @@
 //! XEP-0372: References
 
+use std::ops::Range;
+
 use crate::jid::Jid;
 use crate::ns;
-use crate::stanza::Stanza;
+use crate::stanza::{Child, Stanza};
 
 /// The addresses that a message mentions (§3.2). Invalid ones are skipped.
 pub fn mentioned(stanza: &Stanza) -> impl Iterator<Item = Jid> + '_ {
+    mentions(stanza).map(|(_, address)| address)
+}
+
+/// The characters of the body that stand for those addresses.
+pub(super) fn mention_ranges(stanza: &Stanza) -> impl Iterator<Item = Range<usize>> + '_ {
+    mentions(stanza).filter_map(|(reference, _)| {
+        let offset = |name: &str| reference.attr(name)?.parse::<usize>().ok();
+        Some(offset("begin")?..offset("end")?)
+    })
+}
+
+fn mentions(stanza: &Stanza) -> impl Iterator<Item = (Child<'_>, Jid)> {
     let references = stanza.children().filter(|child| {
         child.is("reference", ns::REFERENCE) && child.attr("type").as_deref() == Some("mention")
     });
-    references.filter_map(|reference| address(&reference.attr("uri")?))
+    references.filter_map(|reference| {
+        let address = address(&reference.attr("uri")?)?;
+        Some((reference, address))
+    })
 }
 
 /// The address in `xmpp:juliet@capulet.lit?query` (RFC 5122 §2).

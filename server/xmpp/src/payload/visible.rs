@@ -10,9 +10,10 @@ use crate::stanza::{Child, Kind, PresenceType, Stanza};
 
 /// The namespace of XEP-0166.
 const JINGLE: &str = "urn:xmpp:jingle:1";
-/// The prefixes of the namespaces that the XMPP specifications use.
-const STANDARD_NAMESPACES: [&str; 5] = [
+/// The prefixes of the namespaces that the XMPP specifications and Eider use. The library has the same list.
+const STANDARD_NAMESPACES: [&str; 6] = [
     "urn:xmpp:",
+    "urn:eider:",
     "urn:ietf:",
     "jabber:",
     "http://jabber.org/",
@@ -77,7 +78,7 @@ pub fn has_custom_payload(stanza: &Stanza) -> bool {
     let is_custom = |child: Child<'_>| {
         let mut standard = STANDARD_NAMESPACES.iter();
         let is_standard = standard.any(|prefix| child.ns.starts_with(*prefix));
-        child.ns == ns::JSON || (child.ns != ns::EIDER_NOTIFY && !is_standard)
+        child.ns == ns::JSON || !is_standard
     };
     stanza.kind() == Kind::Message
         && !stanza.is_error()

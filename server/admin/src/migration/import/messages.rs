@@ -21,7 +21,7 @@ use eider_storage::{
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard::hex;
-use eider_xmpp::payload::{delay, hints, stanza_id};
+use eider_xmpp::payload::{delay, searchable, stanza_id};
 use eider_xmpp::stanza::{Child, Kind, Stanza};
 
 use super::convert::{self, address, check_xml_text};
@@ -167,7 +167,7 @@ fn add(
     let is_searchable = owner.config.archive.full_text && !old.is_offline;
     commit.messages.push(NewMessage {
         text: is_searchable
-            .then(|| hints::readable_text(&stored))
+            .then(|| searchable::indexed_text(&stored))
             .flatten(),
         bytes: stored.into_bytes(),
     });
