@@ -9,7 +9,7 @@ use eider_core::conversations::{Change, Conversation, Target};
 use eider_core::messages::deletion::delete_chat;
 use eider_storage::{Error, Position};
 use eider_xmpp::element::Element;
-use eider_xmpp::error::StanzaError;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::Notify;
@@ -39,6 +39,11 @@ impl Inbox {
         if change.needs_messages()
             && let Some(found) = self.find(&request, &account, &chat).await?
         {
+            if change.deletes
+                && let Some(seen) = request.payload.attr("seen")
+            {
+                self.refuse_if_newer(&found, seen).await?;
+            }
             if change.read == Some(true) && found.has_message() {
                 self.publish_read(&account, &found).await?;
             }
@@ -75,6 +80,23 @@ impl Inbox {
             self.remove_messages(&request, &account, &chat, up_to).await;
         }
         Ok(None)
+    }
+
+    /// Refuses to delete a conversation that has a message after the stanza-id `seen`. An unknown or empty id covers no message.
+    async fn refuse_if_newer(&self, found: &Conversation, seen: &str) -> Result<(), StanzaError> {
+        let storage = &*self.conversations.storage;
+        let ids = [seen.to_owned()];
+        let positions = self
+            .conversations
+            .ids
+            .find(storage, found.owner, &ids)
+            .await;
+        let positions = positions.map_err(|error| storage_error(&error))?;
+        if found.has_message() && positions.get(seen).is_none_or(|seen| *seen < found.latest) {
+            let conflict = StanzaError::new(StanzaCondition::Conflict);
+            return Err(conflict.text("a newer message has arrived, so nothing was deleted"));
+        }
+        Ok(())
     }
 
     /// Removes the messages of a deleted chat. Its stored mark already hides them, and lets maintenance finish after a failure.
