@@ -13,7 +13,7 @@ mod from_name;
 mod legacy;
 mod prepare;
 
-pub use from_name::localpart_from_name;
+pub use from_name::{localpart_from_name, localpart_with_dotless_i};
 pub use prepare::{prepare_domain, prepare_localpart, prepare_resource};
 
 /// Most bytes in each part after preparation (RFC 7622 §3).

@@ -5,8 +5,13 @@ use unicode_normalization::char::is_combining_mark;
 
 const NAME_CHARACTERS: usize = 40;
 
-/// Turns "Zoë Berg" into `zoe.berg`. A name in another script keeps its letters.
+/// Turns "Zoë Berg" into `zoe.berg`, and "Işık Yılmaz" into `isik.yilmaz`. A name in another script keeps its letters.
 pub fn localpart_from_name(display_name: &str) -> String {
+    localpart_with_dotless_i(&display_name.replace('ı', "i"))
+}
+
+/// Like [`localpart_from_name`], but keeps the Turkish `ı`. Existing accounts have such names, and an import must find them.
+pub fn localpart_with_dotless_i(display_name: &str) -> String {
     let lower: String = display_name
         .replace('İ', "i")
         .to_lowercase()
