@@ -33,6 +33,19 @@ section! {
     }
 }
 
+impl crate::Config {
+    /// The bare JIDs that the configuration lets administer a host or the server. One can occur several times.
+    pub fn administrators(&self) -> impl Iterator<Item = &String> {
+        let rules = self.access.rules.iter();
+        let granting =
+            rules.filter(|rule| rule.allow && rule.actions.contains(&Action::Administer));
+        let of_hosts = self.hosts.iter().flat_map(|host| &host.admins);
+        of_hosts
+            .chain(&self.admin.accounts)
+            .chain(granting.flat_map(|rule| &rule.accounts))
+    }
+}
+
 choice! {
     /// What can be allowed or refused.
     pub enum Action {

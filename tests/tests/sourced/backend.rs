@@ -2,8 +2,8 @@
 //! account before its first login.
 //!
 //! The server periodically asks the service whether its users still exist, and disables the accounts of those who do not. A
-//! service may have millions of users, so a round of these checks covers only the accounts with a session or a push registration.
-//! Any other account is checked when it next logs in, unless it has no permanent id.
+//! service may have millions of users, so a round of these checks covers only the accounts with a session or a push registration,
+//! and the administrators. Any other account is checked when it next logs in, unless it has no permanent id.
 
 use std::sync::Arc;
 
@@ -134,6 +134,24 @@ async fn only_active_accounts_are_polled() -> Result<()> {
     let (service, config) = start().await?;
     let server = Server::start(Kind::Eider, &config)?;
     scenario(&service, [&server; 3]).await
+}
+
+/// The tokens, hooks and links of a disabled account are paused.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_administrator_is_polled_while_she_is_offline() -> Result<()> {
+    let (service, config) = start().await?;
+    let config = config.replace(
+        "[hosts.source]",
+        "admins = ['boss@localhost']\n[hosts.source]",
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    let _stays = online(&server, "stays").await?;
+    run(&server, "user add boss@localhost --from-source", "").await?;
+    service.lock().gone = vec!["boss"];
+    until("boss is disabled", async || {
+        is_disabled(&server, "boss").await
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use aws_lc_rs::hmac;
 use eider_base::{clock, random};
-use eider_config::{Action, Config};
+use eider_config::Config;
 use eider_net::stream::{Confirmation, Kick};
 use eider_storage::{
     AccountId, DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, StatusUpdate, Storage, Timestamp,
@@ -234,13 +234,9 @@ impl Account {
 
     /// Whether the configuration makes this address an administrator, or sends it alerts or a hook's events.
     pub fn is_privileged(&self, config: &Config) -> bool {
-        let admins = config.hosts.iter().flat_map(|host| &host.admins);
-        let rules = config.access.rules.iter();
-        let rules = rules.filter(|rule| rule.allow && rule.actions.contains(&Action::Administer));
         let jid = self.jid();
-        admins
-            .chain(rules.flat_map(|rule| &rule.accounts))
-            .chain(&config.admin.accounts)
+        config
+            .administrators()
             .chain(&config.alerts.recipients)
             .chain(config.hooks.iter().filter_map(|hook| hook.jid.as_ref()))
             .any(|named| *named == jid)

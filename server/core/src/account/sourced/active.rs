@@ -1,6 +1,6 @@
 //! Limits the periodic check of accounts whose source is a web service, which may have millions of users. The check asks the
-//! source whether each user is still allowed. Only *active* accounts are polled: those with a session or a push registration. The
-//! others are checked when they log in.
+//! source whether each user is still allowed. Only *active* accounts are polled: those with a session or a push registration, and
+//! administrators, whose API tokens, hooks and links work without a login. The others are checked when they log in.
 //!
 //! An account without a permanent id is protected from its name's next holder only if its absence is seen. Each round therefore
 //! also takes those from one page of all accounts.
@@ -25,17 +25,17 @@ fn name_at(jid: &str, host: &str) -> Option<String> {
 }
 
 impl SourcedAccounts {
-    /// The user names of a host's active accounts: those with a session on this member, with a session on another member, or with
-    /// a push registration. The sessions of a member that does not answer are left to the next round of checks.
+    /// The user names of a host's active accounts: its administrators, and those with a session on any member or with a push
+    /// registration. The sessions of a member that does not answer are left to the next round of checks.
     pub(super) async fn active_names(
         &self,
         source: &HostSource,
     ) -> Result<BTreeSet<String>, Fault> {
-        let (sessions, host, mut names) = (
-            &self.changes.sessions,
-            source.host.as_str(),
-            BTreeSet::new(),
-        );
+        let sessions = &self.changes.sessions;
+        let host = source.host.as_str();
+        let config = self.config.borrow().clone();
+        let mut names =
+            BTreeSet::from_iter(config.administrators().filter_map(|jid| name_at(jid, host)));
         for session in sessions.all() {
             names.extend(name_at(session.bare.as_str(), host));
         }
