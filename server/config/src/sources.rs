@@ -111,6 +111,11 @@ impl SourceSettings {
         }
     }
 
+    /// Whether only a login shows that the source still allows a user.
+    pub fn confirms_only_at_login(&self) -> bool {
+        self.kind == Some(SourceKind::Jwt) || self.lacks_lookups()
+    }
+
     /// Whether the source supplies shared groups.
     pub fn has_groups(&self) -> bool {
         match self.kind {

@@ -8,6 +8,7 @@ use eider_tests::harness::{Kind, OidcProvider, Server, external};
 use eider_tests::scripts::client::{Client, Transport};
 use serde_json::{Value, json};
 
+use super::unconfirmed::{Phone, backdate};
 use super::{FAST, failure, gets};
 use crate::commands::run;
 use crate::device_passwords::REQUEST_TOKEN;
@@ -246,6 +247,28 @@ async fn a_revocation_outlasts_a_restore() -> Result<()> {
     run(&server, "user enable bert@localhost", "").await?;
     log_in(&server, "bert", &of("bert")?).await?;
     refused(&server, "anna", &token, "credentials-expired", "revoked").await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn notifications_lose_their_text_after_a_month_without_a_login() -> Result<()> {
+    let mut phone = Phone::start().await?;
+    let config = config(&format!("secret = '{SECRET}'\n{}", phone.service()));
+    let server = Server::start(Kind::Eider, &config)?;
+    let claims = json!({ "sub": "anna", "exp": FUTURE });
+    let token = sign(
+        &server,
+        "HS256",
+        &format!("-sha256 -hmac {SECRET}"),
+        &claims,
+    )?;
+    Phone::register(log_in(&server, "anna", &token).await?).await?;
+
+    backdate(&server, "confirmed/%", 31).await?;
+    backdate(&server, "confirming", 31).await?;
+    ensure!(!phone.shows_content(&server).await?);
+    log_in(&server, "anna", &token).await?.close().await?;
+    ensure!(phone.shows_content(&server).await?);
+    Ok(())
 }
 
 #[tokio::test]

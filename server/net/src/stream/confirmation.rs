@@ -1,8 +1,8 @@
 //! Limits what somebody keeps if her account source cannot report that she has left.
 //!
-//! That is so for a source without lookups, and for a user of an OpenID Connect provider who has no refresh token. Only a login
-//! that the source accepts *confirms* such an account. Once that is overdue, its device passwords are paused, and its push
-//! notifications have no sender or text. Nothing is deleted, and the next such login resumes both.
+//! That is so for JWTs and other sources without lookups, and for a user of an OpenID Connect provider who has no refresh token.
+//! Only a login that the source accepts *confirms* such an account. Once that is overdue, its device passwords are paused, and
+//! its push notifications have no sender or text. Nothing is deleted, and the next such login resumes both.
 //!
 //! The time counts from the account's key in `meta`. Without lookups, each confirmation sets it, and the host's key says when the
 //! counting began. With a provider, the periodic check sets it when the grant has lapsed, and a confirmation deletes it.
@@ -55,7 +55,7 @@ impl<'a> Confirmation<'a> {
         let days = match host.source.kind {
             _ if !host.is_from_source(name) => return None,
             Some(SourceKind::Oidc) => config.login.client_days.min(UNCONFIRMED_DAYS),
-            _ if host.source.lacks_lookups() => config.login.client_days,
+            _ if host.source.confirms_only_at_login() => config.login.client_days,
             _ => return None,
         };
         Some(Confirmation { host, id, days })
@@ -67,7 +67,7 @@ impl<'a> Confirmation<'a> {
     /// If the database fails.
     pub async fn follow_host(storage: &dyn Storage, host: &Host) -> Result<(), Error> {
         let key = host_key(&host.name);
-        if host.source.lacks_lookups() {
+        if host.source.confirms_only_at_login() {
             storage.meta_init(&key, &now()).await.map(drop)
         } else {
             storage.meta_remove(&key).await.map(drop)
@@ -89,7 +89,7 @@ impl<'a> Confirmation<'a> {
     pub async fn record(&self, storage: &dyn Storage) -> Result<(), Error> {
         let key = account_key(&self.host.name, self.id);
         let stored = storage.meta_get(&key).await?;
-        if self.host.source.lacks_lookups() {
+        if self.host.source.confirms_only_at_login() {
             let recent = clock::timestamp().minus_seconds(PRECISION_SECONDS);
             if stored.as_deref().and_then(decode) < Some(recent) {
                 storage.meta_set(&key, &now()).await?;
@@ -123,7 +123,7 @@ impl<'a> Confirmation<'a> {
         ];
         let stored = storage.meta_values(&keys).await?;
         let has_begun = stored.iter().any(|(key, _)| *key == keys[0]);
-        if self.host.source.lacks_lookups() && !has_begun {
+        if self.host.source.confirms_only_at_login() && !has_begun {
             return Ok(false);
         }
 
