@@ -200,7 +200,7 @@ pub trait Clients: Sql {
             .map(drop)
     }
 
-    /// Prepares logouts for the clients with a token of an account that is about to be removed. They have no effect before
+    /// Prepares logouts for the clients with a token whose records are about to be deleted. They have no effect before
     /// [`Clients::client_logouts_activate`]. Those of the name's earlier holder are deleted, so that only its last one is meant.
     async fn client_logouts_prepare(
         &self,
@@ -208,7 +208,8 @@ pub trait Clients: Sql {
         name_hash: &str,
         at: Timestamp,
     ) -> Result<(), Error> {
-        let forget = statement!("DELETE FROM client_logout WHERE name_hash = $1", name_hash);
+        let sql = "DELETE FROM client_logout WHERE name_hash = $1 AND account <> $2";
+        let forget = statement!(sql, name_hash, account);
         let sql = "INSERT INTO client_logout
                    (id, account, first_seen, keys_fingerprint, token_expiry, previous_expiry, logged_out_at, refuses_password,
                     name_hash)
@@ -224,11 +225,18 @@ pub trait Clients: Sql {
             .map(drop)
     }
 
-    /// Logs out the clients of the removed account that last had this name.
-    async fn client_logouts_activate(&self, name_hash: &str, at: Timestamp) -> Result<(), Error> {
-        let sql =
-            "UPDATE client_logout SET name_hash = NULL, logged_out_at = $2 WHERE name_hash = $1";
-        self.execute(statement!(sql, name_hash, at)).await.map(drop)
+    /// Makes the prepared logouts take effect: those of `account`, or else of the removed account that last had this name.
+    async fn client_logouts_activate(
+        &self,
+        name_hash: &str,
+        account: Option<AccountId>,
+        at: Timestamp,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE client_logout SET name_hash = NULL, logged_out_at = $2
+                   WHERE name_hash = $1 AND account = coalesce($3, account)";
+        self.execute(statement!(sql, name_hash, at, account))
+            .await
+            .map(drop)
     }
 
     /// Deletes at most `limit` logouts from before this time. Returns their number.

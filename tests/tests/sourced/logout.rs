@@ -8,6 +8,7 @@ use super::{
     config, directory, ended, gets, is_disabled, online, say, token_login, until, with_token,
 };
 use crate::commands::run;
+use crate::device_passwords::by_token;
 use crate::web::web_reply;
 
 async fn account_page(server: &Server, form: &str) -> Result<String> {
@@ -81,4 +82,27 @@ async fn a_clear_no_logs_somebody_out_until_the_source_says_yes() -> Result<()> 
     let slapd = directory(&["anna", "bert", "carl", "zoe"])?;
     let server = Server::start(Kind::Eider, &config(&slapd, "recheck_seconds = 1"))?;
     scenario(&slapd, [&server; 3]).await
+}
+
+#[tokio::test]
+async fn an_erasure_logs_out_the_devices_of_somebody_whom_the_source_has_disabled() -> Result<()> {
+    for is_removed_first in [false, true] {
+        let slapd = directory(&["anna", "bert"])?;
+        let server = Server::start(Kind::Eider, &config(&slapd, "recheck_seconds = 1"))?;
+        let (mut phone, token) = with_token(&server).await?;
+        let is_logged_out = async || {
+            let (_, answer) = by_token(&server, &token, "").await?;
+            anyhow::Ok(answer.to_string().contains("<logged-out"))
+        };
+        slapd.disable("anna", true)?;
+        ended(&mut phone).await?;
+        if is_removed_first {
+            run(&server, "user remove anna@localhost", "").await?;
+        }
+        ensure!(!is_logged_out().await?);
+
+        run(&server, "user erase anna@localhost", "").await?;
+        ensure!(is_logged_out().await?);
+    }
+    Ok(())
 }

@@ -508,6 +508,17 @@ pub(super) async fn end(handles: &[Arc<SessionHandle>], kick: Kick) -> usize {
     closed
 }
 
+/// Precedes the deletion of an account's clients. The account can still be erased later, and they must then delete their data.
+async fn prepare_logouts(
+    storage: &dyn Storage,
+    account: &Account,
+    id: AccountId,
+) -> Result<(), Error> {
+    let name_hash = account.name_hash(storage).await?;
+    let now = eider_base::clock::timestamp();
+    Ok(storage.client_logouts_prepare(id, &name_hash, now).await?)
+}
+
 async fn change_stored(
     storage: &dyn Storage,
     config: &Config,
@@ -525,6 +536,7 @@ async fn change_stored(
             let id = id(storage, account).await?;
             // Login tokens survive a password change in the source. Delete them, or they would work once the account is enabled.
             if *update == StatusUpdate::DisabledBySource(true) {
+                prepare_logouts(storage, account, id).await?;
                 for client in storage.client_list(id).await? {
                     storage
                         .client_remove(id, &client.id, Cause::Consequence)
@@ -550,10 +562,7 @@ async fn change_stored(
         }
         Change::Remove => {
             let id = id(storage, account).await?;
-            // The account can still be erased later, and its devices must then delete their data.
-            let name_hash = account.name_hash(storage).await?;
-            let now = eider_base::clock::timestamp();
-            storage.client_logouts_prepare(id, &name_hash, now).await?;
+            prepare_logouts(storage, account, id).await?;
             let is_found = storage
                 .account_remove(id, events, Cause::Consequence)
                 .await?;

@@ -88,13 +88,14 @@ pub async fn log_out_for_erasure(
     storage: &dyn Storage,
     account: &changes::Account,
 ) -> Result<(), Error> {
-    let Some(id) = storage
+    let id = storage
         .account_id(&account.host, &account.localpart)
-        .await?
-    else {
-        let name_hash = account.name_hash(storage).await?;
-        let now = eider_base::clock::timestamp();
-        return storage.client_logouts_activate(&name_hash, now).await;
+        .await?;
+    let name_hash = account.name_hash(storage).await?;
+    let now = eider_base::clock::timestamp();
+    storage.client_logouts_activate(&name_hash, id, now).await?;
+    let Some(id) = id else {
+        return Ok(());
     };
     for client in storage.client_list(id).await? {
         // The record outlasts the account, and is of use only to a client that can prove a token.
