@@ -18,6 +18,7 @@ use std::time::UNIX_EPOCH;
 use eider_xmpp::Element;
 
 use crate::dump::{Dump, Row};
+use crate::group_rooms::GroupRooms;
 use crate::join_buffer::JoinBuffer;
 use crate::record::{Kind, Owner, Record};
 use crate::sink::{Error, Failure, Outcome, Place, Sink, Source};
@@ -43,12 +44,18 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
             .unwrap_or(0),
         properties: BTreeMap::new(),
         passwords: passwords::Passwords::default(),
+        group_rooms: GroupRooms::default(),
     };
     let mut first: Vec<&str> = tables::LOOKUPS
         .iter()
         .map(|held| table_of(held.0))
         .collect();
-    first.extend(["ofproperty", "ofuser", "ofmucconversationlog"]);
+    first.extend([
+        "ofproperty",
+        "ofuser",
+        "ofmucconversationlog",
+        "ofmucmember",
+    ]);
     let tables = reader.pass(&dump, &first, Reader::collect)?;
     reader.prepare(&tables)?;
     let mut seen = BTreeSet::new();
@@ -59,6 +66,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         }
         tables::find(row.table()).map_or(Ok(()), |table| (table.read)(reader, row))
     })?;
+    std::mem::take(&mut reader.group_rooms).emit(reader.sink)?;
     reader.line = 0;
     dump.warnings()
         .iter()
@@ -68,7 +76,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
 struct Reader<'a> {
     source: &'a Source,
     sink: &'a mut dyn Sink,
-    /// The rows saved for lookups: those of `tables::LOOKUPS`, `logged` (see `messages`) and `ranks` (see `rooms`).
+    /// The rows saved for lookups: those of `tables::LOOKUPS`, `logged` (see `messages`) and three more (see `rooms`).
     held: JoinBuffer,
     /// The line of the current row, or 0 for reports about the whole dump.
     line: u64,
@@ -79,6 +87,7 @@ struct Reader<'a> {
     /// The values from `ofProperty` that the import needs.
     properties: BTreeMap<&'static str, String>,
     passwords: passwords::Passwords,
+    group_rooms: GroupRooms<'a>,
 }
 
 impl<'a> Reader<'a> {
@@ -140,6 +149,7 @@ impl<'a> Reader<'a> {
             // `prepare` tests the password key on these samples.
             "ofuser" => self.passwords.sample(optional(row, "encryptedpassword")?),
             "ofmucconversationlog" => self.hold_logged(row)?,
+            "ofmucmember" => self.hold_member(row)?,
             _ => {}
         }
         for (name, key, columns) in tables::LOOKUPS

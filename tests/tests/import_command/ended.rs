@@ -154,3 +154,33 @@ async fn the_room_of_a_circle_follows_its_group() -> Result<()> {
     );
     Ok(())
 }
+
+/// In the sample, the group of Juliet and Tybalt is a member of the room. Juliet owns it, and Romeo is a member in person.
+#[tokio::test]
+async fn a_room_of_openfire_follows_the_group_that_is_its_member() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let dump = include_str!("../../../server/import/tests/data/openfire.sql");
+    let dump = dump.replace("example.org", "localhost");
+    let dump = dump.replace(
+        "('capulets', 'tybalt', 0)",
+        "('capulets', 'tybalt', 0), ('capulets', 'romeo', 0)",
+    );
+    for _ in 0..2 {
+        let report = import(&server, &dump, &[])?;
+        ensure!(report.code == Some(0), "{report:?}");
+    }
+
+    let leave = ["juliet", "romeo", "tybalt"].map(|name| format!("--remove {name}@localhost"));
+    let change = format!(
+        "group set Capulets@localhost --add nurse@localhost {}",
+        leave.join(" ")
+    );
+    server.json_rows(&Vec::from_iter(change.split(' ')))?;
+    let shown = server.json_rows(&["room", "show", "ball@conference.localhost"])?;
+    assert_eq!(
+        shown[0]["members"],
+        json!(["nurse@localhost", "romeo@localhost"])
+    );
+    ensure!(shown[0]["owners"].to_string().contains("juliet@localhost"));
+    Ok(())
+}

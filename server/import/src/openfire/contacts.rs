@@ -10,6 +10,7 @@
 use eider_xmpp::Element;
 
 use super::{Outcome, Reader, non_empty, optional, parse, standalone};
+use crate::Error;
 use crate::dump::Row;
 use crate::record::{Contact, Kind, Owner, Record, Viewers};
 
@@ -67,7 +68,7 @@ impl Reader<'_> {
         };
         let (shown, others) = (property("showInRoster")?, property("groupList")?);
         let mut name = property("displayName")?;
-        if !matches!(shown.as_str(), "onlyGroup" | "everybody") {
+        if !self.is_shared(group)? {
             let reason = format!("the group {group} is not shared in rosters");
             let place = self.place();
             return Ok(self.sink.omit(place, &self.host, Kind::Group, &reason)?);
@@ -106,15 +107,25 @@ impl Reader<'_> {
         // An administrator of the group may also be listed as a member.
         members.sort();
         members.dedup();
+        let room = self.link_room(group, &members)?;
         self.emit(
             &Owner::host(&self.host),
             Record::Group {
                 name,
                 members,
                 viewers,
-                room: None,
+                room,
             },
         )
+    }
+
+    /// Whether a group is shown in rosters, and so becomes a shared group.
+    pub(super) fn is_shared(&self, group: &str) -> Result<bool, Error> {
+        let shown = self.held_values(
+            "ofgroupprop",
+            &format!("{group}\nsharedRoster.showInRoster"),
+        )?;
+        Ok(matches!(shown.concat().as_str(), "onlyGroup" | "everybody"))
     }
 
     /// Reads a privacy list (XEP-0016). If it is the default list and only denies JIDs, it becomes the block list.

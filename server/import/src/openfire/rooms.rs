@@ -5,6 +5,8 @@
 //! `ofgroupuser` a group to its members. `held_values` returns the first value of each row under a key. An error that is only a
 //! text skips the current row, and is reported as the reason.
 
+use std::collections::BTreeSet;
+
 use eider_xmpp::ns;
 
 use super::{Failure, Outcome, Reader, non_empty, optional, parse, time};
@@ -105,7 +107,17 @@ impl Reader<'_> {
             Some(other) => return Err(format!("its affiliation {other} is unknown").into()),
         };
         let (jids, nick) = match group_name(jid) {
-            Some(group) => (self.group_jids(&group)?, None),
+            Some(group) => {
+                let followed = self.room_of_group(&group)?.map(|(id, _)| id);
+                if affiliation != "member" || followed.as_deref() != Some(row.text("roomid")?) {
+                    self.warn(&format!(
+                        "the affiliation of the group {group} in the room {} is given to its current members, and stays if they \
+                         leave the group; change it with `eider room set`",
+                        owner.name
+                    ))?;
+                }
+                (self.group_jids(&group)?, None)
+            }
             None => (vec![jid.to_owned()], non_empty(optional(row, "nickname")?)),
         };
         // Under the name `ranks`, `held` also has the ranks that were emitted so far for each room and user. A later record
@@ -133,11 +145,53 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Saves a row of `ofMucMember` in the first pass: a group's room under `rooms of group`, and a person under `members`.
+    pub(super) fn hold_member(&mut self, row: &Row) -> Outcome {
+        let (room, jid) = (row.text("roomid")?, row.text("jid")?);
+        match group_name(jid) {
+            Some(group) => self
+                .held
+                .add("rooms of group", &group, row.line(), &[room])?,
+            None => self.held.add("members", room, row.line(), &[jid])?,
+        }
+        Ok(())
+    }
+
+    /// The id and the address of the room that follows a group. A shared group has only one room.
+    fn room_of_group(&self, group: &str) -> Result<Option<(String, String)>, Failure> {
+        if !self.is_shared(group)? {
+            return Ok(None);
+        }
+        for id in self.held_values("rooms of group", group)? {
+            match self.room_with_id(&id) {
+                Ok(room) => return Ok(Some((id, format!("{}@{}", room.name, room.host)))),
+                Err(Failure::Skipped(_)) => {}
+                Err(fatal) => return Err(fatal),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Makes the first room of which a group is a member follow that group, and returns its address.
+    pub(super) fn link_room(
+        &mut self,
+        group: &str,
+        members: &[String],
+    ) -> Result<Option<String>, Failure> {
+        let Some((id, address)) = self.room_of_group(group)? else {
+            return Ok(None);
+        };
+        let listed = self.held_values("members", &id)?;
+        let personal =
+            BTreeSet::from_iter(listed.iter().filter_map(|jid| Some(self.local(jid)?.name)));
+        let place = self.place();
+        self.group_rooms
+            .add(place, &self.host, &address, members, &personal);
+        Ok(Some(address))
+    }
+
     /// The addresses of a group's members. Openfire stores local members without their domain.
-    fn group_jids(&mut self, group: &str) -> Result<Vec<String>, Failure> {
-        self.warn(&format!(
-            "the room affiliation of the group {group} is given to its current members"
-        ))?;
+    fn group_jids(&self, group: &str) -> Result<Vec<String>, Failure> {
         let mut members = self.held_values("ofgroupuser", group)?;
         for member in members.iter_mut().filter(|member| !member.contains('@')) {
             *member = format!("{member}@{}", self.host);

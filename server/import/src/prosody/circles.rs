@@ -1,13 +1,12 @@
 //! Reads Snikket's circles (`mod_groups_internal`) as shared groups. In these stores, `ReadLocation::user` is the circle's id.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use serde::Serialize;
-
 use super::{ReadLocation, Reader, string};
+use crate::group_rooms::GroupRooms;
 use crate::lua::Value;
-use crate::record::{Affiliation, GROUP_ROOMS, Viewers};
+use crate::record::Viewers;
 use crate::{Error, Kind, Owner, Place, Record};
 
 pub(super) struct Circle {
@@ -17,34 +16,6 @@ pub(super) struct Circle {
     members: Vec<String>,
     file: PathBuf,
     line: u64,
-}
-
-/// An entry of the setting [`GROUP_ROOMS`], as an export has it. The fields are in the same order, because a later pass compares
-/// the texts.
-#[derive(Serialize)]
-struct Grant<'a> {
-    room: &'a str,
-    room_id: i64,
-    affiliation: bool,
-    bookmark: bool,
-    is_done: bool,
-    name: Option<&'a str>,
-    nick: Option<&'a str>,
-}
-
-impl Grant<'_> {
-    /// Says that a circle has given its member the affiliation and the bookmark, so that both end with the membership.
-    fn of(room: &str) -> Grant<'_> {
-        Grant {
-            room,
-            room_id: 0,
-            affiliation: true,
-            bookmark: true,
-            is_done: true,
-            name: None,
-            nick: None,
-        }
-    }
 }
 
 impl Reader<'_> {
@@ -108,46 +79,20 @@ impl Reader<'_> {
         )
     }
 
-    /// Makes the circles' rooms follow their groups. It comes last, because a room may be read after its circle.
+    /// Makes the circles' rooms follow their groups.
     pub(super) fn circle_rooms(&mut self) -> Result<(), Error> {
-        let mut linked = BTreeSet::new();
-        let mut given = BTreeMap::<(&str, &str), (Place<'_>, BTreeSet<&str>)>::new();
+        let mut rooms = GroupRooms::default();
         for (id, circle) in &self.circles {
             let address = circle.room.as_deref().unwrap_or_default();
             let (name, service) = address.split_once('@').unwrap_or_default();
-            let room = Owner::room(name, service);
-            if !self.senders.contains_key(&room) {
-                continue;
-            }
-
-            let place = Place {
-                file: &circle.file,
-                line: circle.line,
-            };
-            // A room accepts shared groups if it is its own owner.
-            if linked.insert(address) {
-                let own = Affiliation {
-                    jid: address.to_owned(),
-                    affiliation: "owner".to_owned(),
-                    ..Affiliation::default()
+            if self.senders.contains_key(&Owner::room(name, service)) {
+                let place = Place {
+                    file: &circle.file,
+                    line: circle.line,
                 };
-                self.sink.record(place, &room, Record::Affiliation(own))?;
-            }
-            for member in &circle.members {
-                let entry = given.entry((id.host.as_str(), member.as_str()));
-                entry.or_insert((place, BTreeSet::new())).1.insert(address);
+                rooms.add(place, &id.host, address, &circle.members, &BTreeSet::new());
             }
         }
-
-        for ((host, member), (place, rooms)) in given {
-            let grants = Vec::from_iter(rooms.into_iter().map(Grant::of));
-            let record = Record::Setting {
-                name: GROUP_ROOMS.to_owned(),
-                value: serde_json::to_string(&grants)?,
-            };
-            self.sink
-                .record(place, &Owner::account(member, host), record)?;
-        }
-        Ok(())
+        rooms.emit(self.sink)
     }
 }

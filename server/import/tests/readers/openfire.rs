@@ -106,7 +106,7 @@ fn contacts_groups_and_pep_are_read() {
         },
         name: "Capulets".into(),
         members: vec!["juliet".into(), "tybalt".into()],
-        room: None,
+        room: Some(BALL.into()),
     };
     assert_eq!(found.of("example.org", Kind::Group), [&group]);
 }
@@ -150,6 +150,7 @@ fn a_room_keeps_its_configuration_and_affiliations() {
         "mercutio@example.net outcast",
         "romeo@example.org member",
         "tybalt@example.org member",
+        "ball@conference.example.org owner",
     ];
     assert_eq!(affiliations.collect::<Vec<_>>(), expected);
 }
