@@ -152,6 +152,36 @@ async fn invitations_are_listed_until_they_are_used_revoked_or_expired() -> Resu
 }
 
 #[tokio::test]
+async fn an_import_gives_nothing_to_an_invitee_who_has_chosen_an_old_name() -> Result<()> {
+    use crate::import_command::{document, user};
+
+    let server = Server::start(Kind::Eider, CONFIG)?;
+    let mut invitee = admitted(&server, &create(&server, &["invite"])?).await?;
+    assert_eq!(register(&mut invitee, "anna", PASSWORD).await?, DONE);
+    let old = server.directory.join("old.xml");
+    std::fs::write(&old, document(&[user("anna", &["zoe"], 1)]))?;
+    let import = |flags: &[&str]| {
+        let mut command = server.command_line()?;
+        anyhow::Ok(
+            command
+                .args(["--json", "import"])
+                .arg(&old)
+                .args(flags)
+                .output()?,
+        )
+    };
+    let contacts = || server.json_rows(&["roster", "list", "anna@localhost"]);
+
+    let refused = import(&[])?;
+    ensure!(String::from_utf8(refused.stdout)?.contains("has chosen that name"));
+    ensure!(contacts()?.is_empty());
+    // Her own password stays, which is reported as a skipped record.
+    assert_eq!(import(&["--recreate"])?.status.code(), Some(8));
+    assert_eq!(contacts()?.len(), 1);
+    Ok(())
+}
+
+#[tokio::test]
 async fn commands_name_the_reason_for_a_refusal() -> Result<()> {
     let server = with_anna().await?;
     server.json_rows(&["user", "disable", "anna@localhost"])?;

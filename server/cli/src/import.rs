@@ -50,7 +50,7 @@ pub struct Import {
     /// Go on even if a host with users must then stop offering a SCRAM mechanism
     #[arg(long)]
     withdraw_mechanisms: bool,
-    /// Also import accounts and rooms that were imported before and have been removed since
+    /// Also import accounts and rooms that were imported before and have been removed since, and accounts whose names users have chosen
     #[arg(long)]
     recreate: bool,
     /// The old server's directory of uploaded files, such as ejabberd's `docroot`

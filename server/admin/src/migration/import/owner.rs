@@ -11,8 +11,8 @@ use eider_core::account::changes::AccountChanges;
 use eider_core::spec::Component;
 use eider_import::record::Record;
 use eider_storage::{
-    AccountId, AccountOrigin, Credentials, Error, ImportMark, NO_OWNER, RoomFound, RoomsListed,
-    Storage, Timestamp, Trust,
+    AccountId, AccountOrigin, Credentials, Error, ImportMark, NO_OWNER, NamedBy, RoomFound,
+    RoomsListed, Storage, Timestamp, Trust,
 };
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
@@ -182,6 +182,12 @@ async fn claim(
     };
     if !may_write {
         return Err(format!("{jid} exists on Eider, and may be somebody else's; remove it, and import with --recreate").into());
+    }
+    // An invitee is trusted too, and may have taken the name of somebody on the old server.
+    let needs_no_consent = is_unfinished || batch.recreate || batch.is_room;
+    if !needs_no_consent && storage.account_named_by(&[id]).await?.get(&id) == Some(&NamedBy::User)
+    {
+        return Err(format!("{jid} exists on Eider, and its user has chosen that name; if she is the same person, import with --recreate, and otherwise remove her account first").into());
     }
     if !is_unfinished {
         mark_name(storage, jid, &id.0.to_be_bytes()).await?;
