@@ -105,13 +105,14 @@ section! {
         /// Maximum PEP nodes per account.
         #[option(counted_per_cluster)]
         pub pep_nodes: u32 = 500,
-        /// Maximum items per PEP node. The node with the read positions (XEP-0490) can always have 100,000.
+        /// Maximum items per PEP node. Read positions (XEP-0490) and a backup of message keys can always have 100,000.
         #[option(counted_per_cluster)]
         pub pep_items: u32 = 1_000,
         /// Maximum size of a PEP item.
         #[option(counted_per_item)]
         pub pep_item_bytes: u32 = 256 * 1024,
-        /// Maximum total size of an account's PEP items. Additional items are refused with `resource-constraint`.
+        /// Maximum total size of an account's PEP items. Additional items are refused with `resource-constraint`. A backup of
+        /// message keys is counted separately, and may have half this size.
         #[option(counted_per_cluster)]
         pub pep_bytes: u64 = 64 * 1024 * 1024,
         /// Maximum subscriptions per PEP node.

@@ -140,12 +140,12 @@ impl Amount {
 }
 
 /// The most items in one of an account's nodes. The read positions (XEP-0490) must far outnumber the entries of a conversation
-/// list, because a chat that loses its position becomes unread again.
+/// list, because a chat that loses its position becomes unread again. A backup of message keys is limited by its size.
 pub fn pep_items_max(node: &str, configured: u32) -> u32 {
-    const READ_POSITIONS_MAX: u32 = 100_000;
+    const LARGE_NODE_ITEMS: u32 = 100_000;
 
-    if node == ns::DISPLAYED {
-        configured.max(READ_POSITIONS_MAX)
+    if node == ns::DISPLAYED || crate::key_backup::NODES.contains(&node) {
+        configured.max(LARGE_NODE_ITEMS)
     } else {
         configured
     }

@@ -108,6 +108,9 @@ pub enum Problem {
     /// More bytes of items than the service allows.
     #[error("the storage quota is used up; delete some items first")]
     TooManyBytes,
+    /// The account's backup of message keys has reached its own limit.
+    #[error("the backup of message keys is full")]
+    KeyBackupFull,
     /// A feature of XEP-0060 that this node or service does not have.
     #[error("unsupported: {0}")]
     Unsupported(&'static str),
@@ -157,7 +160,7 @@ impl Problem {
             Problem::SubidRequired => (C::BadRequest, Modify, Some("subid-required")),
             Problem::JidRequired => (C::BadRequest, Modify, Some("jid-required")),
             Problem::InvalidOptions => (C::BadRequest, Modify, Some("invalid-options")),
-            Problem::NodeFull => (C::Conflict, Cancel, Some("node-full")),
+            Problem::NodeFull | Problem::KeyBackupFull => (C::Conflict, Cancel, Some("node-full")),
             Problem::PayloadTooBig => (C::NotAcceptable, Modify, Some("payload-too-big")),
             Problem::InvalidPayload => (C::BadRequest, Modify, Some("invalid-payload")),
             Problem::ItemRequired => (C::BadRequest, Modify, Some("item-required")),
@@ -188,7 +191,7 @@ impl Problem {
             Problem::PayloadTooBig => Some("pep_item_bytes"),
             Problem::NodeFull => Some("pep_items"),
             Problem::TooManyNodes => Some("pep_nodes"),
-            Problem::TooManyBytes => Some("pep_bytes"),
+            Problem::TooManyBytes | Problem::KeyBackupFull => Some("pep_bytes"),
             Problem::TooManySubscriptions => Some("pep_subscriptions"),
             _ => None,
         }

@@ -16,6 +16,7 @@ mod error;
 mod fan_out;
 mod form;
 mod items;
+mod key_backup;
 mod nodes;
 mod notify;
 mod ownership;

@@ -26,6 +26,7 @@ use crate::access::Rights;
 use crate::config::{Amount, NodeConfig, NodeFull, pep_items_max};
 use crate::dispatch::{Node, checked_name, stored};
 use crate::fan_out::expiry;
+use crate::key_backup::is_key_backup;
 use crate::nodes::with_roster_owner;
 use crate::notify::{
     event_message, item_element, items_event, message, push_notice, push_published, queued,
@@ -153,6 +154,7 @@ impl Engine {
     ) -> Result<Option<Node>, Problem> {
         let authority = &call.authority;
         if authority.is_standalone()
+            || is_key_backup(call, name)
             || !authority.may_create
             || !authority.is_owner(&call.from.bare())
         {
@@ -348,14 +350,37 @@ impl Engine {
             // Storage applies the limits only if the node's configuration still has this version, because outdated limits could
             // delete too much.
             version: node.version,
-            service_bytes: self.charge_quota(call, item).await?,
+            service_bytes: self.charge_quota(call, &node.name, item).await?,
             replaces_others: may_replace_others,
         };
-        let written =
-            self.storage
-                .pubsub_publish(service, node.id, item, conditions, queued.as_ref());
-        match written.await {
-            Ok(written) => written.map(Some).ok_or(Problem::NotFound),
+        let written = self.write_item(call, node, item, conditions, queued.as_ref());
+        written.await.map(Some)
+    }
+
+    async fn write_item(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        item: &PubsubItem,
+        mut conditions: PublishConditions,
+        queued: Option<&PubsubNotifications>,
+    ) -> Result<PublishOutcome, Problem> {
+        let (storage, service) = (&self.storage, call.service.as_str());
+        let write = |conditions| storage.pubsub_publish(service, node.id, item, conditions, queued);
+        let mut written = write(conditions).await;
+
+        // Storage adds up all nodes. Few accounts reach their limit, so only then is the size of the backup read.
+        let is_full = matches!(written, Err(eider_storage::Error::Full(_)));
+        if is_full && !call.authority.is_standalone() {
+            let backup_bytes = self.key_backup_bytes(call).await?;
+            if backup_bytes > 0 {
+                conditions.service_bytes = conditions.service_bytes.saturating_add(backup_bytes);
+                written = write(conditions).await;
+            }
+        }
+
+        match written {
+            Ok(written) => written.ok_or(Problem::NotFound),
             // The id belongs to another publisher's item.
             Err(eider_storage::Error::Conflict(_)) => Err(Problem::Forbidden),
             Err(eider_storage::Error::Full(_)) if !call.authority.is_standalone() => {
@@ -366,8 +391,18 @@ impl Engine {
     }
 
     /// Charges the item to a standalone service's quota. Returns the limit on the service's total bytes that storage must
-    /// enforce: the account's limit for PEP, and none (`u64::MAX`) for a standalone service, which has been checked here.
-    async fn charge_quota(&self, call: &Call<'_>, item: &PubsubItem) -> Result<u64, Problem> {
+    /// enforce: the account's limit for PEP, and none (`u64::MAX`) for a standalone service or a backup of message keys, which
+    /// have been checked here.
+    async fn charge_quota(
+        &self,
+        call: &Call<'_>,
+        node: &str,
+        item: &PubsubItem,
+    ) -> Result<u64, Problem> {
+        if is_key_backup(call, node) {
+            self.check_key_backup(call, node, item).await?;
+            return Ok(u64::MAX);
+        }
         let limit = call.authority.limits.max_bytes;
         if !call.authority.is_standalone() {
             return Ok(limit);
