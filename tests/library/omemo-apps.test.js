@@ -1,13 +1,13 @@
 // Encrypted chats with slixmpp-omemo, and a search of everything that the server has for their texts.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createInterface } from "node:readline";
 import { text as readText } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { equals, REPOSITORY } from "./support/devices.js";
 import { Tab } from "./support/encrypted.js";
+import { filesOf, formsOf, keysOf } from "./support/keys.js";
 import { Eider, eventually, PASSWORD } from "./support/servers.js";
 
 const pushes = [];
@@ -138,16 +138,8 @@ test("the server's database, uploads, pushes and log have none of those texts", 
     ["Public text", anna.address].every((text) => pushes.join().includes(text)),
   );
 
-  // The database compresses stanzas, and an export does not.
-  await server.command("export", `${server.directory}/export`);
-  const files = readdirSync(server.directory, { recursive: true, withFileTypes: true }).filter(
-    (entry) => entry.isFile(),
-  );
   const places = [
-    ...files.map(({ parentPath, name }) => [
-      `${parentPath}/${name}`,
-      readFileSync(`${parentPath}/${name}`, "latin1"),
-    ]),
+    ...(await filesOf(server)),
     ["pushes", pushes.join()],
     ["frames", [anna, bert, carla].flatMap((tab) => tab.sent).join()],
   ];
@@ -166,14 +158,7 @@ test("the server's database, uploads, pushes and log have none of those texts", 
   assert.equal(keys.length, 2);
   assert.deepEqual(having(new RegExp(["Secret( |%20)", "type=.mention", ...keys].join("|"))), []);
 
-  const messageKeys = Object.values(
-    JSON.parse(await (await anna.omemo.exportHistory()).text()).keys,
-  );
-  const forms = messageKeys.flatMap(({ key }) =>
-    ["latin1", "base64", "hex"].map((encoding) =>
-      Buffer.from(key, "base64").subarray(0, 15).toString(encoding),
-    ),
-  );
+  const forms = Object.values(await keysOf(anna)).flatMap(({ key }) => formsOf(key));
   assert.ok(forms.length > 0);
   assert.deepEqual(
     places

@@ -82,6 +82,7 @@ describe("verified people", { concurrency: 3 }, () => {
     await trust(anna, await open(t, anna.address), "verified");
     const intruder = await open(t, anna.address);
 
+    anna.sent = [];
     await anna.with(bert).send({ text: "third" });
     const message = await failed(anna, bert);
     assert.equal(message.error.code, "missing-keys");

@@ -26,6 +26,8 @@ export interface Omemo extends Encryption {
     readonly problem: Live<Reason | undefined>;
     /** The last history that another of the user's devices has sent since the start. */
     readonly incomingHistory: Live<HistoryTransfer | undefined>;
+    /** The state of the backup on the server. It is unknown until the server has answered. */
+    readonly backup: Live<BackupState | undefined>;
 
     /**
      * The user's choice for new messages on this device. Queued ones remain encrypted. The next encrypted message from another
@@ -73,12 +75,43 @@ export interface Omemo extends Encryption {
     /** Returns the number of new keys. It rejects with `invalid` for a damaged file, or for that of another account. */
     importHistory(file: Blob): Promise<number>;
 
+    /** A random code, which nothing stores. Show it to the user, and call `activate` once she has saved it. */
+    newRecoveryCode(): Promise<RecoveryCode>;
+    /**
+     * Loads the backup's keys and decisions about devices, and keeps the backup current from now on. With `isDamaged`, parts of
+     * it could not be read. It rejects with `wrong-code` or `no-backup`.
+     */
+    restoreBackup(code: string): Promise<{ isDamaged: boolean }>;
+    /** Updates the backup and its state now, instead of within 20 seconds. It rejects with `backup-full`. */
+    saveBackup(): Promise<void>;
+    /** It needs no code. Each device keeps the keys that it has. */
+    deleteBackup(): Promise<void>;
+
     /**
      * Downloads and decrypts a file of up to 200 MB whose `url` starts with `aesgcm:`. The type is a picture, sound or video
      * type that is safe to show, or `application/octet-stream`. It rejects with `download-failed`.
      */
     download(url: string, options?: DownloadOptions): Promise<Blob>;
 }
+
+export interface RecoveryCode {
+    /** Eight groups of four hexadecimal digits. */
+    code: string;
+    /**
+     * Creates a backup under this code. An earlier one is deleted only when the new one has all its keys. It rejects with
+     * `backup-locked` if this device lacks that one's code, with `backup-full`, or with `unsupported`.
+     */
+    activate(): Promise<void>;
+}
+
+/**
+ * - `none`: there is no backup.
+ * - `on`: this device keeps it current.
+ * - `locked`: there is one whose code this device lacks, also after another device has replaced the code.
+ * - `full`, `failed`: it keeps what it has, but new keys are not saved. Each connection and message tries again.
+ * - `gone`: there was one, and this device has not deleted it. `deleteBackup` changes that to `none`.
+ */
+export type BackupState = 'none' | 'on' | 'locked' | 'full' | 'failed' | 'gone';
 
 export interface DownloadOptions {
     signal?: AbortSignal;

@@ -1,4 +1,5 @@
 // The steps that the tests of trust, history and backups share.
+import { readdirSync, readFileSync } from "node:fs";
 import { Tab } from "./encrypted.js";
 
 let count = 0;
@@ -20,6 +21,26 @@ export async function reload(tab, options) {
   await tab.crash();
   tab.start(options);
   await tab.online();
+}
+
+/** A device's message keys, by their names. */
+export const keysOf = async ({ omemo }) =>
+  JSON.parse(await (await omemo.exportHistory()).text()).keys;
+
+/** The start of a secret in Base64, in the forms in which a file could have it. */
+export const formsOf = (secret) =>
+  ["latin1", "base64", "hex"].map((encoding) =>
+    Buffer.from(secret, "base64").subarray(0, 15).toString(encoding),
+  );
+
+/** The path and content of all that a server has stored or logged. */
+export async function filesOf(server) {
+  // The database compresses stanzas, and an export does not.
+  await server.command("export", `${server.directory}/export`);
+  return readdirSync(server.directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => `${parentPath}/${name}`)
+    .map((path) => [path, readFileSync(path, "latin1")]);
 }
 
 export function helpersFor(server) {

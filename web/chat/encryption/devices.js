@@ -11,6 +11,7 @@ import { confirmAction, showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html, useState } from '../vendor/preact.js';
+import { showBackup } from './backup.js';
 import { DeviceRow } from './device-row.js';
 import { showGetHistory } from './history.js';
 import { checkKeys } from './missing-keys.js';
@@ -45,6 +46,7 @@ function Overview({ chat, only }) {
         `,
         )}
         <div class="section">
+            <${ActionRow} icon="Shield" label=${texts.recoveryCode} onClick=${showBackup} />
             <${ActionRow} icon="Download" label=${texts.getHistory} onClick=${showGetHistory} />
             <${ActionRow} icon="KeyRound" label=${texts.removeOldKeys} href=${accountUrl()} target="_blank" />
         </div>

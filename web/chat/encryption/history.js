@@ -10,6 +10,7 @@ import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt, showToast } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
+import { BackupAdvice, EnterCode } from './backup.js';
 import { keys } from './people.js';
 
 /** @import { Choice, Device, HistoryTransfer } from '../../client/omemo.js' */
@@ -102,6 +103,12 @@ export function showGetHistory() {
 
 /** @param {{close(): void}} props */
 function GetHistory({ close }) {
+    const backup = useLive(keys().backup);
+    // The form stays while it loads the backup.
+    const isLocked = useRef(false);
+    isLocked.current ||= backup === 'locked';
+    // Another browser may have created a backup since this one has connected.
+    useLayoutEffect(() => void keys().saveBackup().catch(console.warn), []);
     const input = useRef(/** @type {HTMLInputElement | null} */ (null));
     useLayoutEffect(
         () =>
@@ -127,6 +134,7 @@ function GetHistory({ close }) {
     }
 
     return html`
+        ${isLocked.current && html`<div class="encryption-text"><${EnterCode} close=${close} /></div>`}
         <div class="encryption-text">
             <p>${texts.getHistoryHint}</p>
             <${OwnFingerprint} />
@@ -143,6 +151,7 @@ export function SaveHistory() {
     const save = async () =>
         saveBlob(await keys().exportHistory(), `${client().address}-message-keys.json`);
     return html`
+        <${BackupAdvice} />
         <p><button type="button" class="link" onClick=${() => attempt(save())}>${texts.saveHistory}</button></p>
         <small>${texts.saveHistoryHint}</small>
     `;

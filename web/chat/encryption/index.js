@@ -1,6 +1,7 @@
 // The second script, which only a browser with keys loads: the library's OMEMO, and the screens that need it.
 
 import { omemo } from '../../client/omemo/index.js';
+import { BackupNote } from './backup.js';
 import { showEncryption } from './devices.js';
 import { announceTransfer, SaveHistory, showGetHistory } from './history.js';
 import { askAboutMissingKeys, checkKeys, MissingKeys } from './missing-keys.js';
@@ -8,6 +9,7 @@ import { DeviceNotices } from './notices.js';
 
 export {
     announceTransfer,
+    BackupNote,
     SaveHistory,
     showGetHistory,
     askAboutMissingKeys,

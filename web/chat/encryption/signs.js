@@ -69,12 +69,12 @@ export function UnencryptedMark({ message }) {
     return html`<small class="unencrypted"><${Icon} name="CircleAlert" />${texts.unencryptedMessage}</small>`;
 }
 
-export function EncryptionFailure() {
-    const { hasFailed } = useEncryption();
-    return (
-        hasFailed &&
-        html`<div class="note warning encryption-failure" role="status"><p>${texts.encryptionFailed}</p></div>`
-    );
+/** For the list of chats. */
+export function EncryptionNote() {
+    const { hasFailed, loaded, obstacle } = useEncryption();
+    if (hasFailed)
+        return html`<div class="note warning encryption-failure" role="status"><p>${texts.encryptionFailed}</p></div>`;
+    return loaded && !obstacle && html`<${loaded.BackupNote} />`;
 }
 
 /** @param {{message: Message}} props */

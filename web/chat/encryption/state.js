@@ -17,12 +17,20 @@ import { serverSettings, settingsLoaded } from '../state/settings.js';
 const HAS_KEYS = 'eiderHasKeys';
 /** A copy of the library's list, for a tab that cannot load the library. */
 const ENCRYPTED_CHATS = 'eiderEncryptedChats';
+/** The state of the backup of which the user does not want to be reminded, and until when. */
+export const BACKUP_POSTPONED = 'eiderBackupPostponed';
 /** The connection waits for the script, which must not keep the user from her other chats. */
 const LOAD_MS = 20_000;
 const NONE = liveValue(/** @type {readonly EncryptedConversation[]} */ ([]));
 
 export const encryption = liveValue(/** @type {EncryptionState} */ ({}));
 let logins = 0;
+
+// The user may not return before the browser has deleted the page's storage.
+document.addEventListener('visibilitychange', () => {
+    const { omemo } = encryption.get();
+    if (document.hidden && omemo?.backup.get() === 'on') omemo.saveBackup().catch(console.warn);
+});
 
 /** @returns {Promise<never>} */
 const timeOut = () =>
@@ -88,6 +96,7 @@ export const wasEncrypted = (address) =>
 
 export function forgetEncryption() {
     localStorage.removeItem(HAS_KEYS);
+    localStorage.removeItem(BACKUP_POSTPONED);
     localStorage.removeItem(ENCRYPTED_CHATS);
 }
 

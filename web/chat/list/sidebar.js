@@ -1,7 +1,7 @@
 // The pane with the search field and the list of chats.
 
 import { accountUrl, confirmLogout, showOwnProfile } from '../account/profile.js';
-import { EncryptionFailure } from '../encryption/signs.js';
+import { EncryptionNote } from '../encryption/signs.js';
 import { showNewGroup } from '../groups/forms.js';
 import { PlaybackBar } from '../messages/playback.js';
 import { PushOffer } from '../notifications/push.js';
@@ -70,7 +70,7 @@ export function Sidebar() {
             <${SearchField} label=${texts.search} value=${query} onChange=${setQuery} />
             <${ConnectionNotice} />
             <${PlaybackBar} />
-            <${EncryptionFailure} />
+            <${EncryptionNote} />
             <div class="sidebar-content">
                 ${
                     query.trim()

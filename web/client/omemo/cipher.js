@@ -2,6 +2,7 @@
 
 import { Value } from '../src/live.js';
 import { utf8 } from '../src/platform.js';
+import { Backup } from './backup.js';
 import { toBase64 } from './bytes.js';
 import { Conversations } from './conversations.js';
 import { DEVICE_LIST, Directory } from './directory.js';
@@ -133,6 +134,7 @@ export async function assemble(parts, tools, options) {
     const emptyMessages = new EmptyMessages(base, shared, receiver);
     const { catchUp } = receiver;
     const usage = new Usage(base, shared, emptyMessages, catchUp);
+    const backup = new Backup(base, shared, catchUp);
     catchUp.completed.on(() => own.deleteOldKeys().catch(tools.logUnexpected));
     followRevisions(parts, base);
 
@@ -153,8 +155,8 @@ export async function assemble(parts, tools, options) {
             decryptFile(link, await file.arrayBuffer()).catch(() => {
                 throw new tools.ChatError('upload-failed', 'The file cannot be decrypted.');
             }),
-        withdraw: () => own.withdraw(),
+        withdraw: () => Promise.all([own.withdraw(), backup.finish()]).then(() => {}),
         clear: base.vault.clear,
     };
-    return { ...base, ...shared, sender, emptyMessages, catchUp, usage, cipher };
+    return { ...base, ...shared, sender, emptyMessages, catchUp, usage, backup, cipher };
 }

@@ -140,4 +140,4 @@ export class Directory {
 }
 
 /** @param {Element} action */
-const asOwner = (action) => xml('pubsub', { xmlns: `${ns.PUBSUB}#owner` }, action);
+export const asOwner = (action) => xml('pubsub', { xmlns: `${ns.PUBSUB}#owner` }, action);

@@ -19,8 +19,8 @@ import {
 /** @import { HistoryTransfer } from '../omemo.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { Element } from '../vendor/xmpp.js' */
+/** @import { Content } from './backup-node.js' */
 /** @import { Bytes } from './bytes.js' */
-/** @import { MessageKey } from './vault.js' */
 
 /**
  * @typedef {{id: number, identity: string}} Source The user's device that has sent a history.
@@ -28,7 +28,7 @@ import {
  */
 
 const FORMAT = 'eider-message-keys-1';
-const FILE_BYTES_MAX = 200_000_000;
+export const FILE_BYTES_MAX = 200_000_000;
 const BASE64 = /^[\w+/=]{1,64}$/;
 /** Finished transfers are remembered, because the archive repeats their messages. */
 const TRANSFERS_MAX = 20;
@@ -39,16 +39,34 @@ const UPLOAD_LIFETIME_MS = 30 * 86_400_000;
 /** @param {unknown} text */
 const isShortBase64 = (text) => typeof text === 'string' && BASE64.test(text);
 
-/** @param {string} text @param {string} account @returns {[string, MessageKey][] | undefined} */
-function readKeys(text, account) {
+/** @param {string} account @param {Content} content */
+export const writeHistory = (account, { keys, decisions }) =>
+    utf8(
+        JSON.stringify({
+            format: FORMAT,
+            account,
+            keys: Object.fromEntries(keys),
+            ...(decisions.length > 0 && { decisions }),
+        }),
+    );
+
+/**
+ * Only a backup proves who has written it, so only there do the decisions count.
+ * @param {string} text
+ * @param {string} account
+ * @returns {Content | undefined}
+ */
+export function readHistory(text, account) {
     try {
         const file = JSON.parse(text);
         if (file.format !== FORMAT || file.account !== account) return undefined;
-        return Object.entries(file.keys).map(([name, { key, identity, isUntrusted }]) => {
+        /** @type {Content['keys']} */
+        const keys = Object.entries(file.keys).map(([name, { key, identity, isUntrusted }]) => {
             if (![name, key, identity ?? key].every(isShortBase64))
                 throw new Error('A key is malformed.');
             return [name, { key, identity, isUntrusted: isUntrusted ? true : undefined }];
         });
+        return { keys, decisions: file.decisions ?? [] };
     } catch {
         return undefined;
     }
@@ -71,23 +89,34 @@ export class History {
         base.vault.choices.subscribe(() => this.#job.schedule());
     }
 
-    async export() {
-        const { vault, session } = this.#base;
+    /**
+     * The message keys as another device gets them.
+     * @param {string[]} [names] Without them, all.
+     * @returns {Promise<Content['keys']>}
+     */
+    async entries(names) {
+        const { vault } = this.#base;
         // The other device has not met the senders, and would take each for trusted.
         const people = await vault.people.entries();
         const untrusted = new Set(people.flatMap(([, person]) => untrustedIdentities(person)));
-        const entries = (await vault.messageKeys.entries()).map(([name, found]) => [
-            name,
-            found.identity && untrusted.has(found.identity)
-                ? { ...found, isUntrusted: true }
-                : found,
-        ]);
-        const file = {
-            format: FORMAT,
-            account: session.account,
-            keys: Object.fromEntries(entries),
-        };
-        return new Blob([utf8(JSON.stringify(file))], { type: 'application/json' });
+        return (await vault.messageKeys.entries(names)).map(
+            ([name, { key, identity, isUntrusted }]) => [
+                name,
+                {
+                    key,
+                    identity,
+                    isUntrusted: isUntrusted || untrusted.has(identity ?? '') || undefined,
+                },
+            ],
+        );
+    }
+
+    async export() {
+        const file = writeHistory(this.#base.session.account, {
+            keys: await this.entries(),
+            decisions: [],
+        });
+        return new Blob([file], { type: 'application/json' });
     }
 
     /** Returns the number of keys that were new. @param {Blob} file */
@@ -95,14 +124,17 @@ export class History {
         const { vault, session, tools } = this.#base;
         const text =
             file.size <= FILE_BYTES_MAX ? fromUtf8(new Uint8Array(await file.arrayBuffer())) : '';
-        const entries = readKeys(text, session.account);
-        if (!entries)
+        const content = readHistory(text, session.account);
+        if (!content)
             throw new tools.ChatError(
                 'invalid',
                 `This is not a file with the message keys of ${session.account}.`,
             );
 
-        const count = await vault.locked(() => vault.messageKeys.addMissing(entries));
+        const count = await vault.locked(async () => {
+            await vault.queueForBackup();
+            return vault.importMessageKeys(content.keys);
+        });
         await vault.revision.update((revision) => revision + 1);
         return count;
     }

@@ -28,6 +28,7 @@ class Omemo {
     notices = new Value(/** @type {api.DeviceNotice[]} */ ([]));
     problem = new Value(/** @type {ReturnType<api.Omemo['problem']['get']>} */ (undefined));
     incomingHistory = new Value(/** @type {api.HistoryTransfer | undefined} */ (undefined));
+    backup = new Value(/** @type {api.BackupState | undefined} */ (undefined));
     #options;
     /** @type {Signal<string>} */
     #devicesChanged = new Signal();
@@ -49,12 +50,13 @@ class Omemo {
             throw new tools.ChatError('invalid', 'Each client needs its own omemo().');
         this.#isAttached = true;
         this.#provide(assemble(parts, tools, this.#options));
-        const { own, vault, cipher, problem, history, people } = await this.#parts;
+        const { own, vault, cipher, problem, history, people, backup } = await this.#parts;
         people.listChanged.on((person) => this.#devicesChanged.emit(person));
         const publish = () => {
             this.device.set(own.published.get());
             this.problem.set(problem.get());
             this.incomingHistory.set(history.incoming.get());
+            this.backup.set(backup.state.get());
             this.notices.set(vault.notices.get());
             this.conversations.set(
                 vault.conversations.get().map(({ address, leftOut }) => ({
@@ -70,6 +72,7 @@ class Omemo {
             vault.conversations,
             problem,
             history.incoming,
+            backup.state,
         ])
             subscribe(publish);
         publish();
@@ -121,9 +124,11 @@ class Omemo {
             readsAll: true,
         });
         const { person } = await vault.locked(() => people.learn(published));
-        // A device that was never listed has sent a message.
+        // A device that was never listed has sent a message, or is known only from the backup.
         const others = person.devices.filter(
-            (device) => published.listed.includes(device.id) || !device.published,
+            (device) =>
+                published.listed.includes(device.id) ||
+                (!device.published && device.sessions.length > 0),
         );
         if (address !== session.account) return others.map(describeDevice);
 
@@ -167,6 +172,26 @@ class Omemo {
         const { session, history, own, vault } = await this.#parts;
         if (!vault.keys.get()) await own.ready(await session.connected());
         return history.import(file);
+    }
+
+    async newRecoveryCode() {
+        return (await this.#parts).backup.newCode();
+    }
+
+    /** @param {string} code */
+    async restoreBackup(code) {
+        const { session, backup } = await this.#parts;
+        return backup.restore(await session.connected(), code);
+    }
+
+    async saveBackup() {
+        const { session, backup } = await this.#parts;
+        await backup.save(await session.connected());
+    }
+
+    async deleteBackup() {
+        const { session, backup } = await this.#parts;
+        await backup.delete(await session.connected());
     }
 
     /** @type {api.Omemo['setTrust']} */

@@ -156,7 +156,7 @@ export class Receiver {
         const { name, conversation, sender, time, envelope } = incoming;
         const keys = vault.keys.get();
         const isOwn = sender === session.account;
-        if (typeof found === 'object') {
+        if (typeof found === 'object' && !found.isImported) {
             const { identity } = found;
             if (isOwn && identity && !envelope.payload && envelope.keys.length > 0)
                 await this.#history.receive(stanza, {
@@ -252,14 +252,19 @@ export class Receiver {
 
     /** @param {Incoming} incoming @param {number} skipsMax @returns {Promise<MessageKey | 'too-far' | undefined>} */
     async #findKey(incoming, skipsMax) {
-        const { vault } = this.#base;
+        const { vault, picomemo } = this.#base;
         const { name, envelope } = incoming;
+        // Another device's copy can arrive first. The session must still advance, or it would fall too far behind its sender.
+        /** @param {MessageKey | undefined} known */
+        const isFinal = (known) => known && !(known.isImported && picomemo.isLoaded);
         const stored = await vault.messageKeys.get(name);
-        if (stored || envelope.keys.length === 0 || !envelope.device) return stored;
-        return vault.locked(
-            async (keys) =>
-                (await vault.messageKeys.get(name)) ?? this.#advance(keys, incoming, skipsMax),
-        );
+        if (isFinal(stored) || envelope.keys.length === 0 || !envelope.device) return stored;
+        return vault.locked(async (keys) => {
+            const known = await vault.messageKeys.get(name);
+            return isFinal(known)
+                ? known
+                : ((await this.#advance(keys, incoming, skipsMax)) ?? known);
+        });
     }
 
     /** Needs the lock. @param {OwnKeys} keys @param {Incoming} incoming @param {number} skipsMax */
@@ -330,6 +335,8 @@ export class Receiver {
         if (!person.listed?.includes(device.id)) this.#people.forgetList(sender);
         limitSkippedKeys(person, session);
         await this.#people.announce(sender, change ? [change] : []);
+
+        if (envelope.payload) await vault.queueForBackup(name);
 
         // After a crash between these writes, the session skips a message whose key is stored. The other order would lose that
         // key. An empty message has only its effect on the session to lose.

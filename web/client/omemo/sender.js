@@ -94,11 +94,11 @@ export class Sender {
             );
             const sealed = { device: own.id, iv, payload, keys };
             const advanced = readers.filter(({ recipients }) => recipients.length > 0);
+            const name = nameOf(entry.to, session.account, sealed);
+            await vault.queueForBackup(name);
             await settled([
                 ...advanced.map(({ address, person }) => vault.people.set(address, person)),
-                vault.messageKeys.set(nameOf(entry.to, session.account, sealed), {
-                    key: toBase64(key),
-                }),
+                vault.messageKeys.set(name, { key: toBase64(key) }),
             ]);
             return sealed;
         });

@@ -1,6 +1,7 @@
 // What OMEMO keeps in the store. A store changes only one value at a time, so callers order their writes such that a crash
 // between any two loses nothing. The lock keeps two tabs from continuing a session from the same state.
 
+import { Signal } from '../src/live.js';
 import { utf8 } from '../src/platform.js';
 import { serial } from '../src/tasks.js';
 import { sha256 } from '../vendor/hashes.js';
@@ -26,11 +27,13 @@ import { sha256 } from '../vendor/hashes.js';
  * @property {string} key
  * @property {string} [identity] The sender's, unless that is this device.
  * @property {boolean} [isUntrusted] The device from which it was imported did not trust that identity.
+ * @property {boolean} [isImported] This device's own ratchet has not seen the message.
  *
  * @typedef {EncryptedConversation & {offAt?: number, isIntroduced?: boolean}} StoredConversation
  */
 
 const MESSAGE_KEYS_PER_PART = 4000;
+const BACKUP_QUEUE_MAX = 1000;
 
 /** It also removes a damaged value. @param {import('../src/storage.js').Stored<any>} value */
 async function erase(value) {
@@ -70,8 +73,13 @@ class Table {
         );
     }
 
-    async entries() {
-        return (await Promise.all(this.#allParts().map((part) => part.load()))).flat();
+    /** @param {string[]} [keys] Without them, all. */
+    async entries(keys) {
+        const numbers = keys && [...new Set(keys.map((key) => this.#numberOf(key)))];
+        const parts = numbers?.map((number) => this.#part(number)) ?? this.#allParts();
+        const all = (await Promise.all(parts.map((part) => part.load()))).flat();
+        const wanted = new Set(keys);
+        return keys ? all.filter(([key]) => wanted.has(key)) : all;
     }
 
     /** Returns how many it has added. They count as older than the others, and replace none. @param {[string, T][]} entries */
@@ -142,7 +150,7 @@ export async function openVault(session, { ChatError }, onFailure) {
             return value;
         }
     }
-    const [keys, conversations, notices, revision, choices] = await Promise.all([
+    const [keys, conversations, notices, revision, choices, backup] = await Promise.all([
         follow('omemo/keys', /** @type {OwnKeys | null} */ (null), { isReplaceable: false }),
         follow('omemo/conversations', /** @type {StoredConversation[]} */ ([]), {
             isReplaceable: true,
@@ -152,6 +160,9 @@ export async function openVault(session, { ChatError }, onFailure) {
         follow('omemo/revision', 0, { isReplaceable: true }),
         // It changes with each of the user's choices about a device.
         follow('omemo/choices', 0, { isReplaceable: true }),
+        follow('omemo/backup', /** @type {import('./backup.js').StoredBackup | null} */ (null), {
+            isReplaceable: true,
+        }),
     ]);
     /** The histories that other devices have sent. One without a link is finished. */
     const transfers = storage.value(
@@ -163,6 +174,25 @@ export async function openVault(session, { ChatError }, onFailure) {
         'omemo/positions',
         /** @type {import('./catch-up.js').Position[]} */ ([]),
     );
+    /** The names of the keys that the backup may lack. A new number of `comparisons` means that it may lack any. */
+    const backupQueue = storage.value('omemo/backup-queue', {
+        names: /** @type {string[]} */ ([]),
+        comparisons: 0,
+    });
+    const backupPlace = storage.value(
+        'omemo/backup-place',
+        /** @type {import('./backup-sync.js').Place | null} */ (null),
+    );
+    // If one is damaged, a comparison in full replaces both.
+    await Promise.all([backupQueue.load(), backupPlace.load()])
+        .catch((error) =>
+            error instanceof SyntaxError
+                ? backupPlace.erase().then(() => backupQueue.erase())
+                : undefined,
+        )
+        .catch(onFailure);
+    /** @type {Signal<void>} */
+    const queued = new Signal();
     /** @type {Table<Person>} */
     const people = new Table(storage, 'omemo/people', 64);
     /** @type {Table<MessageKey>} */
@@ -181,6 +211,24 @@ export async function openVault(session, { ChatError }, onFailure) {
         await Promise.all([people.clear(), erase(positions)]);
     }
 
+    async function clearBackup() {
+        await erase(backup);
+        await Promise.all([backupQueue.erase(), erase(backupPlace)]);
+    }
+
+    /** Needs the lock, and comes before the keys are stored. @param {string} [name] Without it, any key can be new. */
+    async function queueForBackup(name) {
+        // A backup that is opened later is compared in full.
+        if (!backup.get()?.key && !(await backup.load().catch(() => null))?.key) return;
+        if (name && (await messageKeys.get(name))) return;
+        await backupQueue.update(({ names, comparisons }) =>
+            name && names.length < BACKUP_QUEUE_MAX
+                ? { names: [...names, name], comparisons }
+                : { names, comparisons: comparisons + 1 },
+        );
+        queued.emit();
+    }
+
     return {
         keys,
         conversations,
@@ -191,6 +239,16 @@ export async function openVault(session, { ChatError }, onFailure) {
         transfers,
         people,
         messageKeys,
+        backup,
+        backupQueue,
+        backupPlace,
+        queued,
+        queueForBackup,
+        /** Needs the lock. Returns how many were new. @param {[string, MessageKey][]} entries */
+        importMessageKeys: (entries) =>
+            messageKeys.addMissing(
+                entries.map(([name, found]) => [name, { ...found, isImported: true }]),
+            ),
         /**
          * Each change of the keys, the people and the message keys happens in here. `work` must not wait for the network.
          * @template T
@@ -216,8 +274,8 @@ export async function openVault(session, { ChatError }, onFailure) {
                 session.assertRunning();
                 const existing = await keys.load();
                 if (existing) return existing;
-                // A crash can have interrupted `clear`.
-                await clearSessions();
+                // A crash can have interrupted `clear`, and the logout of version 0.6 leaves the backup's key.
+                await Promise.all([clearSessions(), clearBackup()]);
                 const created = generate();
                 await keys.update(() => created);
                 return created;
@@ -225,7 +283,7 @@ export async function openVault(session, { ChatError }, onFailure) {
         clear: () =>
             exclusively(async () => {
                 // These come first, because new keys keep the message keys that they find.
-                await Promise.all([messageKeys.clear(), erase(transfers)]);
+                await Promise.all([messageKeys.clear(), erase(transfers), clearBackup()]);
                 await erase(keys);
                 hasHadKeys = false;
                 await Promise.all([
