@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 const SIZE_UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
+const DECIMAL_UNITS: [(f64, &str); 3] = [(1e12, "TB"), (1e9, "GB"), (1e6, "MB")];
 
 /// The names of each unit in lower case, with its milliseconds or bytes.
 type Spellings = &'static [(&'static [&'static str], u128)];
@@ -174,14 +175,21 @@ pub fn number(value: f64) -> String {
     text
 }
 
-/// The number of bytes in the unit in which [`size`] writes this value, and the name of that unit.
+/// The number of bytes in the binary unit that fits this value, and the name of that unit.
 pub fn size_unit(bytes: f64) -> (f64, &'static str) {
     let power = (bytes.max(1.0).log2() as usize / 10).min(SIZE_UNITS.len() - 1);
     (1024_f64.powi(power as i32), SIZE_UNITS[power])
 }
 
-/// For example `1.5 MiB`.
+/// For example `1.5 MiB`. A size that is round only in a decimal unit, such as `500 MB`, was entered that way and keeps its unit.
+/// `sizeText` in `web/chat/texts/texts.js` follows the same rule.
 pub fn size(bytes: f64) -> String {
+    if let Some((unit, name)) = DECIMAL_UNITS.into_iter().find(|(unit, _)| bytes >= *unit)
+        && bytes % (unit / 100.0) == 0.0
+        && bytes % f64::from(1 << 20) != 0.0
+    {
+        return format!("{} {name}", bytes / unit);
+    }
     let (unit, name) = size_unit(bytes);
     format!("{} {name}", number(bytes / unit))
 }
@@ -285,6 +293,16 @@ mod tests {
         }
         assert!(option("retention_days", "1.5 days").is_err());
         assert!(option("port", "1 kB").is_err());
+    }
+
+    #[test]
+    fn a_size_is_shown_as_it_was_entered() {
+        for text in [
+            "500 MB", "1.25 GB", "1 TB", "3 MiB", "625 MiB", "1.5 GiB", "40 B",
+        ] {
+            assert_eq!(size(parse_size(text).unwrap() as f64), text);
+        }
+        assert_eq!(size(6_000_001.0), "5.7 MiB");
     }
 
     #[test]
