@@ -1,5 +1,6 @@
 // A class of 30 uses encryption for a year, against a real server on a fake clock. Nobody is anybody's contact. Apps and browsers
-// come, go, stay away, lose their storage and are restored from backups. The seed decides the story, but not the keys.
+// come, go, stay away, lose their storage and are restored from backups. A new browser gets the history by the recovery code.
+// The seed decides the story, but not the keys.
 //
 //   year.js [--seed N] [--steps N]    fewer steps skip more days at once
 import assert from "node:assert/strict";
@@ -7,6 +8,7 @@ import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { listedDevices } from "./support/encrypted.js";
+import { filesOf, formsOf, keysOf } from "./support/keys.js";
 import { Clock, Eider, eventually, PASSWORD } from "./support/servers.js";
 import { App } from "./year/app.js";
 import { Browser } from "./year/browser.js";
@@ -65,7 +67,8 @@ const abandoned = [];
 const messages = [];
 /** After a restore, two devices lose messages until one has noticed that, and both have been online. */
 let doubts = [];
-const counts = { read: 0, excused: 0 };
+const owners = new Map(members.map((address) => [address, { codes: [], saved: new Set() }]));
+const counts = { read: 0, excused: 0, recovered: 0 };
 const passed = { preKey: new Set(), signedPreKey: new Set() };
 
 const isBrowser = (device) => device instanceof Browser;
@@ -89,7 +92,8 @@ const addApp = (address) =>
   );
 
 async function addBrowser(address, boundary) {
-  const browser = new Browser({ server, address, group });
+  const owner = owners.get(address);
+  const browser = new Browser({ server, address, group, owner });
   if (boundary) {
     await browser.open();
     await browser.close();
@@ -97,6 +101,8 @@ async function addBrowser(address, boundary) {
   }
   await add(browser);
   browser.firstIds = browser.ids;
+  browser.unread = [...owner.saved].map((message) => ({ message }));
+  counts.recovered += owner.saved.size;
   return browser;
 }
 
@@ -195,6 +201,44 @@ async function restore(device) {
   await device.open();
 }
 
+/** Only the backup then has the keys that her new browser needs. */
+async function loseAllBrowsers(address) {
+  for (const device of devices)
+    if (device.address === address && isBrowser(device)) await lose(device);
+  const { unread } = await addBrowser(address);
+  assert.ok(unread.some(({ message }) => message === messages[0]));
+}
+
+/** The server has the backups, but nothing that opens them or a message. */
+async function searchServer() {
+  const browsers = devices.filter(isBrowser);
+  const keys = (await Promise.all(browsers.map(keysOf)))
+    .flatMap(Object.values)
+    .map(({ key }) => key);
+  const codes = [...owners.values()].flatMap(({ codes }) => codes);
+  const digits = codes.map((code) => code.replaceAll("-", ""));
+  const secrets = new Set([
+    "-of-day-",
+    "eider-message-keys",
+    ...codes,
+    ...digits,
+    ...digits.flatMap((hex) => formsOf(Buffer.from(hex, "hex").toString("base64"))),
+    ...[...keys, ...browsers.map(({ backupKey }) => backupKey)].flatMap(formsOf),
+  ]);
+
+  const files = await filesOf(server);
+  const batches = files.flatMap(([, content]) => [
+    ...content.matchAll(/<batch [^>]*>([\w+/=]+)</g),
+  ]);
+  assert.ok(batches.length > 0 && keys.length > 0, "there is nothing to search");
+  files.push(["the decoded batches", batches.map(([, text]) => atob(text)).join()]);
+  for (const [path, content] of files)
+    for (const secret of secrets) assert.ok(!content.includes(secret), `${path} has ${secret}`);
+  console.log(
+    `${files.length} files have none of ${new Set(keys).size} message keys and ${codes.length} codes`,
+  );
+}
+
 /** Each step has a chance for each event. The first steps make sure that all happen. */
 async function changeDevices(step) {
   const happens = (first) => step === first || random() < 3 / STEPS;
@@ -284,6 +328,8 @@ for (let step = 1; step <= STEPS; step++) {
   for (const device of devices) if (!device.isOnline && device.returnsOn < day) await device.open();
 
   const restored = step > QUIET_STEPS ? await changeDevices(step - QUIET_STEPS) : [];
+  if (step === Math.ceil(STEPS / 2)) await steady.replaceCode();
+  if (step === STEPS) await loseAllBrowsers(members[1]);
   await settle();
   for (let round = 0; round < (restored.length > 0 ? 2 : 1); round++) {
     const writers = online().filter((device) => device !== steady);
@@ -313,7 +359,8 @@ for (const browser of devices.filter(isBrowser)) {
   await browser.close();
   await browser.open();
   browser.unread = browser.history.map((message) => ({ message }));
-  const { messageKeys, rest } = browser.bytes;
+  const { messageKeys, backup, rest } = browser.bytes;
+  assert.ok(backup < 30_000, `${nameOf(browser)} stores ${backup} bytes about its backup`);
   const metDevices = devices.length + abandoned.length;
   // A browser that writes to a silent device starts a new session each week, and keeps the last ten.
   const { sessionCounts } = browser;
@@ -330,6 +377,7 @@ for (const browser of devices.filter(isBrowser)) {
   );
 }
 await check();
+await searchServer();
 
 const listed = await listedDevices(server, steady.address);
 for (const { device, day: lostOn } of abandoned) {
@@ -344,6 +392,6 @@ for (const [name, boundaries] of Object.entries(passed)) {
 }
 const { user, system } = process.cpuUsage();
 console.log(
-  `${counts.read} readings, ${counts.excused} lost after a restore; ${Math.round((user + system) / 1e6)} s of CPU`,
+  `${counts.read} readings, ${counts.recovered} by a recovery code, ${counts.excused} lost after a restore; ${Math.round((user + system) / 1e6)} s of CPU`,
 );
 process.exit();

@@ -23,6 +23,8 @@ const FEATURE = `${DEVICE_LIST}+notify`;
 const CAPS = createHash("sha1").update(`client/phone//<${FEATURE}<`).digest("base64");
 const appIds = new Set();
 
+const digestOf = (text = "") => createHash("sha256").update(text).digest("hex");
+
 export class App {
   /** What a backup has. */
   state = { sessions: {}, lists: {}, positions: {}, usedPreKeys: [], read: new Set() };
@@ -108,7 +110,7 @@ export class App {
     }));
   }
 
-  hasRead = ({ text }) => this.state.read.has(text);
+  hasRead = ({ text }) => this.state.read.has(digestOf(text));
 
   async listOf(address) {
     return (this.state.lists[address] ??= await directory.devices(this, address));
@@ -121,7 +123,7 @@ export class App {
       for (const id of await this.listOf(address))
         if (id !== this.id) keys.push(...(await this.#encryptFor(address, id, key)));
     }
-    await this.#write(to, { iv, payload, keys }, text);
+    await this.#write(to, { iv, payload, keys }, digestOf(text));
   }
 
   async #encryptFor(address, device, key, isRepair = false) {
@@ -135,7 +137,7 @@ export class App {
     return [{ device, ...encryptKey(picomemo, sessions[0], key) }];
   }
 
-  /** Another app finds the text in the id. */
+  /** Another app recognises the text by its hash in the id. */
   async #write(to, envelope, id = randomUUID()) {
     const content = `${envelopes.writeEnvelope({ ...envelope, device: this.id })}<store xmlns='urn:xmpp:hints'/>`;
     this.#send(
@@ -197,7 +199,8 @@ export class App {
     if (appIds.has(envelope.device)) return void this.state.read.add(message.attrs.id);
 
     const key = await this.#decryptKey(sender, envelope);
-    if (key && envelope.payload) this.state.read.add(await envelopes.decryptText(key, envelope));
+    if (key && envelope.payload)
+      this.state.read.add(digestOf(await envelopes.decryptText(key, envelope)));
     else if (key && (await envelopes.decryptText(key, envelope)) !== undefined)
       this.blankMessages++;
   }

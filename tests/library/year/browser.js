@@ -10,8 +10,9 @@ export class Browser {
   frames = 0;
   #timelines = new Map();
 
-  constructor({ server, address, group }) {
-    Object.assign(this, { server, address, group });
+  /** The `owner` has her recovery code, and the messages whose keys her browsers have backed up. */
+  constructor({ server, address, group, owner }) {
+    Object.assign(this, { server, address, group, owner });
   }
 
   get isOnline() {
@@ -44,9 +45,30 @@ export class Browser {
     );
     if (!this.id) await this.chat.groups.join(this.group);
     this.id = this.omemo.device.get().id;
+    await this.useBackup();
   }
 
+  /** The owner does what the page asks for. */
+  async useBackup() {
+    await this.omemo.saveBackup();
+    if (!this.owner.codes.length) await this.replaceCode();
+    else if (this.omemo.backup.get() === "locked")
+      assert.deepEqual(await this.omemo.restoreBackup(this.owner.codes.at(-1)), {
+        isDamaged: false,
+      });
+    assert.equal(this.omemo.backup.get(), "on");
+  }
+
+  async replaceCode() {
+    const { code, activate } = await this.omemo.newRecoveryCode();
+    await activate();
+    this.owner.codes.push(code);
+  }
+
+  /** The page saves the backup when it is hidden. */
   async close() {
+    await this.useBackup();
+    for (const message of this.history ?? []) this.owner.saved.add(message);
     await this.chat.close();
     this.chat = undefined;
     this.#timelines.clear();
@@ -119,11 +141,17 @@ export class Browser {
       .map((device) => device.sessions.length);
   }
 
-  /** The size of its message keys, and that of the rest of the store. */
+  /** The key that it has derived from the recovery code. */
+  get backupKey() {
+    return this.#read(`${this.address}/omemo/backup`).key;
+  }
+
+  /** The size of its message keys, of its notes on the backup, and of the rest of the store. */
   get bytes() {
     const sum = (keys) => keys.reduce((all, key) => all + (this.values.get(key)?.length ?? 0), 0);
     const messageKeys = sum(this.#keysOf("messages/"));
-    return { messageKeys, rest: sum([...this.values.keys()]) - messageKeys };
+    const backup = sum(this.#keysOf("backup"));
+    return { messageKeys, backup, rest: sum([...this.values.keys()]) - messageKeys - backup };
   }
 
   backUp = () => new Map(this.values);
