@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { describe, test } from "node:test";
 import { equals, plainSession } from "./support/devices.js";
 import { Puppet } from "./support/encrypted.js";
-import { deviceAs, helpersFor, keysOf, reload, shown, trust } from "./support/keys.js";
+import { helpersFor, keysOf, reload, shown, trust, trustIn } from "./support/keys.js";
 import { Eider, eventually } from "./support/servers.js";
 
 const options = "federation.enabled = false\nlogin.iterations = 4096";
@@ -198,12 +198,11 @@ describe("the backup", { concurrency: 2 }, () => {
       if (id !== "head") await put(anna, xml.replace(id, `${id}0`));
     const later = await open(t, bert.address);
     const laptop = await open(t, anna.address);
-    assert.equal((await deviceAs(laptop, later)).trust, "trusted");
+    assert.equal(await trustIn(laptop, later), "trusted");
     await laptop.omemo.restoreBackup(code);
     const trusts = [];
-    for (const tab of [bert, known, stolen, later])
-      trusts.push((await deviceAs(laptop, tab)).trust);
-    assert.deepEqual(trusts, ["verified", "trusted", "distrusted", "waiting"]);
+    for (const tab of [bert, known, stolen, later]) trusts.push(await trustIn(laptop, tab));
+    assert.deepEqual(trusts, ["verified", "trusted", "distrusted", "distrusted, waiting"]);
   });
 
   test("neither an item without the code nor a file can verify a device", async (t) => {
@@ -220,7 +219,7 @@ describe("the backup", { concurrency: 2 }, () => {
     await put(anna, `<item id='forged'><batch xmlns='${BACKUP}'>${btoa(forged)}</batch></item>`);
     await anna.omemo.saveBackup();
     await anna.omemo.importHistory(new Blob([forged]));
-    assert.equal((await deviceAs(anna, bert)).trust, "trusted");
+    assert.equal(await trustIn(anna, bert), "trusted");
   });
 
   test("a session advances although the backup has brought the key first", async (t) => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { equals } from "./support/devices.js";
 import { Puppet } from "./support/encrypted.js";
-import { deviceAs, helpersFor, reload, shown, trust } from "./support/keys.js";
+import { helpersFor, reload, shown, trust, trustIn } from "./support/keys.js";
 import { Eider, eventually } from "./support/servers.js";
 
 const server = await new Eider({
@@ -29,7 +29,7 @@ describe("verified people", { concurrency: 3 }, () => {
     const { missing, waiting } = await anna.omemo.checkKeys(bert.address);
     assert.deepEqual(
       [missing, waiting.map(({ person, id, trust }) => [person, id, trust])],
-      [[], [[bert.address, later.id, "waiting"]]],
+      [[], [[bert.address, later.id, "distrusted"]]],
     );
     assert.ok(!anna.sent.join().includes(`rid="${later.id}"`));
 
@@ -50,7 +50,7 @@ describe("verified people", { concurrency: 3 }, () => {
       Object.assign(new Puppet(server, bert.address, 9), { store: stolen.store }),
     ]) {
       await next.publish();
-      assert.equal((await deviceAs(anna, next)).trust, "waiting");
+      assert.equal(await trustIn(anna, next), "distrusted, waiting");
       assert.deepEqual(await anna.omemo.withoutKeys(bert.address), [bert.address]);
     }
   });
@@ -72,8 +72,8 @@ describe("verified people", { concurrency: 3 }, () => {
 
     const later = await open(t, bert.address);
     const trusts = [];
-    for (const tab of [bert, known, later]) trusts.push((await deviceAs(anna, tab)).trust);
-    assert.deepEqual(trusts, ["verified", "trusted", "waiting"]);
+    for (const tab of [bert, known, later]) trusts.push(await trustIn(anna, tab));
+    assert.deepEqual(trusts, ["verified", "trusted", "distrusted, waiting"]);
   });
 
   test("with asksUser, nothing is sent until she has decided, also about her own devices", async (t) => {
@@ -111,9 +111,9 @@ describe("verified people", { concurrency: 3 }, () => {
       await sender.omemo.sendHistory(await trust(sender, laptop, "verified"));
 
       const device = sender.omemo.device.get();
-      await equals(() => laptop.omemo.incomingHistory.get(), { state: "waiting", device });
+      await equals(() => laptop.omemo.waitingHistory.get(), device);
       await trust(laptop, sender, "distrusted");
-      await equals(() => laptop.omemo.incomingHistory.get(), undefined);
+      await equals(() => laptop.omemo.waitingHistory.get(), undefined);
       await equals(() => shown(laptop, bert), ["not-for-this-device", "not-for-this-device"]);
 
       await trust(laptop, sender, "trusted");

@@ -10,7 +10,7 @@ export interface OmemoOptions {
     isOff?: boolean;
     /**
      * For an app that asks its user about devices. A message then fails with `missing-keys` while one of its readers has a
-     * `waiting` device, instead of leaving that out. And a history waits until she has chosen to trust its sender.
+     * waiting device, instead of leaving that out. And a history waits until she has chosen to trust its sender.
      */
     asksUser?: boolean;
 }
@@ -26,6 +26,8 @@ export interface Omemo extends Encryption {
     readonly problem: Live<Reason | undefined>;
     /** The last history that another of the user's devices has sent since the start. */
     readonly incomingHistory: Live<HistoryTransfer | undefined>;
+    /** The sender of a history that is loaded only once `setTrust` has accepted that device. */
+    readonly waitingHistory: Live<Pick<Device, 'id' | 'fingerprint'> | undefined>;
     /** The state of the backup on the server. It is unknown until the server has answered. */
     readonly backup: Live<BackupState | undefined>;
 
@@ -41,12 +43,12 @@ export interface Omemo extends Encryption {
     withoutKeys(conversation: string): Promise<string[]>;
     /** The same people. One who `isUnreachable` may have keys, but her server does not answer. */
     missingKeys(conversation: string): Promise<{ address: string; isUnreachable: boolean }[]>;
-    /** The same, and the devices of all readers that are `waiting`, including the user's own. */
+    /** The same, and the devices of all readers that are waiting, including the user's own. */
     checkKeys(conversation: string): Promise<{
         missing: { address: string; isUnreachable: boolean }[];
         waiting: (Device & { person: string })[];
     }>;
-    /** Servers report the device lists of the user, her contacts and some members of her groups. It returns the function to stop. */
+    /** Servers report the device lists of the user, her contacts and some members of her groups. It returns a way to stop. */
     onDevicesChanged(listener: (person: string) => void): () => void;
     /** The user's consent to send to a group although these people have no keys. It replaces the previous one. */
     leaveOut(group: string, people: readonly string[]): Promise<void>;
@@ -55,7 +57,7 @@ export interface Omemo extends Encryption {
     devices(person: string): Promise<Device[]>;
     /**
      * It rejects with `invalid` if the device has another fingerprint by now. Open timelines keep their `problem`,
-     * unless a `waiting` device is accepted.
+     * unless a waiting device is accepted.
      */
     setTrust(
         person: string,
@@ -121,9 +123,7 @@ export interface DownloadOptions {
 
 export interface HistoryTransfer {
     /** With `received`, open timelines and the list have been told to show the messages. */
-    state: 'waiting' | 'receiving' | 'received' | 'failed';
-    /** With `waiting`: its sender. The history is loaded once `setTrust` has accepted that device. */
-    device?: Pick<Device, 'id' | 'fingerprint'>;
+    state: 'receiving' | 'received' | 'failed';
 }
 
 export interface EncryptedConversation {
@@ -135,17 +135,16 @@ export interface EncryptedConversation {
 /** `verified` records that the user has compared the fingerprint. */
 export type Choice = 'trusted' | 'verified' | 'distrusted';
 
-/**
- * A new device is `trusted`, or `waiting` if the user has ever verified a device of that person. Only `trusted` and `verified`
- * devices get messages.
- */
-export type Trust = Choice | 'waiting' | 'changed';
+/** A new device is `trusted`, unless it `isWaiting`. Only `trusted` and `verified` devices get messages. */
+export type Trust = Choice | 'changed';
 
 export interface Device {
     id: number;
     /** Eight groups of eight hexadecimal digits, as apps show it. For `changed`, it is that of the new key. */
     fingerprint: string;
     trust: Trust;
+    /** It is new, and the user has verified a device of that person before. It is `distrusted` until she has chosen. */
+    isWaiting?: boolean;
     isThisDevice: boolean;
     /** Only for the user's own devices: the option `device`, or the name of an app that has written in a direct chat. */
     name?: string;

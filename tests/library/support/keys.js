@@ -11,6 +11,11 @@ export const shown = (tab, peer) =>
 export const deviceAs = async (tab, other) =>
   (await tab.omemo.devices(other.address)).find(({ id }) => id === other.id);
 
+export async function trustIn(tab, other) {
+  const { trust, isWaiting } = await deviceAs(tab, other);
+  return isWaiting ? `${trust}, waiting` : trust;
+}
+
 export async function trust(tab, other, choice) {
   const device = await deviceAs(tab, other);
   await tab.omemo.setTrust(other.address, device, choice);

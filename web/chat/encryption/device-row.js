@@ -13,15 +13,14 @@ const TRUST_LABELS = {
     trusted: 'keyTrusted',
     verified: 'keyVerified',
     distrusted: 'keyDistrusted',
-    waiting: 'keyWaiting',
     changed: 'keyChanged',
 };
 
 /** @param {{device: Device, onChoose(device: Device, trust: Choice): void, onVerified?(): void}} props */
 export function DeviceRow({ device, onChoose, onVerified }) {
-    const { fingerprint, trust, isThisDevice, name, lastUsed, takesHistory } = device;
+    const { fingerprint, trust, isWaiting, isThisDevice, name, lastUsed, takesHistory } = device;
     const sendHistory = () => confirmSendHistory(device, onVerified);
-    const isRefused = trust !== 'trusted' && trust !== 'verified';
+    const isRefused = trust === 'distrusted' || trust === 'changed';
     /** @param {string} label @param {Choice} choice */
     const button = (label, choice) =>
         html`<button class="link" onClick=${() => onChoose(device, choice)}>${label}</button>`;
@@ -39,16 +38,16 @@ export function DeviceRow({ device, onChoose, onVerified }) {
             <code>${fingerprint}</code>
             <div class="device-trust">
                 <span class=${classes('chip', { warning: isRefused })}>
-                    ${isThisDevice ? texts.thisBrowser : texts[TRUST_LABELS[trust]]}
+                    ${isThisDevice ? texts.thisBrowser : texts[isWaiting ? 'keyWaiting' : TRUST_LABELS[trust]]}
                 </span>
                 ${
                     !isThisDevice &&
                     html`
                     ${trust !== 'verified' && button(texts.verifyKey, 'verified')}
-                    ${isRefused && trust !== 'changed' && button(texts.trustKey, 'trusted')}
-                    ${trust === 'waiting' && button(texts.refuseKey, 'distrusted')}
+                    ${trust === 'distrusted' && button(texts.trustKey, 'trusted')}
+                    ${isWaiting && button(texts.refuseKey, 'distrusted')}
                     ${!isRefused && button(texts.distrustKey, 'distrusted')}
-                    ${takesHistory && (!isRefused || trust === 'waiting') && html`<button class="link" onClick=${sendHistory}>${texts.sendHistory}</button>`}
+                    ${takesHistory && (!isRefused || isWaiting) && html`<button class="link" onClick=${sendHistory}>${texts.sendHistory}</button>`}
                 `
                 }
             </div>

@@ -22,8 +22,11 @@ export function announceTransfer(transfer) {
         received: texts.historyLoaded,
         failed: texts.historyFailed,
     };
-    if (transfer?.state !== 'waiting') return transfer && showToast(notes[transfer.state]);
-    const { device } = transfer;
+    if (transfer) showToast(notes[transfer.state]);
+}
+
+/** @param {Pick<Device, 'id' | 'fingerprint'> | undefined} device */
+export function askAboutHistory(device) {
     if (device)
         showDialog(
             texts.getHistory,
@@ -34,7 +37,7 @@ export function announceTransfer(transfer) {
 /** @param {{device: Pick<Device, 'id' | 'fingerprint'>, close(): void}} props */
 function Acceptance({ device, close }) {
     // She may answer in another tab.
-    useLayoutEffect(() => keys().incomingHistory.subscribe(close), []);
+    useLayoutEffect(() => keys().waitingHistory.subscribe(close), []);
     /** @param {Choice} choice */
     const choose = (choice) => keys().setTrust(client().address, device, choice);
     return html`
@@ -96,8 +99,8 @@ export function HistoryOffer({ id }) {
 }
 
 export function showGetHistory() {
-    const transfer = keys().incomingHistory.get();
-    if (transfer?.state === 'waiting') announceTransfer(transfer);
+    const sender = keys().waitingHistory.get();
+    if (sender) askAboutHistory(sender);
     else showDialog(texts.getHistory, (close) => html`<${GetHistory} close=${close} />`);
 }
 

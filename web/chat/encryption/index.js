@@ -3,12 +3,13 @@
 import { omemo } from '../../client/omemo/index.js';
 import { BackupNote } from './backup.js';
 import { showEncryption } from './devices.js';
-import { announceTransfer, SaveHistory, showGetHistory } from './history.js';
+import { announceTransfer, askAboutHistory, SaveHistory, showGetHistory } from './history.js';
 import { askAboutMissingKeys, checkKeys, MissingKeys } from './missing-keys.js';
 import { DeviceNotices } from './notices.js';
 
 export {
     announceTransfer,
+    askAboutHistory,
     BackupNote,
     SaveHistory,
     showGetHistory,

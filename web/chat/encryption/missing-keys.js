@@ -1,4 +1,5 @@
-// Names the people and the new devices that could not read an encrypted message. The library refuses to send until the user has decided.
+// Names the people and the new devices that could not read an encrypted message. The library refuses to send until
+// the user has decided.
 
 import { liveValue, useLive } from '../state/live.js';
 import { membersOf } from '../state/members.js';

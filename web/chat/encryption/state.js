@@ -72,6 +72,7 @@ export async function startEncryption(isTrusted) {
         (problem) => login === logins && encryption.set({ ...state, hasFailed: Boolean(problem) }),
     );
     omemo?.incomingHistory.subscribe((transfer) => loaded?.announceTransfer(transfer));
+    omemo?.waitingHistory.subscribe((sender) => loaded?.askAboutHistory(sender));
     omemo?.device.subscribe((device) => device && localStorage.setItem(HAS_KEYS, 'true'));
     omemo?.conversations.subscribe(rememberChats);
     // Firefox asks the user, so this waits until there is something to lose.

@@ -46,7 +46,7 @@ export function merge(person, decisions) {
     }
 }
 
-/** The earliest counts. A device that this one has met since then waits too. @param {Person} person @param {Verification} offered */
+/** The earliest counts, and devices that were met since then wait. @param {Person} person @param {Verification} offered */
 function mergeVerification(person, offered) {
     if (person.verification && person.verification.time <= offered.time) return;
     person.verification = offered;

@@ -74,6 +74,7 @@ export function readHistory(text, account) {
 
 export class History {
     incoming = new Value(/** @type {HistoryTransfer | undefined} */ (undefined));
+    waiting = new Value(/** @type {{id: number, fingerprint: string} | undefined} */ (undefined));
     #base;
     #job;
     #failures = 0;
@@ -221,6 +222,7 @@ export class History {
             if (verdict === 'ask') waiting = from;
             if (verdict !== 'take') continue;
 
+            if (this.waiting.get()?.id === from?.id) this.waiting.set(undefined);
             this.incoming.set({ state: 'receiving' });
             const outcome = await this.#fetch(connection, link);
             await tools.deleteFiles(session, connection, [link]);
@@ -234,10 +236,9 @@ export class History {
             this.incoming.set(outcome);
         }
 
-        if (waiting) {
-            const device = { id: waiting.id, fingerprint: fingerprintOf(waiting.identity) };
-            this.incoming.set({ state: 'waiting', device });
-        } else if (this.incoming.get()?.state === 'waiting') this.incoming.set(undefined);
+        this.waiting.set(
+            waiting && { id: waiting.id, fingerprint: fingerprintOf(waiting.identity) },
+        );
     }
 
     /**

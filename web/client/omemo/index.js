@@ -28,6 +28,9 @@ class Omemo {
     notices = new Value(/** @type {api.DeviceNotice[]} */ ([]));
     problem = new Value(/** @type {ReturnType<api.Omemo['problem']['get']>} */ (undefined));
     incomingHistory = new Value(/** @type {api.HistoryTransfer | undefined} */ (undefined));
+    waitingHistory = new Value(
+        /** @type {ReturnType<api.Omemo['waitingHistory']['get']>} */ (undefined),
+    );
     backup = new Value(/** @type {api.BackupState | undefined} */ (undefined));
     #options;
     /** @type {Signal<string>} */
@@ -56,6 +59,7 @@ class Omemo {
             this.device.set(own.published.get());
             this.problem.set(problem.get());
             this.incomingHistory.set(history.incoming.get());
+            this.waitingHistory.set(history.waiting.get());
             this.backup.set(backup.state.get());
             this.notices.set(vault.notices.get());
             this.conversations.set(
@@ -72,6 +76,7 @@ class Omemo {
             vault.conversations,
             problem,
             history.incoming,
+            history.waiting,
             backup.state,
         ])
             subscribe(publish);

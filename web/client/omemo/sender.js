@@ -159,7 +159,7 @@ const waitingDevices = (readers) =>
         person.devices
             .filter(({ id }) => started.has(id))
             .map((device) => ({ ...describeDevice(device), person: address }))
-            .filter(({ trust }) => trust === 'waiting'),
+            .filter(({ isWaiting }) => isWaiting),
     );
 
 /** Like `Promise.all`, but no write is still running when the lock is released. @template T @param {Promise<T>[]} work */

@@ -180,11 +180,11 @@ export function setChoice(device, choice, now) {
 export function describeDevice(device) {
     const { id, identity, published, changed, choice = 'trusted' } = device;
     const current = published ?? changed ?? identity;
-    const trust = isWaiting(device) ? 'waiting' : choice;
     return {
         id,
         fingerprint: fingerprintOf(current),
-        trust: current === identity ? trust : 'changed',
+        trust: current === identity ? choice : 'changed',
+        ...(current === identity && isWaiting(device) && { isWaiting: true }),
         isThisDevice: false,
     };
 }
