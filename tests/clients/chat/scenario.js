@@ -14,6 +14,7 @@ import {
   pushes,
   registrations,
   startOutage,
+  toBackground,
 } from "./device.js";
 import { person, xml } from "./people.js";
 
@@ -473,22 +474,9 @@ await step(
     const [tybalt, background] = [await person("chat-tybalt"), await visit(await newTab())];
     try {
       await background.sees(CHATS, "Verona", "Good night", "1 unread");
-      await background.page.evaluate(() => (document.hasFocus = () => false));
-      // Chromium forgets a notification if they are listed while it is being shown, so the page and this test take turns.
-      await background.page.evaluate(() => {
-        const { prototype } = ServiceWorkerRegistration;
-        for (const name of ["showNotification", "getNotifications"]) {
-          const original = prototype[name];
-          prototype[name] = function (...values) {
-            return navigator.locks.request("notifications", () => original.apply(this, values));
-          };
-        }
-      });
-      const isNotified = (text) =>
-        background.page.evaluate(async (text) => {
-          const shown = await (await navigator.serviceWorker.ready).getNotifications();
-          return shown.some(({ body }) => body.includes(text));
-        }, text);
+      const notifications = await toBackground(background.page);
+      const isNotified = async (text) =>
+        (await notifications()).some(({ body }) => body.includes(text));
       const notifies = (text) => until(`a notification says "${text}"`, () => isNotified(text));
       const counts = (count) =>
         until(

@@ -43,6 +43,26 @@ export async function newTab() {
   return page;
 }
 
+/** Takes the focus from a tab, and returns a function that lists the notifications of the browser. */
+export async function toBackground(page) {
+  await page.evaluate(() => {
+    document.hasFocus = () => false;
+    // Chromium forgets a notification if they are listed while it is being shown, so the page and the test take turns.
+    const { prototype } = ServiceWorkerRegistration;
+    for (const name of ["showNotification", "getNotifications"]) {
+      const original = prototype[name];
+      prototype[name] = function (...values) {
+        return navigator.locks.request("notifications", () => original.apply(this, values));
+      };
+    }
+  });
+  return () =>
+    page.evaluate(async () => {
+      const shown = await (await navigator.serviceWorker.ready).getNotifications();
+      return shown.map(({ body, silent }) => ({ body, silent }));
+    });
+}
+
 /** Closes the tab, and waits until the server has noticed that. An open page gets no push. */
 export async function closeTab(page, account) {
   const isConnected = async () => (await succeed("session", "list", account)).includes("/eider-");
