@@ -5,12 +5,14 @@ import { hasBlockedNickname } from '../people/blocking.js';
 import { PeoplePicker } from '../people/finder.js';
 import { obstacleIn } from '../state/members.js';
 import { client } from '../state/session.js';
+import { isOwnSite } from '../state/settings.js';
 import { codeOf, explain, ExplainedError } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
 import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { showToast } from '../ui/toast.js';
 import { html, useState } from '../vendor/preact.js';
+import { filesOf, isViewable } from './media.js';
 
 /** @import { Message } from '../../client/api.js' */
 /** @import { Found } from '../people/finder.js' */
@@ -30,6 +32,12 @@ export function isForwardable(message) {
         Boolean(file ? file.url : text)
     );
 }
+
+/**
+ * Only the copy of a photo or a video loses it. Of a file on another site, the link is sent.
+ * @param {NonNullable<Message['file']>} file
+ */
+const mayKeepLocation = (file) => !isViewable(file) || !isOwnSite(file.url ?? '');
 
 /** @param {import('../selection/keys.js').Selected[]} chosen @param {() => void} [onSent] */
 export function showForward(chosen, onSent) {
@@ -93,7 +101,7 @@ function Forward({ messages, close, onSent }) {
     return html`
         <${Form} action=${texts.send} onSubmit=${send}>
             <${PeoplePicker} selected=${selected} onChange=${select} ...${choice} />
-            ${messages.some(({ file }) => file) && html`<small>${texts.locationForwarded}</small>`}
+            ${messages.flatMap(filesOf).some(mayKeepLocation) && html`<small>${texts.locationForwarded}</small>`}
         <//>
     `;
 }

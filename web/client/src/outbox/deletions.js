@@ -9,6 +9,8 @@ import { deleteFiles } from './upload.js';
 
 /** @import { Connection } from '../protocol/connection.js' */
 
+/** @typedef {{url: string, conversation: string}} Deletion */
+
 const WAITING_MAX = 1000;
 
 export class Deletions {
@@ -38,14 +40,15 @@ export class Deletions {
     /** A logout drops the forwards and these requests, so this is the last attempt. */
     async finish() {
         const { connection } = this.#session;
-        if (connection) await deleteFiles(this.#session, connection, this.#waiting.get());
+        if (connection) await this.#attempt(connection, this.#waiting.get());
     }
 
-    /** Makes the first attempt. @param {Connection} connection @param {string[]} urls */
-    async start(connection, urls) {
-        const kept = urls.filter((url) => this.#isKept(url));
-        const due = urls.filter((url) => !kept.includes(url));
-        const left = [...kept, ...(await deleteFiles(this.#session, connection, due))];
+    /** Makes the first attempt. @param {Connection} connection @param {string} conversation @param {string[]} urls */
+    async start(connection, conversation, urls) {
+        const deletions = urls.map((url) => ({ url, conversation }));
+        const kept = deletions.filter(({ url }) => this.#isKept(url));
+        const due = deletions.filter((one) => !kept.includes(one));
+        const left = [...kept, ...(await this.#attempt(connection, due))];
         if (left.length === 0) return;
         await this.#waiting.update((all) => [...all, ...left].slice(-WAITING_MAX));
         this.#job.schedule(backoff(0));
@@ -53,11 +56,17 @@ export class Deletions {
 
     /** @param {Connection} connection */
     async #repeat(connection) {
-        const urls = (await this.#waiting.load()).filter((url) => !this.#isKept(url));
-        const left = await deleteFiles(this.#session, connection, urls);
-        await this.#waiting.update((all) =>
-            all.filter((url) => left.includes(url) || !urls.includes(url)),
-        );
+        const due = (await this.#waiting.load()).filter(({ url }) => !this.#isKept(url));
+        const left = await this.#attempt(connection, due);
+        const done = due.filter((one) => !left.includes(one)).map(({ url }) => url);
+        await this.#waiting.update((all) => all.filter(({ url }) => !done.includes(url)));
         if (left.length > 0) throw offline();
+    }
+
+    /** Returns those that have failed temporarily. @param {Connection} connection @param {Deletion[]} deletions */
+    async #attempt(connection, deletions) {
+        const urls = deletions.map(({ url }) => url);
+        const left = await deleteFiles(this.#session, connection, urls);
+        return deletions.filter(({ url }) => left.includes(url));
     }
 }

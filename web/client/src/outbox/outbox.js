@@ -1,7 +1,7 @@
 // The stored queue of messages and changes, which all tabs share. sender.js works it off.
 
 import { ChatError, invalid, offline } from '../errors.js';
-import { Signal, until } from '../live.js';
+import { Signal, until, Value } from '../live.js';
 import { infoOf, isWebUrl } from '../messages/files.js';
 import { keyOf } from '../messages/fold.js';
 import { OWN, readPayload } from '../messages/record.js';
@@ -103,6 +103,22 @@ export class Outbox {
             this.#wakeSenders();
         });
         parts.session.online.on(() => this.#wakeSenders());
+        this.unsent = new Value(this.#listUnsent());
+        for (const source of [this.entries, this.#storage.deletions])
+            source.subscribe(() => this.unsent.set(this.#listUnsent()));
+    }
+
+    /** Everything that a logout would drop. */
+    #listUnsent() {
+        const queued = { state: /** @type {const} */ ('queued') };
+        return [
+            ...this.entries
+                .get()
+                .map(({ to, failure }) => ({ conversation: to, ...(failure ?? queued) })),
+            ...this.#storage.deletions
+                .get()
+                .map(({ conversation }) => ({ conversation, ...queued })),
+        ];
     }
 
     /**

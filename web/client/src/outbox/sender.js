@@ -294,7 +294,7 @@ export class Sender {
         // The archive disproves a temporary error, unless that can have come from a remote server.
         if (!feed.isRemote(entry.to)) this.#forgetErrors(entry);
         if (!isInFeed) feed.add({ record });
-        if (entry.deletes) await this.#outbox.deletions.start(connection, entry.deletes);
+        if (entry.deletes) await this.#outbox.deletions.start(connection, entry.to, entry.deletes);
         await this.#outbox.remove(({ id }) => id === entry.id);
     }
 

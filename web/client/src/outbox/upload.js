@@ -4,8 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
 import { ChatError, ignoreRefusal, isPermanent, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
-import { photoWithoutLocation } from '../metadata/photos.js';
-import { isVideo, videoWithoutMetadata } from '../metadata/videos.js';
+import { withoutLocation } from '../metadata/location.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -35,6 +34,9 @@ const CHUNK_BYTES = 65_536;
 /** The URLs of failed uploads, whose slots still hold a part of the quota. @type {WeakMap<Session, Set<string>>} */
 const failedSlots = new WeakMap();
 
+/** Only a photo is read into memory, where its location can be removed. @param {Entry['file']} file */
+const isPhoto = (file) => PHOTO.test(file?.type ?? '') || PHOTO.test(file?.name ?? '');
+
 /** @param {Transfer['body']} body */
 const sizeOf = (body) => ('size' in body ? body.size : body.length);
 
@@ -58,11 +60,13 @@ export async function upload(session, connection, outbox, entry) {
     }
     beat();
     try {
-        const body = await (entry.isForwarded
+        const original = await (entry.isForwarded
             ? copyOf(session, connection, entry)
-            : bodyOf(session, entry).then((own) =>
-                  entry.keepsMetadata ? own : withoutLocation(own, entry.file),
-              ));
+            : bodyOf(session, entry));
+        const body =
+            original && !entry.keepsMetadata
+                ? await withoutLocation(original, entry.file)
+                : original;
         const uploaded = body
             ? await transfer(session, connection, outbox, entry, body, beat)
             : { url: entry.uri };
@@ -213,14 +217,14 @@ export async function deleteFiles({ services }, connection, urls) {
             .request('set', xml('delete', { xmlns: ns.EIDER_UPLOAD, url }), services?.uploads)
             .catch((error) => {
                 logUnexpected(error);
-                if (error === connection.error || !isPermanent(error)) left.push(url);
+                if (error === connection.error || !isPermanent(error)) left.push(link);
             });
     }
     return left;
 }
 
 /** @param {Session} session @param {Connection} connection @param {Entry} entry */
-async function copyOf(session, connection, { uri = '', isEncrypted }) {
+async function copyOf(session, connection, { uri = '', isEncrypted, file: info }) {
     const url = webUrlOf(uri);
     // The link of an encrypted file has its key, so an unencrypted conversation can get only a copy.
     const needsCopy = isEncryptedUrl(uri) && !isEncrypted;
@@ -230,7 +234,9 @@ async function copyOf(session, connection, { uri = '', isEncrypted }) {
             : undefined;
     if (needsCopy && !file)
         throw new ChatError('download-failed', 'The file cannot be downloaded.');
-    return file && isEncryptedUrl(uri) ? session.cipher?.decryptFile(uri, file) : file;
+    if (file && isEncryptedUrl(uri)) return session.cipher?.decryptFile(uri, file);
+    // A Blob in React Native has no `arrayBuffer`.
+    return file && isPhoto(info) ? new Uint8Array(await new Response(file).arrayBuffer()) : file;
 }
 
 /**
@@ -296,29 +302,9 @@ async function bodyOf(session, { id, uri, file }) {
         const response = await fetch(uri);
         // A local file can have the status 0.
         if (response.status >= 400) throw new Error(`status ${response.status}`);
-        // Only a photo is read into memory, where its location can be removed.
-        const isPhoto = PHOTO.test(file?.type ?? '') || PHOTO.test(file?.name ?? '');
-        return isPhoto ? new Uint8Array(await response.arrayBuffer()) : await response.blob();
+        return isPhoto(file) ? new Uint8Array(await response.arrayBuffer()) : await response.blob();
     } catch (error) {
         throw new ChatError('upload-failed', `The file cannot be read from its uri: ${error}`);
-    }
-}
-
-/** @param {Transfer['body']} body @param {Entry['file']} file @returns {Promise<Transfer['body']>} */
-async function withoutLocation(body, file) {
-    const photo = !('size' in body) && photoWithoutLocation(body);
-    if (photo) return photo;
-    try {
-        const blob = 'size' in body ? body : new Blob([body]);
-        const video = await videoWithoutMetadata(blob, file?.name);
-        return video === blob ? body : video;
-    } catch {
-        // React Native gets here with every file, because it cannot read or make a Blob.
-        if (!file || !isVideo(file)) return body;
-        throw new ChatError(
-            'cannot-remove-location',
-            'This video may reveal where it was recorded, and that cannot be removed.',
-        );
     }
 }
 
