@@ -118,7 +118,9 @@ export function WaysToAdd({ group }) {
 /** @param {{group: string}} props */
 function Members({ group }) {
     const members = useLive(membersOf(group));
-    const isComplete = !useLive(rightsOf(group))?.isForEverybody && members.length > 0;
+    const rights = useLive(rightsOf(group));
+    const mayHideSome = rights?.isForEverybody || (rights?.isAnonymous && !rights.mayModerate);
+    const isComplete = !mayHideSome && members.length > 0;
     const { error, isLoading } = useLoaded(() => loadMembers(group), [group]);
     return html`
         <div class="section">

@@ -9,7 +9,7 @@ import { describe } from '../protocol/discovery.js';
 import { publishPrivate } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { form } from '../protocol/xml.js';
-import { adminQuery, readMembers, readMutedOthers } from './members.js';
+import { adminQuery, readHiddenOccupants, readMembers, readMutedOthers } from './members.js';
 import { rightsIn, rightsOver } from './rights.js';
 
 /** @import * as api from '../../api.js' */
@@ -31,13 +31,22 @@ const PRIVATE_GROUP = {
     ...HIDDEN_HISTORY,
 };
 
+/** Its members have joined a private group, so outsiders get neither their addresses nor their presence. */
+const PUBLIC_GROUP = { membersonly: '0', whois: 'moderators', presencebroadcast: 'moderator' };
+
+const SHOWN_MEMBERS = {
+    whois: 'anyone',
+    presencebroadcast: ['moderator', 'participant', 'visitor'],
+};
+
 /** The settings that XEP-0045 does not define, whose fields have a prefix. */
 const OWN_SETTINGS = ['announcemembers', 'hidehistory', 'onlyadminswrite', 'openhistory'];
 
-/** @param {Record<string, string>} settings */
+/** @param {string} name */
+const fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? 'x-' : ''}muc#roomconfig_${name}`;
+
+/** @param {Record<string, string | string[]>} settings */
 function configuration(settings) {
-    const fieldFor = (/** @type {string} */ name) =>
-        `${OWN_SETTINGS.includes(name) ? 'x-' : ''}muc#roomconfig_${name}`;
     const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
     return xml(
         'query',
@@ -165,6 +174,8 @@ export class GroupActions {
         const group = this.#groups.find(to);
         if (!group || !to.includes('@')) return;
         if (group.isLocal) {
+            // A join that is under way would otherwise follow the leaving, and undo it.
+            if (group.wantsJoin) await group.ready(connection).catch(ignoreRefusal);
             const hasResigned = await resign(connection, group);
             const isMember = group.membership === 'occupant' || group.membership === 'invited';
             // The server learns that a member has left when her bookmark stops joining.
@@ -212,11 +223,30 @@ export class GroupActions {
 
     /** @param {string} address @param {boolean} isPublic */
     async setPublic(address, isPublic) {
-        await this.#session.request(
-            'set',
-            configuration({ membersonly: isPublic ? '0' : '1' }),
-            normalise(address),
-        );
+        const connection = await this.#session.connected();
+        const to = normalise(address);
+        const owner = await connection.request('get', xml('query', { xmlns: ns.MUC_OWNER }), to);
+        const isSet = (/** @type {string} */ name, values = ['1', 'true']) =>
+            owner
+                ?.getChild('x', ns.FORMS)
+                ?.getChildren('field')
+                .some(
+                    (field) =>
+                        field.attrs.var === fieldFor(name) &&
+                        values.includes(field.getChildText('value') ?? ''),
+                );
+        const change = (/** @type {Record<string, string | string[]>} */ settings) =>
+            connection.request('set', configuration(settings), to);
+
+        // Only a private group that shows addresses announces its members, so that setting records that it was one.
+        if (isPublic) {
+            const needsMark = isSet('whois', ['anyone']) && isSet('announcemembers', ['0']);
+            await change({ ...PUBLIC_GROUP, ...(needsMark && { announcemembers: '1' }) });
+            return;
+        }
+        // The visitors leave first, because their departure would show their addresses.
+        await change({ membersonly: '1' });
+        if (isSet('announcemembers')) await change(SHOWN_MEMBERS);
     }
 
     /** @param {string} address @param {boolean} isChannel */
@@ -309,7 +339,8 @@ export class GroupActions {
     async setMuted(address, member, isMuted) {
         const { connection, group } = await this.#enter(address);
         // Other servers can mute only occupants, and a nickname may have passed to somebody else.
-        const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
+        const occupants = [...group.occupants, ...(await readHiddenOccupants(connection, group))];
+        const occupant = occupants.find(([, one]) => one.address === member.address);
         const nick = member.address ? occupant?.[0] : member.nickname;
         // In a channel, a role only gives or takes voice for the visit.
         const isByNick = nick && !(group.info?.isChannel && member.address);

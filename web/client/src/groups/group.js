@@ -1,7 +1,14 @@
 // One group (XEP-0045): keeps this session in it, and knows who is behind its messages.
 
 import { xml } from '../../vendor/xmpp.js';
-import { errorOf, expectReturn, ignoreRefusal, isPermanent, reasonOf } from '../errors.js';
+import {
+    errorOf,
+    expectReturn,
+    ignoreRefusal,
+    isPermanent,
+    logUnexpected,
+    reasonOf,
+} from '../errors.js';
 import { OWN, ROOM } from '../messages/record.js';
 import { randomId } from '../platform.js';
 import { bare, domainOf, resourceOf, userOf } from '../protocol/address.js';
@@ -10,6 +17,7 @@ import * as ns from '../protocol/ns.js';
 import { Job, serial } from '../tasks.js';
 import { MemberCache } from './members.js';
 import { membershipOf } from './membership.js';
+import { reservedNickname, reserveNickname } from './nicknames.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
 /** @import { Connection } from '../protocol/connection.js' */
@@ -129,6 +137,16 @@ export class Group {
         );
     }
 
+    get isAnonymousAndPublic() {
+        return this.isPublic && !this.showsAddresses;
+    }
+
+    /** Mentions there name a nickname, by which the server finds an absent member only if it is reserved or in her bookmark. */
+    get #needsReservation() {
+        const isKnown = this.isSubscribed || this.bookmark?.getChildText('nick');
+        return this.isLocal && this.isListed && this.isAnonymousAndPublic && !isKnown;
+    }
+
     /** Whether the user's sessions should be in it. After a removal, each connection and each message tries again. */
     get wantsJoin() {
         return membershipOf({ ...this.#facts, isRemoved: false }) === 'occupant';
@@ -209,8 +227,15 @@ export class Group {
 
     /** @param {Connection} connection */
     async describe(connection) {
-        const before = this.info;
-        this.info = await describe(connection, this.address);
+        const info = await describe(connection, this.address);
+        const { info: before, showsAddresses } = this;
+        this.info = info;
+        // A group does not announce the presence that it starts or stops hiding, nor the new ids of its occupants.
+        if (before && this.#joined === connection && showsAddresses !== this.showsAddresses) {
+            this.#forgetSession();
+            this.update();
+            this.noteMembers();
+        }
         const { isChannel, isForEverybody } = this.info;
         if (
             before &&
@@ -245,7 +270,9 @@ export class Group {
      * @returns {Promise<void>}
      */
     async #join(connection, { nickname, password }) {
-        const chosen = nickname || this.bookmark?.getChildText('nick') || this.nickname;
+        const reserved =
+            this.#needsReservation && (await reservedNickname(connection, this.address));
+        const chosen = nickname || this.bookmark?.getChildText('nick') || reserved || this.nickname;
         const user = userOf(connection.account);
         // Strangers need not learn the user's real name.
         const wanted =
@@ -286,6 +313,8 @@ export class Group {
         this.#joined = connection;
         this.isGone = false;
         this.learn({ isRemoved: false });
+        if (this.#needsReservation && !reserved)
+            reserveNickname(connection, this.address, this.nickname).catch(logUnexpected);
         this.#groups.entered.emit(this.address);
         if (!this.isLocal) this.#stay.schedule(SELF_PING_MS);
     }

@@ -63,9 +63,40 @@ async function readAffiliated(connection, group, max) {
     return members;
 }
 
+/**
+ * The occupants whose presence a public group does not send. Only its moderators can ask for them.
+ * @param {Connection} connection
+ * @param {Group} group
+ */
+export async function readHiddenOccupants(connection, group) {
+    /** @type {Group['occupants']} */
+    const hidden = new Map();
+    // The user is an occupant too, so this holds only for an admin or an owner.
+    const seesOnlyAdmins = [...group.occupants.values()].every(
+        ({ affiliation }) => affiliation === 'owner' || affiliation === 'admin',
+    );
+    if (!group.isJoined || !group.isAnonymousAndPublic || !seesOnlyAdmins) return hidden;
+
+    for (const role of ['participant', 'visitor']) {
+        const list = await connection
+            .request('get', adminQuery({ role }), group.address)
+            .catch(ignoreRefusal);
+        for (const { attrs } of list?.getChildren('item') ?? []) {
+            const { nick = '', jid, affiliation } = attrs;
+            hidden.set(nick, {
+                address: jid && bare(jid),
+                affiliation,
+                isMuted: role === 'visitor',
+            });
+        }
+    }
+    return hidden;
+}
+
 /** @param {Connection} connection @param {Group} group @param {number} [max] */
 export async function readMembers(connection, group, max) {
-    return withOccupants(await readAffiliated(connection, group, max), group);
+    const affiliated = await readAffiliated(connection, group, max);
+    return withOccupants(affiliated, group, await readHiddenOccupants(connection, group));
 }
 
 /**
@@ -108,7 +139,8 @@ export class MemberCache {
             if (this.#copy === copy) this.forget();
             throw error;
         });
-        return withOccupants(new Map([...members].sort(byRoleAndAddress)), group);
+        const hidden = await readHiddenOccupants(connection, group);
+        return withOccupants(new Map([...members].sort(byRoleAndAddress)), group, hidden);
     }
 
     forget() {
@@ -150,10 +182,10 @@ export class MemberCache {
     }
 }
 
-/** @param {Map<string, Member>} affiliated @param {Group} group */
-function withOccupants(affiliated, group) {
+/** @param {Map<string, Member>} affiliated @param {Group} group @param {Group['occupants']} [hidden] */
+function withOccupants(affiliated, group, hidden = new Map()) {
     const members = new Map(affiliated);
-    for (const [nickname, { address, affiliation, isMuted }] of group.occupants) {
+    for (const [nickname, { address, affiliation, isMuted }] of [...hidden, ...group.occupants]) {
         const role = ROLES.find((one) => one === affiliation) ?? 'none';
         members.set(address ?? `/${nickname}`, {
             address,

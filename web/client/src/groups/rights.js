@@ -22,6 +22,7 @@ export function rightsIn(group, members, account) {
         role,
         isChannel,
         isForEverybody,
+        isAnonymous: group.isAnonymousAndPublic,
         mayWrite: isChannel ? hasVoice : !isMuted,
         mayInvite: isAdmin(role) || (isOpenToInvitations && group.takesPart && !isMuted),
         mayEdit: isOwner,
