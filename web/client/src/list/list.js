@@ -4,6 +4,7 @@ import { isEqual, Value } from '../live.js';
 import { fold } from '../messages/fold.js';
 import { mentionsUser } from '../messages/mentions.js';
 import { OWN } from '../messages/record.js';
+import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 import { Job } from '../tasks.js';
@@ -17,6 +18,11 @@ import { UNREAD_MAX } from './predict.js';
 /** Each connection reads the vCard names of this many conversations again. Others are read when their entry changes. */
 const RECENT_NAMES = 50;
 const NO_MESSAGES = { latest: undefined, unread: 0, mentioned: false, reaction: undefined };
+
+/** The most conversations of private messages in groups that outlast a restart. Each costs two requests then. */
+const PRIVATE_CHATS_MAX = 20;
+/** The server cannot delete or archive such a conversation, so one that is read ends after this time. */
+const READ_PRIVATE_CHAT_MS = 7 * 86_400_000;
 
 export class List {
     summaries = new Value(/** @type {ConversationSummary[] | undefined} */ (undefined));
@@ -69,6 +75,10 @@ export class List {
         const loading = new Job(session, async () => this.#loadGroups());
         const naming = new Job(session, () => this.#loadNames());
         entries.settled.on(() => {
+            if (!this.#hasSettled) {
+                for (const { address } of entries.saved.others)
+                    if (resourceOf(address)) unlisted.restore(address);
+            }
             this.#hasSettled = true;
             this.#loadGroups();
             this.isCurrent.set(entries.isCurrent);
@@ -165,9 +175,9 @@ export class List {
         if (!entries.all) return;
         const unsent = new Set(outbox.entries.get().map((entry) => entry.to));
         const recent = new Set(unlisted.addresses());
-        const saved = this.#hasSettled
-            ? []
-            : entries.saved.others.filter(({ address }) => !entries.get(address)?.isGroup);
+        const saved = entries.saved.others.filter(({ address }) =>
+            this.#hasSettled ? unlisted.restoring.has(address) : !entries.get(address)?.isGroup,
+        );
         const affected = changed ?? [
             ...this.#shown.keys(),
             ...entries.addresses(),
@@ -200,10 +210,18 @@ export class List {
         if (isChanged) this.summaries.set([...this.#shown.values()].sort(byRank));
 
         const others = [...this.#provisional].flatMap((address) => this.#shown.get(address) ?? []);
-        if (this.#hasSettled)
-            entries.saved.setOthers(
-                others.filter((one) => one.isGroup && !this.#entry(one.address)),
-            );
+        if (!this.#hasSettled) return;
+        const since = this.#parts.session.clock.now() - READ_PRIVATE_CHAT_MS;
+        const privateChats = others.filter(
+            (one) => resourceOf(one.address) && (one.unread > 0 || timeOf(one) > since),
+        );
+        privateChats.sort(
+            (one, other) => Number(other.unread > 0) - Number(one.unread > 0) || byRank(one, other),
+        );
+        entries.saved.setOthers([
+            ...others.filter((one) => one.isGroup && !this.#entry(one.address)),
+            ...privateChats.slice(0, PRIVATE_CHATS_MAX),
+        ]);
     }
 
     /** @param {string} address */

@@ -15,7 +15,7 @@ const partOf = (address) =>
     [...address].reduce((sum, character) => sum + character.charCodeAt(0), 0) % LIST_PARTS;
 
 export class SavedList {
-    /** The groups that the server's list lacks, as they were last shown. @type {ConversationSummary[]} */
+    /** The groups and private messages in groups that the server's list lacks, as they were last shown. @type {ConversationSummary[]} */
     others = [];
     #session;
     /** @type {Map<string, Entry>[]} */
@@ -57,8 +57,14 @@ export class SavedList {
             others.every((summary, index) => summary === this.others[index])
         )
             return;
+        // Only this device knows of a conversation of private messages, so a reload must not lose a new one.
+        const isUrgent = others.some(
+            ({ address, isGroup }) =>
+                !isGroup && !this.others.some((old) => old.address === address),
+        );
         this.others = others;
         this.#note(0);
+        if (isUrgent) this.#save();
     }
 
     /** @param {number} number */

@@ -1,9 +1,13 @@
-// Summarises the conversations that the server's list lacks: remote and open groups, and chats without an archive.
+// Summarises the conversations that the server's list lacks: remote and open groups, private messages in groups, and chats without
+// an archive.
 
+import { ignoreRefusal } from '../errors.js';
 import { Signal } from '../live.js';
 import { Archive, recordsOf } from '../messages/archive.js';
 import { fold } from '../messages/fold.js';
 import { mentionsUser } from '../messages/mentions.js';
+import { OWN } from '../messages/record.js';
+import { resourceOf } from '../protocol/address.js';
 import { Job } from '../tasks.js';
 import { UNREAD_MAX } from './predict.js';
 import { findReaction } from './reactions.js';
@@ -18,6 +22,8 @@ export class Unlisted {
     #recent = new Map();
     /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
     #loaded = new Set();
+    /** The private conversations from an earlier start whose archive has yet to be read. @type {Set<string>} */
+    restoring = new Set();
     #parts;
 
     /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers'>} parts */
@@ -48,6 +54,7 @@ export class Unlisted {
     /** @param {string} address */
     forget(address) {
         this.#recent.delete(address);
+        this.restoring.delete(address);
     }
 
     /** @param {string} address A group. */
@@ -58,17 +65,33 @@ export class Unlisted {
         new Job(session, async (connection) => {
             const group = groups.get(address);
             await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
-            if (!group.hasArchive) return;
-            const covered = new Set(this.#records(address));
-            const { rows } = await new Archive(connection, groups, address).page({
-                before: '',
-                max: UNREAD_MAX,
-            });
-            this.#set(address, [
-                ...recordsOf(rows),
-                ...this.#records(address).filter((record) => !covered.has(record)),
-            ]);
+            if (group.hasArchive) await this.#readArchive(connection, address);
         }).schedule();
+    }
+
+    /** @param {string} address That of an occupant, with whom the user has exchanged private messages. */
+    restore(address) {
+        const { session, markers } = this.#parts;
+        this.restoring.add(address);
+        new Job(session, async (connection) => {
+            await markers.loadPosition(connection, address);
+            await this.#readArchive(connection, address).catch(ignoreRefusal);
+            this.restoring.delete(address);
+            this.changed.emit();
+        }).schedule();
+    }
+
+    /** @param {import('../protocol/connection.js').Connection} connection @param {string} address */
+    async #readArchive(connection, address) {
+        const covered = new Set(this.#records(address));
+        const { rows } = await new Archive(connection, this.#parts.groups, address).page({
+            before: '',
+            max: UNREAD_MAX,
+        });
+        this.#set(address, [
+            ...recordsOf(rows),
+            ...this.#records(address).filter((record) => !covered.has(record)),
+        ]);
     }
 
     /** @param {string} address */
@@ -92,8 +115,16 @@ export class Unlisted {
     /** @param {string} address */
     summary(address) {
         const messages = this.messages(address);
+        // The server keeps no position for private messages in a group, but archives the user's markers.
+        const marked = (resourceOf(address) ? this.#records(address) : []).flatMap((record) =>
+            record.kind === 'read' && record.author === OWN ? record.target : [],
+        );
+        /** @param {Message} message */
+        const isMarked = (message) =>
+            this.#parts.markers.isAt(message) ||
+            Object.values(message.ids).some((id) => id && marked.includes(id));
         const lastRead = messages
-            .map((message) => message.isOwn || this.#parts.markers.isAt(message))
+            .map((message) => message.isOwn || isMarked(message))
             .lastIndexOf(true);
         /** @param {Message} message */
         const isVisible = (message) => !message.retracted;
