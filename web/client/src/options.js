@@ -17,5 +17,11 @@ export function checkOptions(options) {
     if (!address.includes('@')) throw invalid('The address must have the form user@domain.');
     if (![undefined, 'contacts', 'anybody'].includes(options.autoJoin))
         throw invalid('autoJoin must be "contacts" or "anybody".');
+    if (options.encryption && !options.store) {
+        throw invalid(
+            'Encryption needs a store that keeps its keys. Pass indexedDbStore() or fileStore() as the option store, ' +
+                'or memoryStore() if the keys and the encrypted history may end with this client.',
+        );
+    }
     return { ...options, address };
 }
