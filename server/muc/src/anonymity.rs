@@ -1,7 +1,7 @@
-//! Keeps the senders of earlier messages anonymous when a room starts to show real JIDs.
+//! What a room hides of its people. The senders of earlier messages stay anonymous when it starts to show real JIDs.
 
 use eider_storage::Position;
-use eider_xep::archive::Senders;
+use eider_xep::archive::{KeptSenders, Senders};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::Stanza;
@@ -12,7 +12,22 @@ use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::occupant::PresenceDetails;
 use crate::room::{Effect, Effects, Incoming, Room};
 
+impl RoomConfig {
+    /// Whether the room shows neither the addresses nor the presence of its ordinary people, as a channel for everybody does.
+    /// They must not learn the nicknames of those who only read.
+    pub(crate) fn hides_members(&self) -> bool {
+        let shows_presence =
+            self.broadcast.has(Role::Participant) || self.broadcast.has(Role::Visitor);
+        !self.shows_jids && !shows_presence
+    }
+}
+
 impl Room {
+    /// Whether a stanza is from somebody whom the room hides, and from whom it hides the others.
+    pub(crate) fn is_from_hidden_member(&self, input: &Incoming) -> bool {
+        self.config.hides_members() && !self.is_from_moderator(input) && !self.is_from_admin(input)
+    }
+
     /// The archived messages whose real sender the requester may see.
     pub(crate) fn visible_senders(&self, input: &Incoming) -> Senders {
         let occupant = self.occupants.of(input.from.key);
@@ -26,6 +41,17 @@ impl Room {
             (false, false) => Senders::Hidden,
             (false, true) if boundary > 0 => Senders::After(Position(boundary)),
             _ => Senders::All,
+        }
+    }
+
+    /// The archived messages whose real sender an account still sees after a change of `whois`.
+    pub(crate) fn kept_senders(&self, account: &BareJid) -> KeptSenders {
+        if self.config.anonymity_changes == 0 {
+            KeptSenders::None
+        } else if self.affiliations.of(account) >= Affiliation::Member {
+            KeptSenders::OwnAndEncrypted
+        } else {
+            KeptSenders::Own
         }
     }
 

@@ -16,7 +16,7 @@ use crate::change::Update;
 use crate::config::{HIDE_HISTORY, RoomConfig, Submitted};
 use crate::granted_roles::GrantedRoles;
 use crate::operator_commands::short_name;
-use crate::room::{Effects, Incoming, Room};
+use crate::room::{Effects, Room};
 use crate::service::Shared;
 use crate::{mutes, refuse, role};
 
@@ -205,13 +205,6 @@ impl Room {
             return None;
         }
         Role::from_name(stored)
-    }
-
-    /// Whether a stanza is from an ordinary member of a channel for everybody. Those must not learn each other's nicknames.
-    pub(crate) fn is_from_hidden_member(&self, input: &Incoming) -> bool {
-        self.config.includes_everybody
-            && !self.is_from_moderator(input)
-            && !self.is_from_admin(input)
     }
 
     /// Whether an affiliation is that of everybody on the host, whose beginning is not announced.

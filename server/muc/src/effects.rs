@@ -158,7 +158,8 @@ impl Task {
         if let RoomState::Room(room) = &self.state {
             let (shared, id) = (self.shared.clone(), room.id());
             let hidden = room.hidden_up_to(&input.from.bare, room.is_inside(&input));
-            let work = async move { shared.read_archive(&input, id, senders, hidden).await };
+            let kept = room.kept_senders(&input.from.bare);
+            let work = async move { shared.read_archive(&input, id, senders, kept, hidden).await };
             spawn_job(work, done);
         }
     }

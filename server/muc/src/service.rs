@@ -21,7 +21,7 @@ use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spec::{Component, Target};
 use eider_services::messages::Post;
 use eider_storage::{AccountId, Position, RoomRecord, RoomSettings, RoomsListed, Storage};
-use eider_xep::archive::{ArchiveRequest, Archives, Senders};
+use eider_xep::archive::{ArchiveRequest, Archives, KeptSenders, Senders};
 use eider_xep::{Access, Answer, DeferredWork, Request, Route, Routes, handler, request_kind};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -445,6 +445,7 @@ impl Shared {
         input: &Incoming,
         room: AccountId,
         senders: Senders,
+        kept_senders: KeptSenders,
         hidden_up_to: Option<Position>,
     ) {
         let payload = input.stanza.children().next().map(|child| child.element());
@@ -462,6 +463,7 @@ impl Shared {
             archive: &jid,
             session: &input.from,
             senders: Some(senders),
+            kept_senders,
             hidden_up_to,
         };
         let set = request_kind(&input.stanza).unwrap_or_default();

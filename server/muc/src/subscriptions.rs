@@ -313,7 +313,7 @@ impl Room {
                     subscriber_event(&self.jid, is_subscribed, jid, nick.as_deref())
                 };
                 effects.push(Effect::Publish(Box::new(Publication {
-                    without_jid: (!self.config.includes_everybody).then(|| event(None)),
+                    without_jid: (!self.config.hides_members()).then(|| event(None)),
                     ..Publication::new(Node::Subscribers, event(Some(&row.jid)))
                 })));
             }

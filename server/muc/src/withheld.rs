@@ -1,6 +1,6 @@
 //! The read markers, receipts and chat states of a large room's ordinary occupants. Passing them on would cost the square of the
 //! room's size, and in the archive they would bury the messages. They go only to their sender's own clients. The same holds in
-//! a channel for everybody, where they would name each reader.
+//! a room that hides its members, where they would name each reader.
 //!
 //! The conversation list normally finds a read marker in the room's archive. Here the sender's home publishes it as her read
 //! position (XEP-0490) instead, and the marker is reflected once that is stored.

@@ -3,6 +3,7 @@
 mod deleted;
 mod ids;
 mod readers;
+mod senders;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -27,13 +28,15 @@ use eider_xmpp::payload::delay::Delay;
 use eider_xmpp::payload::forwarding;
 use eider_xmpp::payload::mam::{self, DefaultPolicy, Preferences, Query};
 use eider_xmpp::payload::rsm::{self, Page};
-use eider_xmpp::stanza::{Fragment, Stanza};
+use eider_xmpp::stanza::Stanza;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use self::deleted::Deleted;
 pub use self::ids::metadata;
 use self::ids::{named_ids, row_id};
+use self::senders::sender;
+pub use self::senders::{KeptSenders, Senders};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 pub(crate) const SPEC: Spec = Spec {
@@ -87,30 +90,9 @@ pub struct ArchiveRequest<'a> {
     pub session: &'a SessionHandle,
     /// Set for the archive of a room, `None` for that of an account.
     pub senders: Option<Senders>,
+    pub kept_senders: KeptSenders,
     /// Messages up to this position are hidden from the requester.
     pub hidden_up_to: Option<Position>,
-}
-
-impl ArchiveRequest<'_> {
-    /// Whether the requester may see the real sender of the row at this position of a room's archive.
-    fn shows_sender(&self, position: Position) -> bool {
-        match self.senders {
-            None | Some(Senders::Hidden) => false,
-            Some(Senders::After(boundary)) => position > boundary,
-            Some(Senders::All) => true,
-        }
-    }
-}
-
-/// The messages in a room's archive whose real sender a requester may see.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Senders {
-    /// No message.
-    Hidden,
-    /// Those after this position.
-    After(Position),
-    /// Every message.
-    All,
 }
 
 /// Queries, preferences and metadata of archives.
@@ -186,6 +168,7 @@ impl Archives {
             archive: &session.bare,
             session: &session,
             senders: None,
+            kept_senders: KeptSenders::None,
             hidden_up_to: None,
         };
         self.answer(&own_archive, &request.payload, request.set)
@@ -467,7 +450,7 @@ impl Archives {
         let old_id = imported_id(&stored, request.archive.as_str());
         let is_imported = old_id.is_some() || row.pos.is_imported();
         let original_time = is_imported.then(|| imported_time(&stored, request.archive.as_str()));
-        if request.shows_sender(row.pos) {
+        if request.shows_sender(row.pos) || request.keeps_sender(row, &stored) {
             stored = stored.rewrite().append(&sender(row)).build();
         }
         let result = Element::new("result", ns::MAM)
@@ -528,15 +511,6 @@ impl Archives {
         written.map_err(|error| storage_error(&error))?;
         Ok(Some(wanted.to_element()))
     }
-}
-
-/// §5.1.2: the real sender of a room message, for requesters who may see it.
-fn sender(row: &ArchivedRow) -> Fragment {
-    let resource = row.peer_resource.as_deref();
-    let jid = resource.map_or_else(|| row.peer.clone(), |name| format!("{}/{name}", row.peer));
-    let item = Element::new("item", ns::MUC_USER).with_attr("jid", jid);
-    let x = Element::new("x", ns::MUC_USER).with_child(item);
-    x.into()
 }
 
 /// Whether archives of a host can be searched by words.
