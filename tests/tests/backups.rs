@@ -538,3 +538,18 @@ async fn postgresql_is_backed_up_once_in_a_cluster_when_asked() -> Result<()> {
     ensure!(!is_warned().await? && kinds(member)? == "good");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_replaced_database_is_reported_after_eight_days() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let now = std::time::UNIX_EPOCH.elapsed()?.as_micros();
+    for (days, is_reported) in [(7, false), (9, true)] {
+        let name = format!("data/replaced-{}", now - days * 86_400_000_000);
+        fs::create_dir(server.directory.join(name))?;
+        assert_eq!(
+            findings(&server)?.contains("backup-replaced-database"),
+            is_reported
+        );
+    }
+    Ok(())
+}

@@ -37,6 +37,8 @@ use crate::protocol::{Failure, FailureKind};
 
 /// The beginning of the names of temporary backups.
 pub const TEMPORARY_PREFIX: &str = "eider-backup.tmp-";
+/// With a time in microseconds, this names the directory into which `eider restore --replace` moves the database.
+pub const REPLACED_PREFIX: &str = "replaced-";
 /// A temporary file of this age was left by a process that was killed.
 const TEMPORARY_MAX_AGE: Duration = Duration::from_hours(24);
 

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use eider_admin::backups::REPLACED_PREFIX;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_admin::revocations;
 use eider_base::clock;
@@ -37,7 +38,7 @@ pub fn set_aside(config: &Config) -> Result<(), Failure> {
         return Ok(());
     }
 
-    let name = format!("replaced-{}", clock::timestamp().0);
+    let name = format!("{REPLACED_PREFIX}{}", clock::timestamp().0);
     let aside = config.data_directory.join(name);
     move_files(&database, &aside).map_err(|e| {
         let what = format!("cannot move the database to {}: {e}", aside.display());

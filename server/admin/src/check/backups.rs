@@ -1,10 +1,12 @@
 //! Checks that the database has backups, and that erased data leaves them.
 
+use eider_base::clock;
 use eider_config::{BackupPlace, Config};
 use eider_uploads::store::Bucket;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;
+use crate::backups::REPLACED_PREFIX;
 use crate::operations::backups::{BackupStatus, Protection};
 
 const MISSING: Kind = Kind {
@@ -36,7 +38,19 @@ const VERSIONED: Kind = Kind {
     remedy: "turn versioning off, or add a lifecycle rule that expires noncurrent versions",
 };
 
-pub const KINDS: &[&Kind] = &[&MISSING, &SAME_DISK, &VERSIONED];
+const REPLACED: Kind = Kind {
+    id: "backup-replaced-database",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the database that a restore has replaced is still in {replaced}",
+    effect: "it keeps the accounts and messages that have been erased or deleted since",
+    remedy: "delete that directory, unless you still need the messages that the backup lacked",
+};
+
+/// How long the operator may need a replaced database to check a restore.
+const REPLACED_SECONDS: u64 = 8 * 86_400;
+
+pub const KINDS: &[&Kind] = &[&MISSING, &SAME_DISK, &VERSIONED, &REPLACED];
 
 pub fn finding(protection: Protection) -> Option<Finding> {
     match protection {
@@ -49,6 +63,26 @@ pub fn finding(protection: Protection) -> Option<Finding> {
 pub(super) async fn check(server: &dyn Server) -> Option<Finding> {
     // Other checks report a database that cannot be used.
     finding(server.call(BackupStatus {}).await.ok()?.protection)
+}
+
+/// Only the operator can tell whether the messages that a restore has lost are still needed, so Eider does not delete them.
+pub(super) fn check_replaced(config: &Config) -> Vec<Finding> {
+    let limit = clock::timestamp().minus_seconds(REPLACED_SECONDS);
+    let is_old = |entry: &std::fs::DirEntry| {
+        let name = entry.file_name();
+        let time = name
+            .to_str()
+            .and_then(|name| name.strip_prefix(REPLACED_PREFIX)?.parse::<i64>().ok());
+        time.is_some_and(|time| time < limit.0)
+    };
+    // Other checks report a data directory that cannot be read.
+    let entries = std::fs::read_dir(&config.data_directory)
+        .into_iter()
+        .flatten()
+        .flatten();
+    let finding =
+        |entry: std::fs::DirEntry| REPLACED.finding(&[("replaced", &entry.path().display())]);
+    entries.filter(is_old).map(finding).collect()
 }
 
 /// The alert `backup-failed` reports a bucket that does not answer.

@@ -131,6 +131,11 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ),
     ("authority-unreachable", "authority", CA),
     (
+        "backup-replaced-database",
+        "replaced",
+        "/var/lib/eider/replaced-1893456000000000",
+    ),
+    (
         "certificate-directory-unreadable",
         "directory",
         CERTIFICATES,

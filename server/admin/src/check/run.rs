@@ -238,6 +238,7 @@ async fn machine_findings(
     let of_disks = tokio::task::spawn_blocking(measure).await;
     let mut findings = of_disks.unwrap_or_default();
     findings.extend(system::check(config, now, running));
+    findings.extend(super::backups::check_replaced(config));
     findings
 }
 
