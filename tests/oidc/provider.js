@@ -117,6 +117,12 @@ const commands = {
   count: (name) => counts[name],
   disable: (subject) => void disabled.add(subject),
   enable: (subject) => void disabled.delete(subject),
+  /** Ends a subject's refresh tokens, as a change of her password does. */
+  revoke: (subject) =>
+    stored.forEach(
+      (one, key) =>
+        key.startsWith("RefreshToken:") && one.accountId === subject && stored.delete(key),
+    ),
   describe: ({ subject, ...all }) => void described.set(subject, all),
   rotate() {
     keys.reverse();

@@ -20,7 +20,7 @@ use serde_json::json;
 use super::{config, grows, with_bearer};
 use crate::commands::{logged, run};
 use crate::device_passwords::{by_token, create, ends, outcome, revoke, scram, with_token};
-use crate::pages::{Page, get, log_in};
+use crate::pages::{Page, act, get, log_in};
 use crate::waiting::until;
 
 /// Begins a sign-in. Returns the path to which the provider sends the browser back, and the browser's `Cookie` header.
@@ -138,11 +138,24 @@ async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()
         .await?
         .expect(403, &["refused"]);
 
-    // Her device password has survived, and works again until it is revoked.
+    // She gets a new password at the provider. A thief may have created her device password, so it is paused until she resumes it.
+    provider.command("revoke", json!("anna"))?;
     provider.command("enable", json!("anna"))?;
-    sign_in(servers, provider, "anna")
-        .await?
-        .expect(200, &["Phone"]);
+    let page = sign_in(servers, provider, "anna").await?;
+    page.expect(200, &["Phone", "resume_password"]);
+    assert_eq!(scram(b, Hash::Sha256, &password).await?, "account-disabled");
+    assert_eq!(
+        outcome(&by_token(c, &token, "").await?.1),
+        "account-disabled"
+    );
+    let id = page.between("name='client' value='password-", '\'')?;
+    act(
+        a,
+        page.ticket()?,
+        &format!("resume_password&client=password-{id}"),
+    )
+    .await?
+    .expect(200, &["Phone"]);
     let (mut client, _) = with_token(b, &password).await?;
     revoke(c, "Phone")?;
     assert_eq!(ends(&mut client).await?, "not-authorized");

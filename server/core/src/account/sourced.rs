@@ -24,7 +24,7 @@ use std::time::Instant;
 use eider_base::waiting::Overloaded;
 use eider_config::ConfigWatch;
 use eider_config::sources::SourceKind;
-use eider_net::stream::{Confirmation, NoAccount, SourceAccounts};
+use eider_net::stream::{Confirmation, NoAccount, PausedPasswords, SourceAccounts};
 use eider_sources::{AccountSources, Fault, Found, HostSource, Person, Sender};
 use eider_storage::{
     AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
@@ -292,6 +292,9 @@ impl SourcedAccounts {
         if let Some(confirmation) = Confirmation::of(&config, account, login.id) {
             confirmation.record(&*self.changes.storage).await?;
         }
+        if source.kind == SourceKind::Oidc && login.status.disabled_by == Some(DisabledBy::Source) {
+            self.pause_device_passwords(account, &login).await?;
+        }
         let updates = activation_updates(&login.status, stored_kind(source.kind));
         // A login with a new password ends the earlier ones at once, and must not be ended with them at the next check.
         let has_ended = self
@@ -304,6 +307,21 @@ impl SourcedAccounts {
             self.change(account, Change::Update(update)).await?;
         }
         self.read(account).await?.ok_or_else(missing)
+    }
+
+    /// Precedes the enabling of an account by a new sign-in. Apps register for push again when they log in.
+    async fn pause_device_passwords(
+        &self,
+        account: &BareJid,
+        login: &LoginRecord,
+    ) -> Result<(), Error> {
+        let ids = Vec::from_iter(login.device_passwords.iter().map(|one| one.id));
+        let paused = PausedPasswords::of(&*self.changes.storage, account.domain(), login.id);
+        paused.set(&ids).await?;
+        for id in ids {
+            self.changes.push().remove_password(account, id).await?;
+        }
+        Ok(())
     }
 }
 

@@ -19,6 +19,7 @@ use super::authenticate::VerifiedLogin;
 use super::check::unavailable;
 use super::client_record::UNCONFIRMED_DAYS;
 use super::negotiation::Negotiation;
+use super::paused_passwords::PausedPasswords;
 use super::sasl::Refusal;
 
 /// A confirmation is not recorded if the last recorded one is more recent than this.
@@ -131,20 +132,30 @@ impl<'a> Confirmation<'a> {
         let limit = clock::timestamp().minus_seconds(u64::from(self.days) * 86_400);
         Ok(since.is_some_and(|since| since < limit))
     }
+
+    async fn pauses(&self, storage: &dyn Storage, password: i64) -> Result<bool, Error> {
+        if self.host.source.kind == Some(SourceKind::Oidc) {
+            let paused = PausedPasswords::of(storage, &self.host.name, self.id);
+            if paused.get().await?.contains(&password) {
+                return Ok(true);
+            }
+        }
+        self.is_overdue(storage).await
+    }
 }
 
 impl Negotiation<'_> {
     /// Refuses a login with a paused device password, or with a token that was obtained with one.
     pub(super) async fn refuse_if_paused(&self, verified: &VerifiedLogin) -> Result<(), Refusal> {
         let account = &verified.identity.account;
-        let Some((login, _)) = verified.login.as_ref().zip(verified.device_password) else {
+        let Some((login, password)) = verified.login.as_ref().zip(verified.device_password) else {
             return Ok(());
         };
         let Some(confirmation) = Confirmation::of(&self.config, account, login.id) else {
             return Ok(());
         };
-        let is_overdue = confirmation.is_overdue(&*self.parts.storage).await;
-        if !is_overdue.map_err(|error| unavailable(&error, account))? {
+        let is_paused = confirmation.pauses(&*self.parts.storage, password).await;
+        if !is_paused.map_err(|error| unavailable(&error, account))? {
             return Ok(());
         }
 

@@ -7,6 +7,7 @@ use eider_core::account::{assigned_names, profile, user_search};
 use eider_core::added_by::AddedBy;
 use eider_import::record::GROUP_ROOMS;
 use eider_muc::RoomConfig;
+use eider_net::stream::PausedPasswords;
 use eider_storage::{
     AccountId, AccountSource, CREDIT_ENTRIES_MAX, ContactPolicy, Credit, DevicePassword, Error,
     OwnQuotas, Profile, QuotaKind, RoomAffiliation, RoomFound, RoomSettings, StatusUpdate, Storage,
@@ -151,7 +152,14 @@ pub async fn get(
         TRUST => encode(record.status.trust),
         CONTACT_POLICY => encode(record.status.contact_policy),
         SOURCE => encode((record.status.source, record.status.subject)),
-        DEVICE_PASSWORDS => encode(record.device_passwords),
+        DEVICE_PASSWORDS => {
+            // An import would resume the paused ones.
+            let (_, host) = owner.split_once('@').unwrap_or_default();
+            let paused = PausedPasswords::of(storage, host, id).get().await?;
+            let mut passwords = record.device_passwords;
+            passwords.retain(|one| !paused.contains(&one.id));
+            encode(passwords)
+        }
         LOGOUTS => encode(logouts::get(storage, &record).await?),
         _ => None,
     })

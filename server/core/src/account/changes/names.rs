@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use aws_lc_rs::hmac;
 use eider_base::{clock, random};
 use eider_config::Config;
-use eider_net::stream::{Confirmation, Kick};
+use eider_net::stream::{Confirmation, Kick, PausedPasswords};
 use eider_storage::{
     AccountId, DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, StatusUpdate, Storage, Timestamp,
 };
@@ -302,6 +302,9 @@ pub async fn keep_room_claim(
 pub(super) async fn forget_records(storage: &dyn Storage, host: &str, id: AccountId) {
     if let Err(error) = Confirmation::forget(storage, host, id).await {
         tracing::debug!(%error, "cannot delete the last confirmation of a removed account");
+    }
+    if let Err(error) = PausedPasswords::of(storage, host, id).set(&[]).await {
+        tracing::debug!(%error, "cannot delete the paused passwords of a removed account");
     }
     for key in [
         eider_storage::chosen_name_key(host, id),
