@@ -539,7 +539,7 @@ export const ENGLISH = {
     codeSaved: 'I have saved it',
     wrongRecoveryCode: 'This is not your current recovery code.',
     lostRecoveryCode:
-        'If you have lost it, replace it under “Encryption” in a browser that has it.',
+        'Lost it? Under “Encryption”, replace it in a browser that has it, or delete the backup.',
     backupNone: 'If this browser loses its data, you lose your encrypted messages.',
     backupOn: 'Your keys are backed up. Your recovery code brings your encrypted messages back.',
     backupLocked: 'This browser needs your current recovery code to read and update your backup.',
