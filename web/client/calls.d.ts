@@ -78,7 +78,7 @@ export interface Call {
      * Whether an outgoing call probably does not ring, because the callee is neither a contact nor in one of the user's private
      * groups. Tell the user to send a contact request. It is false again once a device rings or answers.
      */
-    isStranger: boolean;
+    isStranger?: boolean;
     /** When it first became active, by `Date.now()`. */
     since?: number;
     ending?: Ending;
