@@ -1,4 +1,4 @@
-// The buttons that start a call, and a call's row in the history.
+// The buttons that start a call, and a call's row in the history and in the list.
 
 import { useRedraw } from '../state/live.js';
 import { texts } from '../texts/texts.js';
@@ -15,7 +15,7 @@ import { mayCall, startCall } from './state.js';
 const UNANSWERED_MS = 65_000;
 
 /** @param {boolean} isVideo @returns {{icon: IconName, text: string}} */
-export const kindOfCall = (isVideo) =>
+const kindOfCall = (isVideo) =>
     isVideo ? { icon: 'Video', text: texts.videoCall } : { icon: 'Phone', text: texts.voiceCall };
 
 /** A phone has room for only one button. @param {{address: string}} props */
@@ -32,20 +32,27 @@ export function CallButtons({ address }) {
     `;
 }
 
-/** @param {{message: Message, call: CallSummary}} props */
-export function CallRow({ message: { conversation, isOwn, time }, call }) {
-    // A caller who vanishes sends nothing more.
-    const remainingMs = call.outcome ? 0 : time + UNANSWERED_MS - Date.now();
+/** For how long a call may still ring. A caller who vanishes sends nothing more. @param {Message} message */
+const ringingMs = ({ call, time }) =>
+    call && !call.outcome ? time + UNANSWERED_MS - Date.now() : 0;
+
+/** Redraws when the message is a call that has rung out. @param {Message} message */
+export function useRingingEnd(message) {
+    const remainingMs = ringingMs(message);
     const redraw = useRedraw();
     useLayoutEffect(() => {
         if (remainingMs <= 0) return;
         const timer = setTimeout(redraw, Math.min(remainingMs, UNANSWERED_MS));
         return () => clearTimeout(timer);
     });
+}
 
-    const outcome = call.outcome ?? (remainingMs > 0 ? 'ringing' : 'missed');
+/** `detail` is empty while it rings. @param {Message} message @param {CallSummary} call */
+function describe(message, call) {
+    const { isOwn } = message;
+    const outcome = call.outcome ?? (ringingMs(message) > 0 ? 'ringing' : 'missed');
     const isMissed = !isOwn && (outcome === 'missed' || outcome === 'busy');
-    const { icon, text } = kindOfCall(call.isVideo);
+    const kind = kindOfCall(call.isVideo);
     const detail = {
         ringing: '',
         missed: isOwn ? texts.noAnswer : texts.callMissed,
@@ -54,12 +61,28 @@ export function CallRow({ message: { conversation, isOwn, time }, call }) {
         failed: texts.callFailed,
         answered: call.seconds === undefined ? texts.callAnswered : minutesAndSeconds(call.seconds),
     }[outcome];
+    /** @type {IconName} */
+    const icon = isMissed ? 'PhoneMissed' : kind.icon;
+    return { icon, text: kind.text, detail, isMissed };
+}
+
+/** @param {Message} message @param {CallSummary} call */
+export function previewOfCall(message, call) {
+    const { icon, text, detail, isMissed } = describe(message, call);
+    return { icon, text: isMissed ? texts.missedCall : detail ? `${text} · ${detail}` : text };
+}
+
+/** @param {{message: Message, call: CallSummary}} props */
+export function CallRow({ message, call }) {
+    useRingingEnd(message);
+    const { conversation, isOwn } = message;
+    const { icon, text, detail, isMissed } = describe(message, call);
     const callBack = () => startCall(conversation, call.isVideo);
     return html`
         <div class=${classes('call-row', { missed: isMissed })}>
-            <${Icon} name=${isMissed ? 'PhoneMissed' : icon} />
+            <${Icon} name=${icon} />
             <p>${text} <small>${detail}</small></p>
         </div>
-        ${outcome !== 'ringing' && mayCall(conversation) && html`<button class="link" onClick=${callBack}>${isOwn ? texts.callAgain : texts.callBack}</button>`}
+        ${detail && mayCall(conversation) && html`<button class="link" onClick=${callBack}>${isOwn ? texts.callAgain : texts.callBack}</button>`}
     `;
 }

@@ -1,14 +1,15 @@
 // The screen of a call, and the bar that stands for it while the user is chatting.
 
 import { useLayer } from '../state/layers.js';
-import { useRedraw } from '../state/live.js';
+import { useLive, useRedraw } from '../state/live.js';
 import { useName } from '../state/profiles.js';
-import { summaryOf } from '../state/session.js';
+import { client, summaryOf } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { minutesAndSeconds } from '../texts/time.js';
 import { Avatar } from '../ui/avatar.js';
 import { classes, Icon, IconButton } from '../ui/basics.js';
 import { isTouchScreen } from '../ui/input.js';
+import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
 import { flipCamera, showDevices } from './devices.js';
 import { Picture } from './media.js';
@@ -111,11 +112,26 @@ export function CallScreen({ calls, call, onLeave }) {
                 <${Status} call=${call} />
                 ${other?.isMuted && html`<${Icon} name="MicOff" label=${fill(texts.peerMuted, { name })} />`}
             </div>
+            ${call.isStranger && (state === 'calling' || call.ending === 'unanswered') && html`<${StrangerNote} address=${peer} name=${name} />`}
             ${localVideo && html`<${Picture} track=${localVideo} look=${classes('own', { mirrored: isFacingUser })} label=${texts.you} />`}
             <div class="call-controls">
                 <${isEnded ? AfterCall : state === 'ringing' ? Answers : Controls} calls=${calls} call=${call} />
             </div>
         </dialog>
+    `;
+}
+
+/** @param {{address: string, name: string}} props */
+function StrangerNote({ address, name }) {
+    const { people } = client();
+    const isAsked = useLive(people.contacts).some(
+        (one) => one.address === address && one.isPending,
+    );
+    return html`
+        <div class="note call-stranger" role="status">
+            <p>${fill(texts.onlyContactsRing, { name })} ${isAsked && texts.requestSent}</p>
+            ${!isAsked && html`<button class="button" onClick=${() => attempt(people.add(address))}>${texts.addContact}</button>`}
+        </div>
     `;
 }
 

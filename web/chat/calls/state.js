@@ -17,6 +17,9 @@ navigator.serviceWorker?.addEventListener('message', ({ data }) =>
     answeredByNotification.set({ id: data.answers, peer: data.jid, time: Date.now() }),
 );
 
+/** It is set whenever a call rings, or is about to open the microphone. */
+export const callBegins = liveValue(/** @type {void} */ (undefined));
+
 export const hasCalls = () =>
     Boolean(serverSettings.calls && globalThis.RTCPeerConnection && navigator.mediaDevices);
 
@@ -34,6 +37,9 @@ async function load() {
         throw error;
     });
     const calls = createCalls();
+    calls.current.subscribe((call) => {
+        if (['ringing', 'answering', 'preparing'].includes(call?.state ?? '')) callBegins.set();
+    });
     loaded.set({ calls, View: CallView });
     return calls;
 }

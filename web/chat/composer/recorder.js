@@ -1,5 +1,6 @@
 // The composer while it records. A recording that is neither sent nor discarded waits with the chat's attachments.
 
+import { callBegins } from '../calls/state.js';
 import { useLoaded } from '../state/live.js';
 import { texts } from '../texts/texts.js';
 import { minutesAndSeconds } from '../texts/time.js';
@@ -36,6 +37,8 @@ export function Recorder({ address, onSend, onClose }) {
     };
 
     useLayoutEffect(() => () => void starting.then(end, console.warn), []);
+    // The recording would run on behind the call's screen, even while the user is muted there.
+    useLayoutEffect(() => callBegins.subscribe(onClose), []);
     useLayoutEffect(() => {
         if (error) showToast(texts.noMicrophone);
         if (error || seconds >= SECONDS_MAX) onClose();

@@ -1,6 +1,6 @@
 // The short form of a message, for the list, quotations and notifications.
 
-import { kindOfCall } from '../calls/buttons.js';
+import { previewOfCall, useRingingEnd } from '../calls/buttons.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { useLive } from '../state/live.js';
 import { authorOf, nameInGroup } from '../state/members.js';
@@ -50,7 +50,7 @@ export function previewOf(message) {
             text: retracted.by === 'moderator' ? texts.removedByAdmin : texts.deleted,
         };
     if (hasBlockedNickname(message)) return { icon: 'Ban', text: texts.youBlocked };
-    if (message.call) return kindOfCall(message.call.isVideo);
+    if (message.call) return previewOfCall(message, message.call);
     if (unsupported)
         return { icon: unsupported === 'call' ? 'Phone' : 'Lock', text: texts[unsupported] };
     if (message.acceptsInvitation) return { icon: 'UserPlus', text: texts.invitationAccepted };
@@ -62,6 +62,7 @@ export function previewOf(message) {
 /** @param {{message: Message}} props */
 export function Preview({ message }) {
     useLive(client().people.blocked);
+    useRingingEnd(message);
     const { icon, text } = previewOf(message);
     return html`
         ${icon && html`<${Icon} name=${icon} />`}
