@@ -9,11 +9,13 @@ import { ActionRow, Spinner } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt, showToast } from '../ui/toast.js';
-import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
+import { html, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 import { BackupAdvice, EnterCode } from './backup.js';
 import { keys } from './people.js';
 
 /** @import { Choice, Device, HistoryTransfer } from '../../client/omemo.js' */
+
+const OFFER_RETRIES = 5;
 
 /** @param {HistoryTransfer | undefined} transfer */
 export function announceTransfer(transfer) {
@@ -90,8 +92,17 @@ export function confirmSendHistory(device, onSent) {
 /** Only a browser understands it, and a notice does not say what kind of device it is about. @param {{id: number}} props */
 export function HistoryOffer({ id }) {
     const { state } = useLive(client().status);
-    const { value: devices } = useLoaded(() => keys().devices(client().address), [id, state]);
+    const [retries, setRetries] = useState(0);
+    const { value: devices } = useLoaded(
+        () => keys().devices(client().address),
+        [id, state, retries],
+        retries && 500 * 2 ** retries,
+    );
     const device = devices?.find((one) => one.id === id && one.takesHistory);
+    // A browser says what it is only after it has published its keys.
+    useLayoutEffect(() => {
+        if (devices && !device && retries < OFFER_RETRIES) setRetries(retries + 1);
+    }, [devices]);
     return (
         device &&
         html`<button class="link" onClick=${() => confirmSendHistory(device)}>${texts.sendHistory}</button>`
@@ -137,7 +148,7 @@ function GetHistory({ close }) {
     }
 
     return html`
-        ${isLocked.current && html`<div class="encryption-text"><${EnterCode} close=${close} /></div>`}
+        ${isLocked.current && html`<div class="enter-code"><${EnterCode} close=${close} /></div>`}
         <div class="encryption-text">
             <p>${texts.getHistoryHint}</p>
             <${OwnFingerprint} />

@@ -34,7 +34,7 @@ export function DeviceNotices({ address }) {
         <div class=${classes('note', { warning: isChanged })} role="status">
             <div class="device-notice">
                 <p>${isOwn ? own : others}</p>
-                ${isOwn && !isChanged && html`<${HistoryOffer} id=${device} />`}
+                ${isOwn && !isChanged && html`<${HistoryOffer} key=${device} id=${device} />`}
                 <button class="link" onClick=${() => showEncryption(address, person)}>${texts.showDevices}</button>
             </div>
             <${IconButton} icon="X" label=${texts.close} onClick=${() => attempt(keys().dismiss(person))} />
