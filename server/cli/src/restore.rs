@@ -1,5 +1,6 @@
 //! `eider restore` loads a backup into an empty database, from a file, from standard input or from the server's own backups.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read, Write};
 use std::path::{Path, PathBuf};
@@ -28,6 +29,10 @@ use crate::locate::announce_if_new;
 use crate::request::lock_data_directory;
 use crate::user::time;
 use crate::{Global, output};
+
+/// The most hosts that are compared with the configuration, and the most that a message names.
+const HOSTS_MAX: u32 = 100_000;
+const HOSTS_SHOWN: usize = 20;
 
 /// The arguments of `eider restore`.
 #[derive(Debug, Clone, Args)]
@@ -129,8 +134,44 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     )
     .await;
     let finished = finish(global, &*storage, &config, restore.adopt).await;
+    if let Err(error) = name_hosts(global, &*storage, &config).await {
+        output::warn(format_args!("cannot list the backup's hosts: {error}"));
+    }
     storage.close().await;
     finished.and(revoked)
+}
+
+/// Names the hosts that have accounts in the restored database, and warns of those that this server does not know.
+async fn name_hosts(
+    global: &Global,
+    storage: &dyn Storage,
+    config: &Config,
+) -> Result<(), eider_storage::Error> {
+    let list = |names: &[String]| match names.split_at_checked(HOSTS_SHOWN) {
+        Some((shown, rest @ [_, ..])) => format!("{} and {} more", shown.join(", "), rest.len()),
+        _ => names.join(", "),
+    };
+    let mut names = storage.hosts_with_accounts(HOSTS_MAX).await?;
+    if !names.is_empty() && !global.json {
+        output::note(format_args!("eider: hosts in the backup: {}", list(&names)));
+    }
+
+    // A stored host that is not served was removed on purpose, or is reported at the start.
+    let stored = storage.host_list(HOSTS_MAX).await?.hosts;
+    let stored = HashSet::<String>::from_iter(stored.into_iter().map(|host| host.name));
+    names.retain(|name| config.host(name).is_none() && !stored.contains(name));
+    if !names.is_empty() {
+        output::warn(format_args!(
+            "the backup has accounts of hosts that are not configured: {}; a restore renames no host, so add them to `hosts`",
+            list(&names)
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses an export, which has the XML format of XEP-0227.
+fn export_failure(name: &str) -> Failure {
+    Failure::usage(format!("{name} is an export, not a backup")).hint("load it with `eider import`")
 }
 
 /// Adds the entries of the files that the arguments name to those in the data directory.
@@ -386,6 +427,9 @@ impl Input {
             });
         }
         let name = path.display().to_string();
+        if path.join("server-data.xml").exists() {
+            return Err(export_failure(&name));
+        }
         if let Ok(backups) = backups_in(path) {
             let what = format!("{name} is a directory; name one of its backups");
             let hint = if backups.is_empty() {
@@ -425,6 +469,9 @@ impl Input {
             let what = io::Error::other(format!("it is compressed with {program}"));
             let hint = format!("decompress it: {program} -dc FILE | eider restore -");
             return Err(failed(what).hint(hint));
+        }
+        if head.starts_with(b"<?xml") || head.starts_with(b"<server-data") {
+            return Err(export_failure(&self.name));
         }
         let uploads = match (archive::is_archive(&head), &self.path) {
             (true, _) => Some(upload_folder(config)?),

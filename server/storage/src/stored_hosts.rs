@@ -61,6 +61,13 @@ pub trait StoredHosts: Sql {
         })
     }
 
+    /// The first `limit` hosts that have accounts, whether or not they are served, in the order of their names.
+    async fn hosts_with_accounts(&self, limit: u32) -> Result<Vec<String>, Error> {
+        let sql = "SELECT host FROM host_size WHERE accounts > 0 ORDER BY host LIMIT $1";
+        let rows = self.select(statement!(sql, limit)).await?;
+        rows.all(|row| row.get(0))
+    }
+
     /// Stores the empty version if there is none. A revocation records only updates of the version, so it would miss the first.
     async fn host_list_init(&self) -> Result<(), Error> {
         let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT DO NOTHING";

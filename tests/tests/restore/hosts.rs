@@ -8,7 +8,7 @@ use eider_tests::scripts::client::TIMEOUT;
 
 use super::removals::run_all;
 use super::{back_up, file, restore};
-use crate::commands::run;
+use crate::commands::{refused, run};
 
 const ADD: &str = "host add shop.test --no-dns";
 const AGAIN: &str = "erases it again";
@@ -69,5 +69,27 @@ async fn an_erased_host_is_erased_again_and_a_later_one_stays() -> Result<()> {
         "{log}"
     );
     assert_eq!(users(&server).await?, "");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_under_another_name_names_the_hosts_of_the_backup() -> Result<()> {
+    let old = Server::start(Kind::Eider, "")?;
+    let commands = [ADD, "user add al@shop.test", "user add bo@localhost"];
+    run_all(&old, &commands).await?;
+    let backup = back_up(&old, "backup").await?;
+    let export = old.directory.join("export");
+    run(&old, &format!("export {}", export.display()), "").await?;
+
+    let new = Server::plan(Kind::Eider, "hosts = [{ name = 'renamed.test' }]")?;
+    for path in [export.join("server-data.xml"), export] {
+        refused(&new, &format!("restore {}", path.display()), "eider import").await?;
+    }
+    let said = restore(&new, &backup, &[])?;
+    ensure!(
+        said.contains("hosts in the backup: localhost, shop.test\n")
+            && said.contains("not configured: localhost;"),
+        "{said}"
+    );
     Ok(())
 }
