@@ -2,6 +2,8 @@
 //!
 //! The account page uses no cookie for a login. It returns a ticket in a hidden form field, and each later form sends it back.
 
+mod resending;
+
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -255,7 +257,10 @@ async fn a_link_survives_previews_and_mistakes_and_creates_one_account() -> Resu
 
     let good = password_fields(PASSWORD);
     for (form, problem) in [
-        (format!("name=anna&{good}"), "name is taken"),
+        (
+            format!("name=anna&{}", password_fields(NEW_PASSWORD)),
+            "name is taken",
+        ),
         (
             format!("name=%27%3E%3Ci%3E&{good}"),
             "value='&apos;&gt;&lt;i&gt;'",
@@ -305,7 +310,8 @@ async fn one_link_puts_several_people_into_a_group_by_name() -> Result<()> {
             .expect(200, &[address, "chat/open"])
             .lacks(PASSWORD);
     }
-    post(&server, &path, &form).await?.expect(404, &[]);
+    let third = format!("{form}y");
+    post(&server, &path, &third).await?.expect(404, &[]);
     crate::commands::run(&server, "group set Family@localhost", "").await?;
     let mut client =
         Client::log_in(Transport::Direct, &server, ("zoe.berg2", PASSWORD), "phone").await?;

@@ -322,7 +322,9 @@ async fn a_full_quota_refuses_until_the_user_deletes_a_file() -> Result<()> {
         "delete_file&file={}",
         page.between("name='file' value='", '\'')?
     );
-    crate::pages::act(&bench.server, page.ticket()?, &delete).await?;
+    page.expect(200, &[&photo.get, "Delete “photo.jpg”?"]);
+    let deleted = crate::pages::act(&bench.server, page.ticket()?, &delete).await?;
+    deleted.expect(200, &["“photo.jpg” was deleted"]);
     ensure!(browser.get(&photo.get, "").await?.status == 404);
     let film = slot(&mut anna, "film.mp4", 2_000, "").await?;
     browser.exchange(&film, &[b'y'; 2_000]).await?;

@@ -19,21 +19,21 @@ use eider_config::{Config, Feature, Host};
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
 use eider_core::account::clients::{Clients, DEVICE_PASSWORDS_MAX};
-use eider_net::stream::{WebLogin, WebRefusal};
+use eider_net::stream::{PausedPasswords, WebLogin, WebRefusal};
 use eider_net::web::host_for;
 use eider_sources::oidc::PendingSignIn;
 use eider_storage::LoginRecord;
 use eider_xmpp::jid::BareJid;
 
 use crate::html::{Html, html};
-use crate::language::Texts;
+use crate::language::{Text, Texts};
 use crate::layout::{Problem, page, section};
 use crate::request::{Form, Visitor};
 use crate::sign_in::SignInCookie;
 use crate::ticket::Ticket;
 use crate::{
-    Pages, chat, device_passwords, devices, download, files, invite, layout, omemo_devices,
-    own_invitations, sign_in, user_search,
+    Pages, chat, device_passwords, devices, download, files, form_time, invite, layout,
+    omemo_devices, own_invitations, sign_in, user_search,
 };
 
 /// The name of the device passwords that sign-ins to the web client create.
@@ -83,7 +83,7 @@ pub async fn show(
         let expired = Problem::new(StatusCode::FORBIDDEN, &texts.login_expired);
         return login_page(texts, &config, host, "", Some(expired));
     };
-    let mut response = match Session::sign_in(&pages, &visitor, &pending, &query).await {
+    let response = match Session::sign_in(&pages, &visitor, &pending, &query).await {
         Ok(session) if opens_chat => match session.open_chat().await {
             Ok(redirect) => redirect,
             Err(problem) => session.overview(Err(problem)).await,
@@ -98,8 +98,7 @@ pub async fn show(
         ),
     };
     // The sign-in is over, whether or not it has succeeded, so its cookie is cleared.
-    sign_in::set_cookie(&mut response, "");
-    response
+    sign_in::set_cookie(response, "")
 }
 
 /// Handles all forms of the page. Each names its `action`, and all but the login form carry a ticket.
@@ -109,61 +108,42 @@ pub async fn submit(
     headers: HeaderMap,
     form: Form,
 ) -> Response {
-    let (texts, action) = (visitor.texts, form.get("action"));
-    let session = match action {
+    let texts = visitor.texts;
+    let ask_for_login = |address: &str, problem: Option<Problem>| {
+        let (config, typed) = (pages.config(), BareJid::parse(address.trim()).ok());
+        let host = typed.and_then(|jid| config.host(jid.domain()));
+        let host = host.or(host_for(&config, &headers));
+        login_page(texts, &config, host, address, problem)
+    };
+    if form_time::is_logged_out(&headers, &form) {
+        let expired = Problem::new(StatusCode::FORBIDDEN, &texts.login_expired);
+        return ask_for_login("", Some(expired));
+    }
+
+    let session = match form.get("action") {
+        "log_out" => return form_time::log_out(|| ask_for_login("", None)),
         "login" => Session::log_in(&pages, &visitor, &headers, &form).await,
         _ => Session::resume(&pages, &visitor, form.get("ticket")).await,
     };
-    let session = match session {
-        Ok(session) => session,
-        Err(problem) => {
-            let (config, address) = (pages.config(), form.get("address"));
-            let typed = BareJid::parse(address.trim()).ok();
-            let host = typed.and_then(|jid| config.host(jid.domain()));
-            let host = host.or(host_for(&config, &headers));
-            return login_page(texts, &config, host, address, Some(problem));
-        }
-    };
-    let done = match action {
-        "invite" => {
-            let peer = visitor.address.ip();
-            let created =
-                own_invitations::create(&pages, texts, &session.account, peer, &form).await;
-            created.map_err(|error| invite::explain(texts, error))
-        }
-        "revoke_invitation" => {
-            let id = form.get("invitation");
-            let revoked = own_invitations::revoke(&pages, texts, session.record.id, id).await;
-            revoked.map_err(|error| invite::explain(texts, error))
-        }
-        "search" => {
-            let set = user_search::set(&pages, &session.account, form.get("listed")).await;
-            set.map_err(|error| Problem::unavailable(texts, &error))
-        }
-        "download" => match download::start(&pages, &visitor, &session.account).await {
-            Ok(file) => return file,
-            Err(problem) => Err(problem),
+    match session {
+        Ok(session) => session.act(&form).await,
+        Err(problem) => match changed_before(&pages, &visitor, &form).await {
+            Some(account) => password_changed(texts, &account),
+            None => ask_for_login(form.get("address"), Some(problem)),
         },
-        "revoke" if form.get("new_password").is_empty() => session.revoke(form.get("client")).await,
-        "revoke" => match session.revoke_with_new_password(&form).await {
-            Ok(()) => return password_changed(texts, &session.account),
-            Err(problem) => Err(problem),
-        },
-        "delete_key" => {
-            omemo_devices::delete(&pages, texts, &session.account, form.get("device")).await
-        }
-        "delete_file" => {
-            let deleted = files::delete(&pages, texts, session.record.id, form.get("file")).await;
-            deleted.map_err(|error| Problem::unavailable(texts, &error))
-        }
-        "add_password" => session.add_password(form.get("name")).await,
-        "password" => match session.change_password(&form).await {
-            Ok(()) => return password_changed(texts, &session.account),
-            Err(problem) => Err(problem),
-        },
-        _ => Ok(Html::default()),
-    };
-    session.overview(done).await
+    }
+}
+
+/// The account whose password this form has already changed, which has invalidated its ticket.
+async fn changed_before(pages: &Pages, visitor: &Visitor, form: &Form) -> Option<BareJid> {
+    let password = Some(form.get("new_password")).filter(|text| !text.is_empty())?;
+    let ticket: Ticket = pages
+        .tickets
+        .unseal(form.get("ticket"), clock::timestamp())?;
+    let verified = login(pages, visitor, &ticket.account)
+        .verify(password)
+        .await;
+    verified.is_ok().then_some(ticket.account)
 }
 
 /// The login page. The password form is left out if all of the server's accounts sign in through a provider.
@@ -202,11 +182,12 @@ fn login_form(texts: &Texts, address: &str) -> Html {
         "<section><form method='post'><label>{label}<input name='address' value='{address}' inputmode='email' \
          autocomplete='username' autocapitalize='none' spellcheck='false' required></label>\
          <label>{password}<input type='password' name='password' autocomplete='current-password' required></label>\
-         <input type='hidden' name='action' value='login'><button>{log_in}</button></form></section>\
+         <input type='hidden' name='action' value='login'>{shown}<button>{log_in}</button></form></section>\
          <footer>{forgot}</footer>",
         label = texts.address,
         address = address,
         password = texts.password,
+        shown = form_time::field(),
         log_in = texts.log_in,
         forgot = texts.forgot_password,
     )
@@ -310,6 +291,50 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Runs the action of a form.
+    async fn act(&self, form: &Form) -> Response {
+        let (pages, texts, account) = (self.pages, self.visitor.texts, &self.account);
+        let done = match form.get("action") {
+            "invite" => {
+                let peer = self.visitor.address.ip();
+                own_invitations::create(pages, texts, (account, self.record.id), peer, form).await
+            }
+            "revoke_invitation" => {
+                let id = form.get("invitation");
+                let revoked = own_invitations::revoke(pages, texts, self.record.id, id).await;
+                revoked.map_err(|error| invite::explain(texts, error))
+            }
+            "search" => {
+                let set = user_search::set(pages, account, form.get("listed")).await;
+                set.map_err(|error| Problem::unavailable(texts, &error))
+            }
+            "download" => match download::start(pages, self.visitor, account).await {
+                Ok(file) => return file,
+                Err(problem) => Err(problem),
+            },
+            "revoke" if form.get("new_password").is_empty() => {
+                self.revoke(form.get("client")).await
+            }
+            "revoke" => match self.revoke_with_new_password(form).await {
+                Ok(()) => return password_changed(texts, account),
+                Err(problem) => Err(problem),
+            },
+            "delete_key" => omemo_devices::delete(pages, texts, account, form.get("device")).await,
+            "delete_file" => {
+                let deleted = files::delete(pages, texts, self.record.id, form.get("file")).await;
+                deleted.map_err(|error| Problem::unavailable(texts, &error))
+            }
+            "add_password" => self.add_password(form).await,
+            "resume_password" => self.resume_password(form.get("client")).await,
+            "password" => match self.change_password(form).await {
+                Ok(()) => return password_changed(texts, account),
+                Err(problem) => Err(problem),
+            },
+            _ => Ok(Html::default()),
+        };
+        self.overview(done).await
+    }
+
     /// This depends on the `registration` feature, which also lets clients change passwords (XEP-0077 §3.3).
     fn may_change_password(&self) -> bool {
         let host = self.config.host(self.account.domain());
@@ -397,9 +422,10 @@ impl<'a> Session<'a> {
         // The hidden address tells password managers which entry to update.
         self.may_change_password().then(|| {
             html!(
-                "<input name='address' value='{account}' autocomplete='username' hidden>\
+                "<p><small>{effect}</small></p><input name='address' value='{account}' autocomplete='username' hidden>\
                  <label>{current}<input type='password' name='password' autocomplete='current-password' required></label>{new}",
                 account = self.account.as_str(),
+                effect = texts.password_change_effect,
                 current = texts.current_password,
                 new = layout::new_password_fields(texts, &self.config),
             )
@@ -429,13 +455,36 @@ impl<'a> Session<'a> {
     }
 
     /// Creates a device password, and returns the section that shows it.
-    async fn add_password(&self, name: &str) -> Result<Html, Problem> {
+    async fn add_password(&self, form: &Form) -> Result<Html, Problem> {
+        let (texts, name) = (self.visitor.texts, form.get("name"));
+        let _turn = self.pages.locks.lock(self.record.id).await;
+        let storage = &self.pages.parts.streams.storage;
+        let current = storage.account_by_id(self.record.id).await;
+        let current = current.map_err(|error| Problem::unavailable(texts, &error))?;
+        if current.is_some_and(|login| device_passwords::is_repeated(&login, form)) {
+            return Err(Problem::new(StatusCode::CONFLICT, &texts.already_created));
+        }
+
         let password = self.create_password(name).await?;
-        Ok(device_passwords::created(
-            self.visitor.texts,
-            &self.account,
-            &password,
-        ))
+        Ok(device_passwords::created(texts, &self.account, &password))
+    }
+
+    fn paused_passwords(&self) -> PausedPasswords<'a> {
+        let storage = &*self.pages.parts.streams.storage;
+        PausedPasswords::of(storage, self.account.domain(), self.record.id)
+    }
+
+    /// Lets a paused device password work again. One that is gone or not paused is no error, so the form can be resent.
+    async fn resume_password(&self, id: &str) -> Result<Html, Problem> {
+        let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
+        let listed = clients.list(&self.account).await;
+        let listed = listed.map_err(|error| Problem::unavailable(texts, &error))?;
+        let found = listed.iter().find(|one| one.is_password && one.id == id);
+        if let Some(password) = found.and_then(|one| one.password_id) {
+            let resumed = self.paused_passwords().resume(password).await;
+            resumed.map_err(|error| Problem::unavailable(texts, &error))?;
+        }
+        Ok(Html::default())
     }
 
     /// Sends the browser to the web client. A user who has signed in at a provider has typed no password that the client could
@@ -510,8 +559,16 @@ impl<'a> Session<'a> {
                 && host.is_some_and(switches_to_scram);
             let fields = device_passwords::fields(texts, warns);
             let create = self.form("add_password", fields, &texts.create_device_password);
-            let form = |fields: Html| self.form("revoke", fields, &texts.revoke_password);
-            sections.push(device_passwords::list(texts, &passwords, form, create));
+            let mut paused = Vec::new();
+            if host.is_some_and(sign_in::has_provider) {
+                let found = self.paused_passwords().get().await;
+                paused = found.map_err(|error| Problem::unavailable(texts, &error))?;
+            }
+            let form =
+                |action: &str, fields: Html, button: &Text| self.form(action, fields, button);
+            sections.push(device_passwords::list(
+                texts, &passwords, &paused, form, create,
+            ));
         }
         Ok(Html::from_iter(sections))
     }
@@ -520,9 +577,10 @@ impl<'a> Session<'a> {
     fn form(&self, action: &str, fields: Html, button: impl AsRef<str>) -> Html {
         html!(
             "<form method='post'><input type='hidden' name='ticket' value='{ticket}'>\
-             <input type='hidden' name='action' value='{action}'>{fields}<button>{button}</button></form>",
+             <input type='hidden' name='action' value='{action}'>{shown}{fields}<button>{button}</button></form>",
             ticket = self.ticket,
             action = action,
+            shown = form_time::field(),
             fields = fields,
             button = button.as_ref(),
         )
@@ -543,7 +601,7 @@ impl<'a> Session<'a> {
             Ok(devices) => parts.push(devices),
             Err(failure) => problem = problem.or(Some(failure)),
         }
-        let form = |fields: Html| self.form("delete_file", fields, &texts.delete_file);
+        let form = |fields: Html| self.form("delete_file", fields, &texts.confirm_delete_file);
         match files::list(self.pages, texts, self.record.id, form).await {
             Ok(list) => parts.push(list),
             Err(error) => problem = problem.or(Some(Problem::unavailable(texts, &error))),
@@ -560,7 +618,11 @@ impl<'a> Session<'a> {
         let hint = html!("<p>{hint}</p>", hint = texts.download_hint);
         let form = self.form("download", hint, &texts.download);
         parts.push(section(&texts.your_data, form));
-        parts.push(html!("<footer>{text}</footer>", text = texts.close_page));
+        parts.push(self.form("log_out", Html::default(), &texts.log_out));
+        parts.push(html!(
+            "<footer><p>{text}</p></footer>",
+            text = texts.login_lifetime
+        ));
         page(
             texts,
             self.account.as_str(),

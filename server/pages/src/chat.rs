@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use eider_base::clock;
 use eider_xmpp::jid::BareJid;
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::html::{Html, html};
 use crate::language::Texts;
+use crate::layout::with_cookie;
 use crate::request::Form;
 use crate::{Pages, sign_in};
 
@@ -66,7 +67,12 @@ pub fn button(
 
 /// Sends the browser to the client, at this relative URL.
 pub fn redirect(url: &str, sealed: &str) -> Response {
-    with_cookie(Redirect::to(url).into_response(), sealed, COOKIE_SECONDS)
+    with_cookie(
+        Redirect::to(url).into_response(),
+        COOKIE,
+        sealed,
+        COOKIE_SECONDS,
+    )
 }
 
 /// Answers [`button`]. If its login has expired, the client asks for the password.
@@ -84,13 +90,5 @@ pub async fn redeem(State(pages): State<Arc<Pages>>, headers: HeaderMap, _: Form
     };
     let json = serde_json::to_string(&login).expect("only texts");
     let response = ([(header::CONTENT_TYPE, "application/json")], json).into_response();
-    with_cookie(response, "", 0)
-}
-
-fn with_cookie(mut response: Response, value: &str, seconds: u32) -> Response {
-    let cookie =
-        format!("{COOKIE}={value}; Max-Age={seconds}; Path=/; Secure; HttpOnly; SameSite=Lax");
-    let cookie = HeaderValue::try_from(cookie).expect("the value is base64");
-    response.headers_mut().append(header::SET_COOKIE, cookie);
-    response
+    with_cookie(response, COOKIE, "", 0)
 }

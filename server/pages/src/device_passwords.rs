@@ -1,14 +1,15 @@
 //! The account page's section for device passwords.
 
 use eider_core::account::clients::Client;
-use eider_storage::Timestamp;
+use eider_storage::{LoginRecord, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde_json::json;
 
 use crate::html::{Html, html};
-use crate::language::Texts;
-use crate::layout;
+use crate::language::{Text, Texts};
 use crate::layout::section;
+use crate::request::Form;
+use crate::{form_time, layout};
 
 /// The most characters of a device's name.
 const NAME_CHARS: usize = 60;
@@ -22,6 +23,13 @@ pub fn name(typed: &str) -> Option<String> {
         .take(NAME_CHARS)
         .collect();
     Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+}
+
+/// Whether this form has already created a password.
+pub fn is_repeated(login: &LoginRecord, form: &Form) -> bool {
+    let typed = name(form.get("name"));
+    let mut all = login.device_passwords.iter();
+    all.any(|one| typed.as_ref() == Some(&one.name) && form_time::precedes(form, one.created))
 }
 
 /// The section that shows a new password. The QR code has the format in which Conversations imports an account.
@@ -55,11 +63,13 @@ pub fn fields(texts: &Texts, affects_others: bool) -> Html {
     )
 }
 
-/// The section that lists `passwords` above the form `create`. `form` puts the fields of one into a form that revokes it.
+/// The section that lists `passwords` above the form `create`. `paused` has the ids of those that she can resume. `form`
+/// builds a form from its action, its fields and the text of its button.
 pub fn list(
     texts: &Texts,
     passwords: &[Client],
-    form: impl Fn(Html) -> Html,
+    paused: &[i64],
+    form: impl Fn(&str, Html, &Text) -> Html,
     create: Html,
 ) -> Html {
     let item = |password: &Client| {
@@ -70,7 +80,16 @@ pub fn list(
             name = password.device.as_deref().unwrap_or_default(),
             last_used = texts.last_used.with("time", time),
         );
-        html!("<li>{form}</li>", form = form(fields))
+        let mut forms = vec![form("revoke", fields, &texts.revoke_password)];
+        if password.password_id.is_some_and(|id| paused.contains(&id)) {
+            let fields = html!(
+                "<input type='hidden' name='client' value='{id}'><p>{text}</p>",
+                id = password.id,
+                text = texts.device_password_paused,
+            );
+            forms.push(form("resume_password", fields, &texts.resume_password));
+        }
+        html!("<li>{forms}</li>", forms = Html::from_iter(forms))
     };
     let body = html!(
         "<p>{hint}</p><ul class='devices passwords'>{items}</ul>{create}",

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse as _, Response};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse as _, Redirect, Response};
 use eider_config::Config;
 use eider_core::account::invitations::{Error, Invitation, Kind, Names};
-use eider_core::account::{assigned_names, profile};
+use eider_core::account::{assigned_names, changes, profile};
 use eider_core::names;
 use eider_core::presence::InvitableRoom;
+use eider_net::web::host_for;
 use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::{BareJid, localpart_from_name};
 
@@ -23,11 +24,26 @@ use crate::{Pages, apps, chat, layout};
 /// How many numbers are tried after a derived user name that is taken.
 const NAME_ATTEMPTS: u32 = 20;
 
+/// A link that is copied from a sentence can include what follows it, such as a full stop or a bracket.
+fn trimmed(token: &str) -> &str {
+    let mut parts = token.split(|c: char| !c.is_ascii_alphanumeric());
+    parts.next().unwrap_or_default()
+}
+
+/// Redirects, because the page's links are relative.
+pub async fn without_slash(Path(token): Path<String>) -> Redirect {
+    Redirect::to(&format!("../{}", trimmed(&token)))
+}
+
 pub async fn show(
     State(pages): State<Arc<Pages>>,
     Path(token): Path<String>,
     visitor: Visitor,
 ) -> Response {
+    let start = trimmed(&token);
+    if !start.is_empty() && start != token {
+        return Redirect::to(start).into_response();
+    }
     match pages.parts.invitations.find(&token).await {
         Ok(invitation) => landing(&pages, &visitor, &invitation, &Form::parse(b""), None).await,
         Err(error) => unusable(visitor.texts, error),
@@ -54,11 +70,13 @@ pub async fn submit(
     State(pages): State<Arc<Pages>>,
     Path(token): Path<String>,
     visitor: Visitor,
+    headers: HeaderMap,
     form: Form,
 ) -> Response {
     let (invitations, texts) = (&pages.parts.invitations, visitor.texts);
     let invitation = match invitations.find(&token).await {
         Ok(invitation) => invitation,
+        Err(Error::Invalid) => return used_up(&pages, &visitor, &headers, &form).await,
         Err(error) => return unusable(texts, error),
     };
     let password = match form.new_password(texts) {
@@ -77,7 +95,7 @@ pub async fn submit(
     };
     let account = match done {
         Ok(account) => account,
-        Err(Error::Invalid) => return unusable(texts, Error::Invalid),
+        Err(Error::Invalid) => return used_up(&pages, &visitor, &headers, &form).await,
         Err(error) => {
             return landing(
                 &pages,
@@ -100,6 +118,53 @@ pub async fn submit(
     };
     let button = chat::button(&pages, texts, &account, password, start);
     finished(&pages.config(), &visitor, is_new, &account, button)
+}
+
+/// Answers a form whose link cannot be used. The same form may have used it up, if it is sent twice.
+async fn used_up(pages: &Pages, visitor: &Visitor, headers: &HeaderMap, form: &Form) -> Response {
+    let (config, password) = (pages.config(), form.get("new_password"));
+    let host = config.host(form.get("host")).or(host_for(&config, headers));
+    let host = host.map_or("", |host| &host.name);
+    for name in user_names(form) {
+        if let Some(account) = created_before(pages, visitor, form, &name, host).await {
+            let start = chat::Start::default();
+            let button = chat::button(pages, visitor.texts, &account, password, start);
+            return finished(&config, visitor, true, &account, button);
+        }
+    }
+    unusable(visitor.texts, Error::Invalid)
+}
+
+/// The account of this name, if an earlier submission of the form has created it or set its password. The password is checked as
+/// in a login, so this admits nobody who could not log in.
+async fn created_before(
+    pages: &Pages,
+    visitor: &Visitor,
+    form: &Form,
+    name: &str,
+    host: &str,
+) -> Option<BareJid> {
+    let jid = BareJid::new(Some(name), host).ok()?;
+    if form.get("reset").is_empty() && !pages.parts.invitations.is_recent(&jid).await {
+        return None;
+    }
+    let password = form.get("new_password");
+    let verified = login(pages, visitor, &jid).verify(password).await;
+    verified.is_ok().then_some(jid)
+}
+
+/// The user name that was entered, or else those that are derived from the display name, in the order in which they are tried.
+fn user_names(form: &Form) -> Vec<String> {
+    // Phone keyboards add a space after a completed word.
+    let (entered, base) = (
+        form.get("name").trim(),
+        localpart_from_name(form.get("display_name")),
+    );
+    if !entered.is_empty() || base.is_empty() {
+        return vec![entered.to_owned()];
+    }
+    let numbered = (2..=NAME_ATTEMPTS).map(|number| format!("{base}{number}"));
+    std::iter::once(base.clone()).chain(numbered).collect()
 }
 
 /// Refuses a display name that is assigned to somebody else.
@@ -133,34 +198,21 @@ async fn sign_up(
         &invitation.token,
         visitor.address.ip(),
     );
-    let entered = Names {
-        // Phone keyboards add a space after a completed word.
-        user: form.get("name").trim(),
-        display: form.get("display_name"),
+    let candidates = match &invitation.name {
+        Some(fixed) => vec![fixed.clone()],
+        None => user_names(form),
     };
-    if !entered.user.is_empty() || invitation.name.is_some() {
-        return invitations.redeem(token, entered, password, peer).await;
-    }
-    let base = localpart_from_name(entered.display);
-    for number in 1..=NAME_ATTEMPTS {
-        let name = if number == 1 {
-            base.clone()
-        } else {
-            format!("{base}{number}")
-        };
-        let names = Names {
-            user: &name,
-            display: entered.display,
-        };
-        match invitations.redeem(token, names, password, peer).await {
+    for user in &candidates {
+        let display = form.get("display_name");
+        match invitations
+            .redeem(token, Names { user, display }, password, peer)
+            .await
+        {
             Err(Error::NameTaken) => {}
             done => return done,
         }
-        // A form that is submitted twice must not create a second account.
-        if let Ok(jid) = BareJid::new(Some(name.as_str()), &invitation.host)
-            && invitations.is_recent(&jid).await
-            && login(pages, visitor, &jid).verify(password).await.is_ok()
-        {
+        // A form that is submitted twice must not fail, or create a second account.
+        if let Some(jid) = created_before(pages, visitor, form, user, &invitation.host).await {
             return Ok(jid);
         }
     }
@@ -190,6 +242,9 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
         Error::Filtered(error) => {
             Problem::new(StatusCode::FORBIDDEN, error.text.unwrap_or_default())
         }
+        Error::Account(changes::Error::HostFull) => {
+            Problem::new(StatusCode::FORBIDDEN, &texts.host_full)
+        }
         Error::Account(error) => Problem::unavailable(texts, &error),
     }
 }
@@ -197,7 +252,11 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
 /// The page for a link that is invalid, or that cannot be looked up now.
 fn unusable(texts: &Texts, error: Error) -> Response {
     let problem = explain(texts, error);
-    page(texts, &texts.invalid_link, Some(problem), Html::default())
+    let link = html!(
+        "<a class='button' href='../chat/'>{text}</a>",
+        text = texts.log_in
+    );
+    page(texts, &texts.invalid_link, Some(problem), link)
 }
 
 /// The page of a valid link. After a problem with the form, `entered` has its values.
@@ -392,12 +451,14 @@ fn form(
     ));
     let minimum = config.registration.password_min_characters;
     html!(
-        "<form method='post'>{display_name}<label>{label} <small>{hint}</small><span class='address'>\
+        "<form method='post'><input type='hidden' name='host' value='{host}'><input type='hidden' name='reset' value='{reset}'>\
+         {display_name}<label>{label} <small>{hint}</small><span class='address'>\
          <input name='name' value='{name}' autocomplete='username' autocapitalize='none' spellcheck='false' {state}>\
          <span>@{host}</span></span></label><label>{password} <small>{length}</small>\
          <input type='password' name='new_password' autocomplete='new-password' minlength='{minimum}' required></label>\
          <button>{button}</button></form>",
         display_name = display_name.unwrap_or_default(),
+        reset = if is_reset { "1" } else { "" },
         label = texts.user_name,
         hint = hint,
         name = name,

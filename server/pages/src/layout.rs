@@ -103,6 +103,15 @@ pub async fn protect(mut response: Response) -> Response {
     response
 }
 
+/// Sets a cookie whose value is Base64 or a number, or deletes it if `seconds` is 0.
+pub fn with_cookie(mut response: Response, name: &str, value: &str, seconds: u32) -> Response {
+    let cookie =
+        format!("{name}={value}; Max-Age={seconds}; Path=/; Secure; HttpOnly; SameSite=Lax");
+    let cookie = HeaderValue::try_from(cookie).expect("the value is ASCII");
+    response.headers_mut().append(header::SET_COOKIE, cookie);
+    response
+}
+
 /// A box with a heading.
 pub fn section(heading: impl AsRef<str>, body: Html) -> Html {
     html!(

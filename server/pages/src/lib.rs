@@ -1,7 +1,7 @@
 //! The HTML pages for invitations (`/invite/TOKEN`) and for managing an account (`/account`).
 //!
-//! They use no JavaScript, and cookies only while a login is being handed over. The server keeps no session state for them, so
-//! any member of a cluster can answer any request.
+//! They use no JavaScript, and cookies only while a login is being handed over, and after a logout. The server keeps no session
+//! state for them, so any member of a cluster can answer any request.
 
 mod account;
 mod apps;
@@ -10,6 +10,7 @@ mod device_passwords;
 mod devices;
 mod download;
 mod files;
+mod form_time;
 mod html;
 mod invite;
 mod language;
@@ -34,6 +35,7 @@ use eider_tls::KeyRing;
 use eider_xep::pep::Pep;
 
 use self::download::Downloads;
+use self::form_time::Locks;
 use self::ticket::Tickets;
 
 pub struct PageParts {
@@ -52,6 +54,7 @@ struct Pages {
     parts: PageParts,
     tickets: Tickets,
     downloads: Downloads,
+    locks: Locks,
 }
 
 impl Pages {
@@ -66,6 +69,7 @@ pub fn routes(parts: PageParts) -> Router {
     let tickets = Tickets::new(&parts.secrets);
     Router::new()
         .route("/invite/{token}", get(invite::show).post(invite::submit))
+        .route("/invite/{token}/", get(invite::without_slash))
         .route("/invite/{token}/qr", get(invite::qr_code))
         .route("/account", get(account::show).post(account::submit))
         .route("/chat/open", post(chat::open))
@@ -75,5 +79,6 @@ pub fn routes(parts: PageParts) -> Router {
             parts,
             tickets,
             downloads: Downloads::default(),
+            locks: Locks::default(),
         }))
 }

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use axum::http::StatusCode;
 use eider_core::account::invitations::{Allowance, Error, LinkRequest};
 use eider_core::presence::InvitableRoom;
 use eider_storage::{AccountId, InvitationRecord};
@@ -9,8 +10,9 @@ use eider_xmpp::jid::BareJid;
 
 use crate::html::{Html, html};
 use crate::language::Texts;
+use crate::layout::Problem;
 use crate::request::Form;
-use crate::{Pages, invite, layout};
+use crate::{Pages, form_time, invite, layout};
 
 /// The fields for a new link.
 pub async fn fields(
@@ -63,21 +65,32 @@ fn limit_fields(texts: &Texts, allowance: Allowance) -> Html {
     )
 }
 
-/// Creates an invitation from the submitted [`fields`], and returns the section that shows it.
+/// Creates an invitation from the submitted [`fields`], and returns the section that shows it. A form creates only one.
 pub async fn create(
     pages: &Pages,
     texts: &Texts,
-    inviter: &BareJid,
+    (inviter, id): (&BareJid, AccountId),
     peer: IpAddr,
     form: &Form,
-) -> Result<Html, Error> {
+) -> Result<Html, Problem> {
+    let invitations = &pages.parts.invitations;
+    let explain = |error| invite::explain(texts, error);
+    let _turn = pages.locks.lock(id).await;
+    let links = invitations.own_links(id).await.map_err(explain)?;
+    if links
+        .iter()
+        .any(|link| form_time::precedes(form, link.created_at))
+    {
+        return Err(Problem::new(StatusCode::CONFLICT, &texts.already_created));
+    }
+
     let request = LinkRequest {
         room: Some(form.get("room")).filter(|room| !room.is_empty()),
         uses: form.get("uses"),
         valid_hours: form.get("hours"),
     };
-    let invitations = &pages.parts.invitations;
-    let invitation = invitations.invite(inviter, Some(peer), request).await?;
+    let created = invitations.invite(inviter, Some(peer), request).await;
+    let invitation = created.map_err(explain)?;
 
     let link = invitation.link.as_ref().unwrap_or(&invitation.uri);
     Ok(html!(

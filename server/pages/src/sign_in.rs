@@ -2,7 +2,7 @@
 //!
 //! An encrypted cookie ties the provider's response to the browser that began the sign-in. The server keeps no state.
 
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use eider_base::clock;
 use eider_config::sources::SourceKind;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::Pages;
 use crate::html::{Html, html};
 use crate::language::Texts;
-use crate::layout::Problem;
+use crate::layout::{Problem, with_cookie};
 use crate::request::{Form, Visitor};
 
 /// The cookie's name. Because of the prefix `__Host-`, browsers let no other domain set it, not even a subdomain.
@@ -53,12 +53,9 @@ pub fn button(texts: &Texts, config: &Config, host: &str) -> Html {
 }
 
 /// Sets the cookie, or deletes it if `value` is empty.
-pub fn set_cookie(response: &mut Response, value: &str) {
+pub fn set_cookie(response: Response, value: &str) -> Response {
     let seconds = if value.is_empty() { 0 } else { 900 };
-    let cookie =
-        format!("{COOKIE}={value}; Max-Age={seconds}; Path=/; Secure; HttpOnly; SameSite=Lax");
-    let cookie = HeaderValue::try_from(cookie).expect("the value is base64");
-    response.headers_mut().append(header::SET_COOKIE, cookie);
+    with_cookie(response, COOKIE, value, seconds)
 }
 
 /// Sends the browser to the provider.
@@ -74,7 +71,7 @@ pub async fn begin(
     let oidc = oidc.ok_or_else(|| Problem::unavailable(texts, &"the source cannot be opened"))?;
     let begun = oidc.begin_sign_in(&page, &*streams.random).await;
     let (url, pending) = begun.map_err(|error| Problem::unavailable(texts, &error))?;
-    let mut response = (StatusCode::SEE_OTHER, [(header::LOCATION, url)]).into_response();
+    let response = (StatusCode::SEE_OTHER, [(header::LOCATION, url)]).into_response();
     let sealed = pages.tickets.seal(
         &SignInCookie {
             pending,
@@ -82,8 +79,7 @@ pub async fn begin(
         },
         clock::timestamp(),
     );
-    set_cookie(&mut response, &sealed);
-    Ok(response)
+    Ok(set_cookie(response, &sealed))
 }
 
 /// The value of a request's cookie.

@@ -1,0 +1,57 @@
+//! Each form of the account page carries the time at which it was shown. That tells a form that is sent again, by a reload, a
+//! double tap or the browser's history, from a new one, without any state on the server.
+//!
+//! A logout stores its time in a cookie. The browser's older forms, including the login form with its password, are then refused.
+
+use axum::http::HeaderMap;
+use axum::response::Response;
+use eider_base::clock;
+use eider_storage::{AccountId, Timestamp};
+use tokio::sync::{Mutex, MutexGuard};
+
+use crate::html::{Html, html};
+use crate::request::Form;
+use crate::{layout, sign_in};
+
+const LOGOUT_COOKIE: &str = "__Host-eider-logout";
+/// The longest that browsers keep a cookie. A restored tab can have forms of any age.
+const LOGOUT_SECONDS: u32 = 400 * 86_400;
+const LOCKS: usize = 32;
+
+/// The hidden field with the time.
+pub fn field() -> Html {
+    html!(
+        "<input type='hidden' name='shown' value='{now}'>",
+        now = clock::timestamp().0.to_string()
+    )
+}
+
+/// Whether a form was shown before this time.
+pub fn precedes(form: &Form, time: Timestamp) -> bool {
+    let shown = form.get("shown").parse::<i64>();
+    shown.is_ok_and(|shown| shown < time.0)
+}
+
+/// Ends the validity of the forms that the browser has been shown, except those of `next_page`.
+pub fn log_out(next_page: impl FnOnce() -> Response) -> Response {
+    let now = clock::timestamp().0.to_string();
+    layout::with_cookie(next_page(), LOGOUT_COOKIE, &now, LOGOUT_SECONDS)
+}
+
+/// Whether the user has logged out in this browser since the form was shown.
+pub fn is_logged_out(headers: &HeaderMap, form: &Form) -> bool {
+    let time = sign_in::cookie(headers, LOGOUT_COOKIE).and_then(|text| text.parse().ok());
+    time.is_some_and(|time| precedes(form, Timestamp(time)))
+}
+
+/// Makes the second request of a double tap wait for the first, so that it sees what that has created.
+#[derive(Default)]
+pub struct Locks([Mutex<()>; LOCKS]);
+
+impl Locks {
+    pub async fn lock(&self, account: AccountId) -> MutexGuard<'_, ()> {
+        self.0[account.0.unsigned_abs() as usize % LOCKS]
+            .lock()
+            .await
+    }
+}
