@@ -1,5 +1,6 @@
 //! `eider user import` and `eider user export`, with files as spreadsheet programs save them.
 
+mod addresses;
 mod new_year;
 
 use anyhow::{Context as _, Result, ensure};
@@ -118,7 +119,10 @@ async fn a_mistake_is_named_with_its_line_before_anything_is_written() -> Result
     )?;
     for (file, expected) in [
         ("anna,Anna Berg", "no header row"),
-        ("User,Name\n,Anna", "line 2: the user name is missing"),
+        (
+            "User,Name\n,Anna\nbo,Bo",
+            "line 2: the user name is missing",
+        ),
         ("User,Login\nanna,berg", "line 1: the columns"),
         (
             "User\r\nanna\r\n\r\nANNA",

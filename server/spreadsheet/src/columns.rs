@@ -132,6 +132,8 @@ pub(super) struct Layout {
     pub is_family_name_first: bool,
     // The column that gives the user names because most of its email addresses are the organisation's own.
     pub own_emails: Option<usize>,
+    // The unused columns that could give the user names, the best one first.
+    pub spare_users: Vec<MappedColumn>,
     // The indexes of the columns that the administrator has assigned as `ignore`, in order.
     ignored: Vec<usize>,
     // Why it is unclear whose names the list has.
@@ -144,6 +146,8 @@ impl Layout {
         let ambiguity = name_sets::resolve(table, &mut candidates);
         candidates.retain(|mapped| is_usable(mapped, table, host));
         candidates.sort_by_key(|mapped| mapped.rank);
+        let mut spare_users = candidates.clone();
+        remove_last_resorts(&table.header, &mut candidates);
         let mut used: Vec<MappedColumn> = Vec::new();
         for mapped in candidates {
             // Competing columns of the same rank are both kept: `check` reports them, or they are two family names.
@@ -165,6 +169,10 @@ impl Layout {
             }
         }
         used.sort_by_key(|mapped| mapped.index);
+        spare_users.retain(|spare| {
+            spare.column.competes_with(Column::User)
+                && used.iter().all(|one| one.index != spare.index)
+        });
         let is_family_name_first = used
             .iter()
             .any(|mapped| is_among(table.header.cell(mapped.index), FAMILY_NAME_FIRST));
@@ -174,6 +182,7 @@ impl Layout {
             .map(|one| one.index);
         let mut layout = Self {
             own_emails,
+            spare_users,
             ignored,
             ambiguity,
             used,
@@ -192,6 +201,12 @@ impl Layout {
             .iter()
             .find(|one| one.column == column)
             .map(|one| one.index)
+    }
+
+    /// The column that gives the user names.
+    pub fn user_column(&self) -> Option<&MappedColumn> {
+        let mut used = self.used.iter();
+        used.find(|one| one.column.competes_with(Column::User))
     }
 
     pub fn column(&self, index: usize) -> Column {
@@ -330,9 +345,13 @@ impl Layout {
                         "two columns have the heading {first:?}; if lists are side by side, put one below the other"
                     ));
                 }
-                return refuse(&format!(
-                    "the columns {first:?} and {second:?} mean the same"
-                ));
+                let what = format!(
+                    "line {}: the columns {first:?} and {second:?} mean the same; ignore one of them",
+                    header.line
+                );
+                let [left, right] = [other.index + 1, one.index + 1];
+                let hint = format!("add --column {left}=ignore or --column {right}=ignore");
+                return Err(Error::new(what).hint(hint));
             }
         }
         if self.used.is_empty() {
@@ -411,6 +430,17 @@ fn candidates(
         )));
     }
     Ok((all, ignored))
+}
+
+/// Removes the columns of user names that give way to the others, if any other identifies the people.
+fn remove_last_resorts(header: &Row, candidates: &mut Vec<MappedColumn>) {
+    let gives_way = |one: &MappedColumn| {
+        !one.is_assigned() && vocabulary::is_last_resort(header.cell(one.index))
+    };
+    let mut others = candidates.iter().filter(|one| !gives_way(one));
+    if others.any(|one| one.column.identifies()) {
+        candidates.retain(|one| one.column != Column::User || !gives_way(one));
+    }
 }
 
 /// Exports have many columns that could give user names. One is used only if it is filled in, and email addresses only if most

@@ -1,4 +1,4 @@
-//! Refuses a list in which an unused column could be the person's name or a part of the class.
+//! Refuses a list in which an unused column could be the person's name, the user name or a part of the class.
 //!
 //! A wrong guess would give the accounts to the parents, or put two classes into one room. The administrator settles a *doubt*
 //! by assigning columns, so only *open* columns are examined: those that are neither used nor assigned.
@@ -7,49 +7,160 @@ use std::collections::HashSet;
 
 use super::columns::{Column, Layout, is_one_character, is_school_year, mostly};
 use super::name_sets::looks_like_name;
+use super::person::account;
 use super::table::{Row, Table};
 use super::vocabulary::{
     self, CLASS_PART, GRADE_OR_OTHER, LISTED_PERSON, NAME_OR_PART, NOT_A_PERSON, OTHER_PERSON,
     OTHER_PERSON_WORDS, SECTION, has_word, is_among, listed_name,
 };
-use crate::Error;
+use crate::{Error, Options, PROBLEMS_SHOWN};
 
 /// A longer cell is not taken for a name.
 const NAME_BYTES: usize = 200;
 /// First names repeat in a long list, so more different ones than this are never required.
 const DIFFERENT_NAMES: usize = 20;
 
-/// An unused column that may be needed, with the two ways to decide.
-struct Doubt {
-    what: String,
-    /// The assignments with which the column is used, by index.
-    using: Vec<(usize, Column)>,
-    /// The assignment with which it stays unused.
-    leaving: (usize, Column),
+/// A column whose meaning is unclear, with the ways to decide. Each is a list of assignments, by the columns' indexes.
+pub struct Doubt {
+    pub what: String,
+    /// The assignments with which the column is used. There are none if it cannot be.
+    pub using: Vec<(usize, Column)>,
+    /// The assignments with which it stays unused.
+    pub leaving: Vec<(usize, Column)>,
 }
 
-/// Fails with the first doubt, and names the choice.
-pub(super) fn check(table: &Table, layout: &Layout) -> Result<(), Error> {
-    let open = layout.open_columns(table);
-    let in_class_parts = || {
-        open.iter()
-            .find_map(|index| class_doubt(table, layout, *index))
-    };
-    let doubt = name_doubt(table, layout, &open)
-        .or_else(|| whole_class_doubt(table, layout, &open))
-        .or_else(in_class_parts);
-    let Some(doubt) = doubt else {
-        return Ok(());
-    };
+impl Doubt {
+    /// The options of the command that decide it.
+    fn hint(&self) -> String {
+        let [using, leaving] = [&self.using, &self.leaving].map(|assignments| {
+            let flags = assignments
+                .iter()
+                .map(|(index, column)| format!("--column {}={}", index + 1, column.word()));
+            Vec::from_iter(flags).join(" ")
+        });
+        if using.is_empty() {
+            format!("add {leaving}")
+        } else {
+            format!("if it does, add {using}; otherwise add {leaving}")
+        }
+    }
+}
 
-    let flag =
-        |(index, column): (usize, Column)| format!("--column {}={}", index + 1, column.word());
-    let using = Vec::from_iter(doubt.using.into_iter().map(flag)).join(" ");
-    let hint = format!(
-        "if it does, add {using}; otherwise add {}",
-        flag(doubt.leaving)
-    );
-    Err(Error::new(format!("line {}: {}", table.header.line, doubt.what)).hint(hint))
+/// All doubts about a list. Each assumes that the columns of the earlier ones are used, so that the answers fit together.
+pub(super) fn find(table: &Table, host: &str, options: &Options) -> Vec<Doubt> {
+    let mut assignments = options.columns.clone();
+    let mut all: Vec<Doubt> = Vec::new();
+    while all.len() < PROBLEMS_SHOWN
+        && let Ok(layout) = Layout::new(table, &assignments, host)
+    {
+        let open = layout.open_columns(table);
+        let in_class_parts = || {
+            open.iter()
+                .find_map(|index| class_doubt(table, &layout, *index))
+        };
+        let doubt = name_doubt(table, &layout, &open)
+            .or_else(|| whole_class_doubt(table, &layout, &open))
+            .or_else(in_class_parts)
+            .or_else(|| user_doubt(table, &layout, host, options))
+            // This is no reason to refuse a list, but worth asking if it is refused anyway.
+            .or_else(|| spare_user_doubt(table, &layout).filter(|_| !all.is_empty()));
+        let Some(doubt) = doubt.filter(|new| all.iter().all(|one| one.what != new.what)) else {
+            break;
+        };
+
+        let answer = if doubt.using.is_empty() {
+            &doubt.leaving
+        } else {
+            &doubt.using
+        };
+        for (index, column) in answer {
+            assignments.insert((index + 1).to_string(), *column);
+        }
+        all.push(doubt);
+    }
+    all
+}
+
+/// Fails with all doubts, and names the choices in the same order.
+pub(super) fn check(table: &Table, host: &str, options: &Options) -> Result<(), Error> {
+    let all = find(table, host, options);
+    if all.is_empty() {
+        return Ok(());
+    }
+
+    let (mut lines, mut hints) = (Vec::new(), Vec::new());
+    for (number, doubt) in (1..).zip(&all) {
+        let number = if all.len() > 1 {
+            format!("({number}) ")
+        } else {
+            String::new()
+        };
+        lines.push(format!(
+            "{number}line {}: {}",
+            table.header.line, doubt.what
+        ));
+        hints.push(format!("{number}{}", doubt.hint()));
+    }
+    Err(Error::new(lines.join("\n")).hint(hints.join("\n")))
+}
+
+fn is_empty(table: &Table, index: usize) -> bool {
+    table.rows.iter().all(|row| row.cell(index).is_empty())
+}
+
+/// Finds a column of user names that cannot be used as it is: it is empty, or has the addresses of another domain.
+fn user_doubt(table: &Table, layout: &Layout, host: &str, options: &Options) -> Option<Doubt> {
+    let user = layout.user_column().filter(|one| !one.is_assigned())?;
+    let (column, mut leaving) = (label(table, user.index), vec![(user.index, Column::Ignore)]);
+    let is_foreign = |row: &Row| {
+        let cell = row.cell(user.index);
+        cell.contains('@') && account(cell, host).is_err()
+    };
+    if user.column == Column::User && most_rows(table, user.index, is_foreign) {
+        return Some(Doubt {
+            what: format!(
+                "{column} may have the user names before the @, but its addresses are not those of {host}; choose whether to use it"
+            ),
+            using: vec![(user.index, Column::Email)],
+            leaving,
+        });
+    }
+    if options.allows_empty_user || !is_empty(table, user.index) {
+        return None;
+    }
+
+    let spares = &layout.spare_users;
+    leaving.extend(spares.iter().map(|one| (one.index, Column::Ignore)));
+    let what = match spares.first() {
+        Some(spare) => format!(
+            "{} may have the user names, because {column} is empty; choose whether to use it, or to derive them from the names",
+            label(table, spare.index)
+        ),
+        None => format!(
+            "{column} is empty; fill it in, or ignore it to derive the user names from the names"
+        ),
+    };
+    let using = Vec::from_iter(spares.first().map(|one| (one.index, one.column)));
+    Some(Doubt {
+        what,
+        using,
+        leaving,
+    })
+}
+
+/// Finds an unused column of user names in a list whose user names are derived from the names.
+pub(super) fn spare_user_doubt(table: &Table, layout: &Layout) -> Option<Doubt> {
+    let spare = layout.spare_users.first()?;
+    let user = layout.user_column();
+    user.is_none_or(|one| is_empty(table, one.index))
+        .then(|| Doubt {
+            what: format!(
+                "{} may have the user names; assign it, or they are derived from the names",
+                label(table, spare.index)
+            ),
+            using: vec![(spare.index, spare.column)],
+            leaving: vec![(spare.index, Column::Ignore)],
+        })
 }
 
 /// A column's heading. In a header of two rows, it can be in the upper one alone.
@@ -110,7 +221,7 @@ fn name_doubt(table: &Table, layout: &Layout, open: &[usize]) -> Option<Doubt> {
                 label(table, index)
             ),
             using: vec![(index, column)],
-            leaving: (index, Column::Ignore),
+            leaving: vec![(index, Column::Ignore)],
         });
     };
 
@@ -134,7 +245,7 @@ fn name_doubt(table: &Table, layout: &Layout, open: &[usize]) -> Option<Doubt> {
             label(table, index)
         ),
         using,
-        leaving,
+        leaving: vec![leaving],
     })
 }
 
@@ -238,7 +349,7 @@ fn whole_class_doubt(table: &Table, layout: &Layout, open: &[usize]) -> Option<D
             label(table, index)
         ),
         using: vec![(index, Column::Group)],
-        leaving: (index, Column::Ignore),
+        leaving: vec![(index, Column::Ignore)],
     })
 }
 
@@ -274,7 +385,7 @@ fn class_doubt(table: &Table, layout: &Layout, index: usize) -> Option<Doubt> {
             Vec::from_iter(meanings).join(" and ")
         ),
         using,
-        leaving: (index, Column::Ignore),
+        leaving: vec![(index, Column::Ignore)],
     })
 }
 

@@ -1,17 +1,17 @@
-//! Handles the rows that are not simply one person each: footers, disabled people, and those below a merged cell.
+//! Handles the rows that are not simply one person each: footers, disabled people, repetitions, and those below a merged cell.
 //!
 //! A `Table` has the header and the rows that are not empty, each with its line number in the file. `filled` returns the cells of
 //! a row that are not empty. The `Layout` says what the columns mean: `used` lists those that the import reads, each with its
 //! index, and `find` returns the index of one.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use eider_core::account::groups;
 
 use super::columns::{Column, Layout};
 use super::table::{Row, Table, plain_heading};
-use super::vocabulary::{self, TOTALS, is_among};
-use super::{PROBLEMS_SHOWN, Sheet};
+use super::vocabulary::{self, OTHER_PERSON, TOTALS, is_among};
+use super::{COLUMNS_SHOWN, PROBLEMS_SHOWN, Sheet};
 
 /// A table with a single person can have a footer of this many rows.
 const FOOTER_ROWS: usize = 3;
@@ -54,6 +54,36 @@ pub(super) fn remove_notes(table: &mut Table, layout: &Layout, sheet: &mut Sheet
     }
 }
 
+/// Removes the rows that repeat a person with a user name only to list another guardian, as those of Clever do, and records them
+/// as skipped. Without a user name, such rows could be namesakes.
+pub(super) fn remove_repetitions(table: &mut Table, layout: &Layout, sheet: &mut Sheet) {
+    let Some(user) = layout.user_column() else {
+        return;
+    };
+    let headings = table.header.cells.iter().enumerate().take(COLUMNS_SHOWN);
+    let about_others = HashSet::<usize>::from_iter(headings.filter_map(|(index, text)| {
+        let is_unused = layout.column(index) == Column::Ignore;
+        (is_unused && vocabulary::mentions(text, OTHER_PERSON)).then_some(index)
+    }));
+    if about_others.is_empty() {
+        return;
+    }
+
+    let mut first_lines = HashMap::new();
+    table.rows.retain(|row| {
+        if row.is_unclosed || row.cell(user.index).is_empty() {
+            return true;
+        }
+        let cells = row.cells.iter().cloned().enumerate();
+        let own = Vec::from_iter(cells.filter(|(index, _)| !about_others.contains(index)));
+        let first = *first_lines.entry(own).or_insert(row.line);
+        if first != row.line {
+            sheet.skip(row.line, format!("it repeats the person in line {first}"));
+        }
+        first == row.line
+    });
+}
+
 /// Whether a row has nothing but labels and numbers, such as `Total;24` or `Printed: 1 May`.
 fn is_note(row: &Row, layout: &Layout) -> bool {
     let is_label =
@@ -70,8 +100,8 @@ fn is_note(row: &Row, layout: &Layout) -> bool {
         return has_only(&|cell| is_label(cell) || is_amount(cell));
     }
     // A row without any letters is a note too, unless it has a number as its user name.
-    let user = layout.find(Column::User).or(layout.find(Column::Email));
-    user.is_none_or(|index| !row.cell(index).contains(char::is_numeric))
+    let user = layout.user_column();
+    user.is_none_or(|one| !row.cell(one.index).contains(char::is_numeric))
         && has_only(&|cell| !cell.contains(char::is_alphabetic))
 }
 

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use self::columns::Layout;
 pub use self::columns::{Assignments, Column};
+pub use self::doubts::Doubt;
 pub use self::encoding::CODE_PAGES;
 pub use self::file::{Decoded, Question, decode};
 pub use self::person::Person;
@@ -109,11 +110,24 @@ pub struct ColumnInfo {
 
 /// The mistakes in a file, which are reported together.
 #[derive(Default)]
-pub struct Problems(Vec<String>);
+pub struct Problems(Vec<(usize, String)>);
 
 impl Problems {
     pub fn add(&mut self, line: usize, what: &str) {
-        self.0.push(format!("line {line}: {what}"));
+        self.0.push((line, format!("line {line}: {what}")));
+    }
+
+    /// Adds a mistake for each row whose account an earlier row has too.
+    pub fn add_repeated_accounts(&mut self, people: &[Person]) {
+        let mut lines = HashMap::new();
+        for Person { account, line, .. } in people {
+            if let Some(other) = lines.insert(account, line) {
+                let what = format!(
+                    "{account} is also in line {other}; each row needs its own \"User name\""
+                );
+                self.add(*line, &what);
+            }
+        }
     }
 
     pub fn into_result(mut self) -> Result<(), Error> {
@@ -121,11 +135,13 @@ impl Problems {
         if count == 0 {
             return Ok(());
         }
+        self.0.sort_by_key(|(line, _)| *line);
+        let shown = self.0.into_iter().take(PROBLEMS_SHOWN);
+        let mut lines = Vec::from_iter(shown.map(|(_, text)| text));
         if count > PROBLEMS_SHOWN {
-            self.0.truncate(PROBLEMS_SHOWN);
-            self.0.push(format!("and {} more", count - PROBLEMS_SHOWN));
+            lines.push(format!("and {} more", count - PROBLEMS_SHOWN));
         }
-        let lines = self.0.join("\n");
+        let lines = lines.join("\n");
         Err(Error::new(format!(
             "nothing was imported; correct the file and try again:\n{lines}"
         )))
@@ -174,11 +190,8 @@ pub fn describe(
     Ok(all)
 }
 
-/// Reads the people of `host` from a CSV text.
-///
-/// # Errors
-/// If the columns are unclear, or rows have mistakes.
-pub fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Error> {
+/// Finds the columns, and removes the rows that are not people.
+fn prepare(text: &str, host: &str, options: &Options) -> Result<(Table, Layout, Sheet), Error> {
     let mut table = Table::parse(text, &options.columns)?;
     let layout = Layout::new(&table, &options.columns, host)?;
     layout.check(&table.header)?;
@@ -193,17 +206,33 @@ pub fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Error> {
     if options.fill_down {
         irregular::fill_down(&mut table, &layout);
     }
-    doubts::check(&table, &layout)?;
-    sheet.warnings = irregular::warnings(&table, &layout);
+    irregular::remove_repetitions(&mut table, &layout, &mut sheet);
+    Ok((table, layout, sheet))
+}
 
-    let has_user = layout
-        .find(Column::User)
-        .or(layout.find(Column::Email))
-        .is_some();
+/// The doubts because of which [`read`] refuses a list. There are none if it fails for another reason.
+pub fn doubts(text: &str, host: &str, options: &Options) -> Vec<Doubt> {
+    let prepared = prepare(text, host, options);
+    prepared.map_or_else(
+        |_| Vec::new(),
+        |(table, ..)| doubts::find(&table, host, options),
+    )
+}
+
+/// Reads the people of `host` from a CSV text.
+///
+/// # Errors
+/// If the columns are unclear, or rows have mistakes.
+pub fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Error> {
+    let (table, layout, mut sheet) = prepare(text, host, options)?;
+    doubts::check(&table, host, options)?;
+    sheet.warnings = irregular::warnings(&table, &layout);
+    let spare_user = doubts::spare_user_doubt(&table, &layout);
+    sheet.warnings.extend(spare_user.map(|doubt| doubt.what));
+
+    let has_user = layout.user_column().is_some();
     let needs_user = has_user && !options.allows_empty_user && !is_led_by_names(&table.header);
     let mut problems = Problems::default();
-    // The line of each account, to report accounts that are listed twice.
-    let mut lines = HashMap::new();
     for row in &table.rows {
         if let Err(what) = check_shape(row, &table.header, &layout) {
             problems.add(row.line, &what);
@@ -221,18 +250,10 @@ pub fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Error> {
             Ok(person) if needs_user && person.is_found_by_name => {
                 problems.add(row.line, "the user name is missing")
             }
-            Ok(person) => {
-                if let Some(other) = lines.insert(person.account.clone(), row.line) {
-                    let what = format!(
-                        "{} is also in line {other}; each row needs its own \"User name\"",
-                        person.account
-                    );
-                    problems.add(row.line, &what);
-                }
-                sheet.people.push(person);
-            }
+            Ok(person) => sheet.people.push(person),
         }
     }
+    problems.add_repeated_accounts(&sheet.people);
     problems.into_result()?;
     sheet.ignored_columns = ignored_columns(table.header, &layout);
     Ok(sheet)

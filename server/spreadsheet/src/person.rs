@@ -1,9 +1,9 @@
 //! Reads one person from a row.
 
-use eider_xmpp::jid::{BareJid, localpart_from_name};
+use eider_xmpp::jid::{BareJid, localpart_from_name, localpart_with_dotless_i};
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::columns::{Column, Layout, is_own_email};
+use super::columns::{Column, Layout, is_one_character, is_own_email};
 use super::table::Row;
 use super::{value, workbook};
 
@@ -18,6 +18,11 @@ pub struct Person {
     pub line: usize,
     /// The bare JID.
     pub account: String,
+    /// The JID that a new account gets instead of `account`, with a plain `i` for the Turkish `ı` or `İ`. An existing account
+    /// can have either.
+    pub plain_account: Option<String>,
+    /// Whether the user name is the first part of another organisation's address.
+    pub is_from_other_domain: bool,
     /// Whether `account` was derived from `name` because the row has no user name. It may then belong to a namesake.
     pub is_found_by_name: bool,
     /// The display name, such as "Anna Meier".
@@ -42,7 +47,10 @@ impl Person {
             let cell = row.cell(used.index);
             match used.column {
                 Column::User => user = value(cell)?,
-                Column::Email => user = value(cell.split('@').next().unwrap_or_default())?,
+                Column::Email => {
+                    user = value(cell.split('@').next().unwrap_or_default())?;
+                    person.is_from_other_domain = cell.contains('@') && !is_own_email(cell, host);
+                }
                 Column::Name => person.name = value(cell)?,
                 Column::FirstName => first = value(cell)?,
                 // Spanish lists have two columns of family names.
@@ -72,6 +80,7 @@ impl Person {
         }
         // In a school's list, the first group is the class, and the grade is its year.
         if let Some(class) = person.groups.first_mut().filter(|class| !class.is_empty()) {
+            check_grade(&grade, class, layout)?;
             *class = with_grade(&grade, class);
         }
         person.groups.retain(|group| !group.is_empty());
@@ -79,12 +88,27 @@ impl Person {
             person.name = whole_name(&first, &last, layout);
         }
         person.name = person.name.nfc().collect();
-        if user.is_empty() {
-            user = user_name(&person.name);
-            person.is_found_by_name = true;
-        }
-        person.account = account(&user, host)?;
+        person.set_account(&user, host)?;
         Ok(person)
+    }
+
+    /// Sets the address from the user name, or from the name if that is empty.
+    fn set_account(&mut self, user: &str, host: &str) -> Result<(), String> {
+        self.is_found_by_name = user.is_empty();
+        let [literal, plain] = if self.is_found_by_name {
+            let name = unpadded(&self.name);
+            [localpart_with_dotless_i(&name), localpart_from_name(&name)]
+        } else {
+            // In an address, `İ` would become an `i` with an invisible second dot.
+            [
+                user.to_owned(),
+                String::from_iter(user.nfc()).replace('İ', "i"),
+            ]
+        };
+        self.account = account(&literal, host)?;
+        let plain = account(&plain, host).ok();
+        self.plain_account = plain.filter(|plain| *plain != self.account);
+        Ok(())
     }
 
     /// Whether the user name is a number to which a spreadsheet has added decimals or separators: `1001.0` or `20,260,101`.
@@ -116,18 +140,33 @@ fn check_email(row: &Row, layout: &Layout, host: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Rejects a class such as `A` or `1班` without its grade, because it would mix the pupils of several years.
+fn check_grade(grade: &str, class: &str, layout: &Layout) -> Result<(), String> {
+    let Some(index) = layout.find(Column::Grade) else {
+        return Ok(());
+    };
+
+    if grade.is_empty() && is_one_character(class.trim_end_matches(['班', '組', '반'])) {
+        return Err(format!(
+            "the class {class:?} has no grade; enter it in column {}, or use the option \"fill down\" if that had merged cells",
+            index + 1
+        ));
+    }
+    Ok(())
+}
+
 /// Whether a character is Chinese, Japanese or Korean.
 pub(super) fn is_east_asian(c: char) -> bool {
     matches!(u32::from(c), 0x3005..=0x9FFF | 0xAC00..=0xD7FF | 0xF900..=0xFAFF | 0x20000..=0x3FFFF)
 }
 
-/// Derives a user name from a name. Chinese lists often pad a short name with spaces, which must not lead to another account.
-fn user_name(name: &str) -> String {
-    let unpadded = name.replace(char::is_whitespace, "");
-    if unpadded.chars().all(is_east_asian) {
-        localpart_from_name(&unpadded)
+/// Chinese lists often pad a short name with spaces, which must not lead to another user name.
+fn unpadded(name: &str) -> String {
+    let joined = name.replace(char::is_whitespace, "");
+    if joined.chars().all(is_east_asian) {
+        joined
     } else {
-        localpart_from_name(name)
+        name.to_owned()
     }
 }
 
@@ -161,7 +200,7 @@ fn with_grade(grade: &str, class: &str) -> String {
 }
 
 /// The bare JID for a user name, or for a whole address, which must be on `host`.
-fn account(user: &str, host: &str) -> Result<String, String> {
+pub(super) fn account(user: &str, host: &str) -> Result<String, String> {
     if user.is_empty() {
         return Err("the user name is missing".to_owned());
     }

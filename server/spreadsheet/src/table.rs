@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 
 use super::columns::{Assignments, Column};
-use super::{DELIMITERS, ROWS_MAX, check_size, name_sets, vocabulary};
+use super::{COLUMNS_SHOWN, DELIMITERS, ROWS_MAX, check_size, name_sets, vocabulary};
 use crate::Error;
 
 /// The header must be among this many rows that are not empty.
@@ -66,6 +66,7 @@ impl Table {
             );
             return Err(Error::new(what));
         }
+        remove_zero_decimals(&header, &mut rows);
         Ok(Self {
             header,
             upper,
@@ -83,6 +84,29 @@ impl Table {
     /// Whether at least half of the rows pass a test.
     pub fn mostly(&self, test: impl Fn(&Row) -> bool) -> bool {
         self.rows.iter().filter(|row| test(row)).count() * 2 >= self.rows.len()
+    }
+}
+
+/// Turns the grades `5.0` and `6,0`, which a program has formatted as numbers, into `5` and `6`. A column with any other
+/// fraction has marks, and stays as it is.
+fn remove_zero_decimals(header: &Row, rows: &mut [Row]) {
+    fn decimal(cell: &str) -> Option<(&str, bool)> {
+        let (whole, fraction) = cell.split_once(['.', ','])?;
+        let is_number = whole.parse::<u8>().is_ok();
+        is_number.then_some((whole, fraction.parse::<u32>().ok()? == 0))
+    }
+
+    for (index, text) in header.cells.iter().enumerate().take(COLUMNS_SHOWN) {
+        let is_grade = vocabulary::heading(text).is_some_and(|one| one.column == Column::Grade);
+        let mut decimals = rows.iter().filter_map(|row| decimal(row.cell(index)));
+        if !is_grade || !decimals.all(|(_, is_whole)| is_whole) {
+            continue;
+        }
+        for cell in rows.iter_mut().filter_map(|row| row.cells.get_mut(index)) {
+            if let Some((whole, _)) = decimal(cell) {
+                cell.truncate(whole.len());
+            }
+        }
     }
 }
 

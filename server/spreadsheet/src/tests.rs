@@ -1,5 +1,7 @@
 //! Lists as people and programs save them.
 
+mod rosters;
+
 use std::io::{Cursor, Write as _};
 
 use encoding_rs::Encoding;

@@ -23,8 +23,9 @@ pub(super) const FIRST_HEADINGS: [(Column, &str); 8] = [
 /// If a file has several columns for one purpose, the earlier line wins.
 #[rustfmt::skip]
 const MORE_HEADINGS: [(Column, &str); 17] = [
-    (Column::User, "samaccountname uid loginname anmeldename benutzer nomdutilisateur nombredeusuario usuário nomeutente \
-        gebruikersnaam nazwaużytkownika kullanıcıadı логин имяпользователя 用户名 账号 帐号 登录名 帳號 ユーザー名 아이디 اسمالمستخدم"),
+    (Column::User, "samaccountname sisusername uid loginname anmeldename benutzer nomdutilisateur nombredeusuario usuário \
+        nomeutente gebruikersnaam nazwaużytkownika kullanıcıadı логин имяпользователя 用户名 账号 帐号 登录名 帳號 ユーザー名 \
+        아이디 اسمالمستخدم"),
     (Column::Email, "userprincipalname upn benutzerprinzipalname 用户主体名称"),
     (Column::Email, EMAIL),
     (Column::User, "studentid studentnumber employeeid employeenumber schülernummer personalnummer matricule matrícula öğrencino \
@@ -46,9 +47,9 @@ const MORE_HEADINGS: [(Column, &str); 17] = [
     (Column::Grade, GRADE_OR_OTHER),
     (Column::Password, "kennwort senha wachtwoord hasło heslo şifre пароль 密码 初始密码 密碼 パスワード 비밀번호 كلمةالمرور"),
     (Column::Enabled, "enabled accountenabled active status accountstatus employmentstatus aktiv statut actif estado activo статус \
-        enableduser 状态 学籍状态 在职状态 狀態"),
+        enableduser isactive isenabled signinallowed 状态 学籍状态 在职状态 狀態"),
     (Column::Disabled, "disabled blocked blockcredential suspended inactive terminated gesperrt deaktiviert désactivé bloqueado \
-        禁用 停用"),
+        blocksignin signinblocked accountdisabled isblocked isdisabled 禁用 停用"),
 ];
 
 /// These can be private addresses, or those of parents.
@@ -90,6 +91,8 @@ pub(super) const FAMILY_NAME_FIRST: &str = "vezetéknév họ họđệm";
 pub(super) const TOTALS: &str = "total totals subtotal grandtotal count summe gesamt insgesamt anzahl effectif totale totaal razem \
     toplam итого всего 合计 总计 小计 人数 总人数 共人 共计人 合计人 总计人 合計 總計 합계 المجموع";
 
+/// The heading of a status column can end with its values, as `Block sign in (Yes/No)` does.
+const ANSWERS: [&str; 3] = ["yesno", "yn", "truefalse"];
 const YES: &str = "true yes y x wahr ja vrai oui verdadero sí si sim да истина 是";
 const NO: &str = "false no n falsch nein faux non falso não нет ложь 否";
 const ACTIVE: &str = "active enabled enrolled current aktiv actif activo ativo активен 在读 在校 在籍 在职 正常 启用 在學 在職";
@@ -167,7 +170,10 @@ pub(super) struct ListedName {
 
 /// Recognises headings such as `Child`, `Student first name` and `Nombre del alumno`.
 pub(super) fn listed_name(text: &str) -> Option<ListedName> {
-    let key = without_remark(text);
+    keys(text).find_map(|key| listed_name_of(&key))
+}
+
+fn listed_name_of(key: &str) -> Option<ListedName> {
     let mut rests = Vec::new();
     for person in LISTED_PERSON.split(' ') {
         for joiner in JOINERS {
@@ -194,8 +200,27 @@ pub(super) fn listed_name(text: &str) -> Option<ListedName> {
     })
 }
 
+/// The keys that a heading can have. In Turkish, the lower case of `I` is `ı`.
+fn keys(text: &str) -> impl Iterator<Item = String> {
+    let turkish = text.contains('I').then(|| text.replace('I', "ı"));
+    std::iter::once(without_remark(text)).chain(turkish.as_deref().map(without_remark))
+}
+
 pub(super) fn heading(text: &str) -> Option<Heading> {
-    HEADINGS.get(&without_remark(text)).copied()
+    keys(text).find_map(|key| {
+        let status = || {
+            let start = ANSWERS.iter().find_map(|end| key.strip_suffix(end))?;
+            HEADINGS.get(start).filter(|one| one.column.is_status())
+        };
+        HEADINGS.get(&key).or_else(status).copied()
+    })
+}
+
+/// Whether a heading for user names gives way to every other column that identifies people. Lists with `sis_username` or
+/// `KULLANICI ADI` have been imported by those other columns, and must keep their accounts.
+pub(super) fn is_last_resort(text: &str) -> bool {
+    let key = without_remark(text);
+    key == "sisusername" || !HEADINGS.contains_key(&key)
 }
 
 /// Whether a cell of a status column marks its person as disabled. `None` if its value is unknown.

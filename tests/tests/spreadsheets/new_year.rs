@@ -274,7 +274,7 @@ async fn a_new_year_pauses_the_links_that_a_leaver_may_have() -> Result<()> {
     for options in ["--match-groups --dry-run", ALL] {
         let options = format!("{options} --json");
         let printed = import(&server, "User", "5a: a b c", &options).await?;
-        ensure!(printed.contains("eider invite adopt"), "{printed}");
+        ensure!(printed.contains("groups are paused"), "{printed}");
     }
     assert_eq!(members(&server, "5a")?, "a b c");
     let listed = server.json_rows(&["invite", "list"])?;
@@ -284,7 +284,7 @@ async fn a_new_year_pauses_the_links_that_a_leaver_may_have() -> Result<()> {
     assert!(listed.iter().all(|link| link["room"] != room));
 
     let repeated = import(&server, "User", "5a: a b c", &format!("{ALL} --json")).await?;
-    ensure!(!repeated.contains("eider invite adopt"), "{repeated}");
+    ensure!(!repeated.contains("groups are paused"), "{repeated}");
     Ok(())
 }
 

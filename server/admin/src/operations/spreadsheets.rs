@@ -246,12 +246,16 @@ impl UserImport {
                 return Err(Failure::usage(question.reason).hint(hint));
             }
         };
-        let options = Options {
-            columns: self.columns,
+        Ok(eider_spreadsheet::read(&text, &self.host, &self.options())?)
+    }
+
+    /// How the list is read.
+    pub fn options(&self) -> Options {
+        Options {
+            columns: self.columns.clone(),
             fill_down: self.fill_down,
             allows_empty_user: self.match_groups,
-        };
-        Ok(eider_spreadsheet::read(&text, &self.host, &options)?)
+        }
     }
 
     /// Whether the request confirms any groups or leavers by name.

@@ -152,6 +152,12 @@ pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
         output::warn(format_args!("line {} is skipped: {}", row.line, row.reason));
     }
     done.warnings.iter().for_each(output::warn);
+    if done.looks_like_new_year && arguments.dry_run {
+        output::warn("for a new year, add --match-groups; otherwise add --confirm-adding");
+    }
+    if done.pauses_links(arguments.dry_run) {
+        output::warn("to adopt a link from `eider invite list`, run `eider invite adopt ID`");
+    }
     output::result(global, &done, done.summary());
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use eider_core::account::changes::Mark;
 use eider_net::access::Rules;
-use eider_spreadsheet::{Person, Sheet};
+use eider_spreadsheet::{Person, Problems, Sheet};
 use eider_storage::AccountFilter;
 use eider_xmpp::jid::BareJid;
 
@@ -49,23 +49,34 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
 }
 
 /// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account,
-/// and one that would bring back an erased or banned person, or a removed administrator.
+/// one that would bring back an erased or banned person or a removed administrator, and one that would give an administrator's
+/// name to somebody from another domain.
 pub(super) async fn identify(
     context: &Context,
     sheet: &mut Sheet,
 ) -> Result<HashMap<String, ExistingAccount>, Failure> {
     let mut all = HashMap::new();
     let erased = ErasedAccounts::load(context.storage()).await?;
-    let missing = missing(context, &sheet.people).await?;
+    use_plain_spellings(context, &erased, &mut sheet.people).await?;
+    use_plain_spellings(context, &erased, &mut sheet.disabled).await?;
+    let mut problems = Problems::default();
+    problems.add_repeated_accounts(&sheet.people);
+    problems.into_result()?;
+
+    let addresses = Vec::from_iter(sheet.people.iter().map(|one| &one.account));
+    let missing = missing(context, &addresses).await?;
     for person in std::mem::take(&mut sheet.people) {
         let was_banned = missing.get(&person.account).copied();
         let existing = match was_banned {
             Some(_) => None,
             None => find(context, &person.account).await?,
         };
+        let borrowed_rights = borrowed_rights(context, &person)?;
         let Some(existing) = existing else {
             let was_banned = was_banned == Some(true);
-            match why_gone(context, &erased, &person.account, was_banned).await? {
+            let gone = why_gone(context, &erased, &person.account, was_banned).await?;
+            let advice = "to import this row, first add the account by hand";
+            match gone.or(borrowed_rights.map(|what| format!("{what}; {advice}"))) {
                 Some(reason) => sheet.skip(person.line, reason),
                 None => sheet.people.push(person),
             }
@@ -86,9 +97,46 @@ pub(super) async fn identify(
                 person.line
             ));
         }
+        let warning = borrowed_rights.map(|what| format!("line {}: {what}", person.line));
+        sheet.warnings.extend(warning);
         sheet.people.push(person);
     }
     Ok(all)
+}
+
+/// Gives each person the plain spelling of a Turkish address, unless the literal one belongs or belonged to an account. An
+/// account source decides about its own names.
+async fn use_plain_spellings(
+    context: &Context,
+    erased: &ErasedAccounts,
+    people: &mut [Person],
+) -> Result<(), Failure> {
+    let turkish = Vec::from_iter(people.iter_mut().filter(|one| one.plain_account.is_some()));
+    let addresses = Vec::from_iter(turkish.iter().map(|one| &one.account));
+    let missing = missing(context, &addresses).await?;
+    for person in turkish {
+        let account = context.account(&person.account)?;
+        if let Some(&was_banned) = missing.get(&person.account)
+            && account.check_is_local(&context.config).is_ok()
+            && !account.is_privileged(&context.config)
+            && !was_banned
+            && !erased.has(&person.account)
+            && let Some(plain) = person.plain_account.take()
+        {
+            person.account = plain;
+        }
+    }
+    Ok(())
+}
+
+/// Describes a row whose address in another domain, such as `admin@partner.example`, leads to a name with special rights.
+fn borrowed_rights(context: &Context, person: &Person) -> Result<Option<String>, Failure> {
+    let address = &person.account;
+    let is_privileged =
+        person.is_from_other_domain && context.account(address)?.is_privileged(&context.config);
+    Ok(is_privileged.then(|| {
+        format!("{address} has special rights, but the row has an address of another domain")
+    }))
 }
 
 /// Why an import must not create this account again, if it has existed.
@@ -116,13 +164,16 @@ async fn why_gone(
     )))
 }
 
-/// The addresses of the people who have no account, each with whether a group's room had banned an earlier one. All are on one host.
-async fn missing(context: &Context, people: &[Person]) -> Result<HashMap<String, bool>, Failure> {
+/// Those of the addresses that have no account, each with whether a group's room had banned an earlier one. All are on one host.
+async fn missing(
+    context: &Context,
+    addresses: &[&String],
+) -> Result<HashMap<String, bool>, Failure> {
     let mut missing = HashMap::new();
-    for page in people.chunks(PEOPLE_PER_QUERY) {
+    for page in addresses.chunks(PEOPLE_PER_QUERY) {
         let mut accounts = Vec::new();
-        for person in page {
-            accounts.push((&person.account, context.account(&person.account)?));
+        for &address in page {
+            accounts.push((address, context.account(address)?));
         }
         let names = Vec::from_iter(accounts.iter().map(|(_, one)| one.localpart.clone()));
         let existing = context

@@ -137,15 +137,19 @@ pub struct Leaver {
 }
 
 impl ImportedUsers {
-    /// Adds a warning if somebody leaves a group or is disabled. In a preview, unconfirmed changes count too.
-    pub(super) fn warn_of_paused_links(&mut self, is_preview: bool) {
+    /// Whether somebody leaves a group or is disabled, which pauses invitations. In a preview, unconfirmed changes count too.
+    pub fn pauses_links(&self, is_preview: bool) -> bool {
         let counts = |is_confirmed: bool| is_confirmed || is_preview;
         let disables = self.leavers.iter().any(|one| counts(one.is_confirmed));
         let removes = |one: &GroupChange| one.leaving > 0 && counts(one.is_confirmed);
-        if disables || self.groups.iter().any(removes) {
+        disables || self.groups.iter().any(removes)
+    }
+
+    pub(super) fn warn_of_paused_links(&mut self, is_preview: bool) {
+        if self.pauses_links(is_preview) {
             let warning = "if people leave a group or are disabled, the existing invitation links into their groups are paused, \
-                           and those into their rooms lose the room; hand out new links, or resume a group's link from \
-                           `eider invite list` with `eider invite adopt ID`";
+                           and those into their rooms lose the room; hand out new links, or resume a group's link by adopting \
+                           its invitation";
             self.warnings.push(warning.to_owned());
         }
     }

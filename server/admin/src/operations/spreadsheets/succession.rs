@@ -140,7 +140,7 @@ pub(super) fn new_year_warning(groups: &[Group], people: &[Person]) -> Option<St
         let (old, new) = (&group.name, successor.filter(|new| *new != group.name)?);
         Some(format!(
             "this looks like the list of a new year: the people of {old} are listed in {new}, and an import that only adds \
-             leaves them in both; make the groups match the list instead (--match-groups)"
+             leaves them in both; make the groups match the list instead"
         ))
     })
 }
