@@ -41,6 +41,15 @@ async function mentionsIn(text) {
     .getChildren("reference")
     .map(({ attrs }) => [text.slice(attrs.begin, attrs.end), attrs.uri.slice("xmpp:".length)]);
 }
+async function showList() {
+  await carla.hasLayers(1);
+  await page.evaluate(() => history.back());
+  await carla.lacks("[role=log]");
+}
+async function reload() {
+  await carla.hasLayers(1);
+  await page.reload();
+}
 const correct = (id, text) =>
   ivan.client.send(
     xml(
@@ -66,8 +75,7 @@ await step("a chosen mention outlasts a reload, a new namesake and an edit", asy
   await carla.fill("Message", "Dear @Иван and @shown-alex2.");
   await until("the draft is stored", async () => (await storedData(page)).includes("Dear @"));
   await rename("alex1", "Иван");
-  await carla.hasLayers(1);
-  await page.reload();
+  await reload();
   await carla.sees(".growing[data-text^=Dear]");
   await carla.press("Send");
   const expected = [
@@ -90,6 +98,7 @@ await step("the search finds the newest text, and an emoji, and leads to the mes
   await ivan.say(ROOM, "Rehearsal on Monday", "groupchat");
   await correct("Rehearsal on Monday", "Rehearsal on ＺＯＯＭ 🎹");
   await carla.reads("ＺＯＯＭ", "edited");
+  await showList();
   await carla.fill("Search", "monday");
   await carla.sees(".placeholder", "Nothing found", "from their beginning");
   await carla.inspect("shown-nothing-found");
@@ -106,7 +115,7 @@ await step("all times follow a change of the device's time zone", async () => {
   const times = () => carla.texts(`${MESSAGES} time, ${CHATS} time`);
   const minutes = (all) => all.map((time) => Number(time.match(/:(\d\d)/)?.[1]));
   await page.emulateTimezone("UTC");
-  await page.reload();
+  await reload();
   await carla.reads("ＺＯＯＭ");
   const inUtc = minutes(await carla.texts(`${MESSAGES} time`));
   await page.emulateTimezone("Asia/Kolkata");
@@ -136,7 +145,7 @@ await step("an edit corrects a notification, and one that adds a mention notifie
   await shows("Иван: Carla Ruiz sings");
   await correct("Who sings?", "Alex sings");
   await shows("");
-  await page.reload();
+  await reload();
 });
 await step("a failure, a forward and a deletion are marked while they are open", async () => {
   await carla.writeTo(address("nobody"), "nobody");
@@ -158,8 +167,7 @@ await step("a failure, a forward and a deletion are marked while they are open",
   await carla.reads("Welcome", "Waiting");
   await carla.inspect("shown-forwarding");
 
-  await page.evaluate(() => history.back());
-  await carla.lacks("[role=log]");
+  await showList();
   await carla.sees(CHATS, "Deleting…", "Waiting");
   await carla.sees(CHATS, "Welcome", "Waiting");
   await carla.inspect("shown-unsent");
