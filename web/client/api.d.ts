@@ -36,7 +36,7 @@ export interface Options {
     token?: { device: string; secret: string };
     /** The default is `memoryStore()`. */
     store?: Store;
-    /** From `omemo()` in `eider-client/omemo`, and needs `store`. With a promise, the stored list shows while that code is loading. */
+    /** From `omemo()` in `eider-client/omemo`, and needs `store`. With a promise, the stored list shows during the loading. */
     encryption?: Encryption | Promise<Encryption | undefined>;
     /**
      * From `calls()` in `eider-client/calls`. A function is called only when somebody calls, or by `chat.calls()`, so it can
@@ -117,7 +117,7 @@ export interface Chat {
     readonly isListCurrent: Live<boolean>;
     /** The sum of their `unread`, without the muted ones. It is the number for the app's badge. */
     readonly unread: Live<number>;
-    /** The messages and changes in this device's outbox, including failed ones, and the deletions of files that are being retried. */
+    /** The messages and changes in this device's outbox, including failed ones, and deletions of files that are being retried. */
     readonly unsent: Live<
         readonly { conversation: string; state: Message['state']; error?: Reason }[]
     >;
