@@ -303,15 +303,32 @@ await step(
     for (const action of ["Show history to new members", "Hide history from new members"])
       await romeo.press(action, action);
     await romeo.control("Show history to new members");
-    await romeo.press("Make group public", "Make group public");
+    await romeo.press("Make group public");
+    await romeo.sees("p", "without end-to-end encryption", "Only admins see addresses");
+    await romeo.inspect("make-public");
+    await romeo.press("Make group public");
     await romeo.sees("h3", "Anybody with the address can join");
     await romeo.lacks("button", "Show history to new members");
     await juliet.press("Join");
+    await juliet.control("Message");
 
+    await romeo.press("Close");
+    await juliet.say("May I come?");
+    await romeo.reads("May I come?");
+    // He knows her address, which the others must not learn.
+    await romeo.page.type("textarea", "@Ju");
+    await romeo.sees("[role=option]", "Juliet");
+    await romeo.lacks("[role=option]", env.EIDER_JULIET);
+    await romeo.fill("Message", "");
+
+    // The group does not announce its visitors, so the list is read when it opens.
+    await romeo.press("Chat options", "Group info");
     await (await romeo.sees(`${items("Members")} button`)).evaluate((menu) => menu.click());
     await romeo.press("Stop from writing");
     await juliet.sees("[role=status]", "only when an admin allows it");
-    await romeo.press("Make group private", "Make group private");
+    await romeo.press("Make group private");
+    await romeo.inspect("make-private");
+    await romeo.press("Make group private");
     await juliet.sees("[role=status]", "no longer in this group");
     await romeo.sees("h3", "Only invited people can join");
     await romeo.press("Close");
