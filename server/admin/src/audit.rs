@@ -319,6 +319,7 @@ pub(crate) async fn run(
     // The entry of a read was stored above. A change runs even if storing its entry fails.
     let is_stored = !changes || put(&**storage, &entry).await;
     let withheld = caller.withheld_fields(&request.declaration());
+    let describe = request.declaration().audited_result;
     let (sender, mut own) = mpsc::channel(REPLIES_WAITING);
     let (running, replies) = (&commands, &replies);
     // The sender is dropped with this future, which ends the loop below.
@@ -338,15 +339,14 @@ pub(crate) async fn run(
     let ((), Some(mut last)) = tokio::join!(work, forward_replies) else {
         return;
     };
-    // The member that ran a forwarded request does not know its caller, so the result is filtered here.
-    if let Reply::Done { result } = &mut last
-        && let Some(withheld) = withheld
-    {
-        overwrite(result, withheld);
-    }
     match &last {
         Reply::Failed { failure } => finish(&mut entry, Some(failure)),
         _ => finish(&mut entry, None),
+    }
+    if let Reply::Done { result } = &mut last {
+        entry.detail = describe.map(|describe| shortened(&describe(result)));
+        // The member that ran a forwarded request does not know its caller, so the result is filtered here.
+        overwrite(result, withheld.unwrap_or_default());
     }
     match &commands.live {
         Some(live) if is_stored => live.audit.record(storage, entry).await,

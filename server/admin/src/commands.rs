@@ -279,6 +279,39 @@ impl Commands {
         }
     }
 
+    /// Refuses a caller without the rights, a text that is too long, and a request through which the caller would gain another
+    /// administrator's rights.
+    fn admit(&self, caller: &Caller, request: &Request, config: &Config) -> Result<(), Failure> {
+        let addresses = request.0.addresses();
+        authorize(caller, &request.declaration(), &addresses, config)?;
+        text_limit::check(request)?;
+        self.check_level(request)?;
+        server_admins::protect(caller, request, config)
+    }
+
+    /// Authorizes a request and checks its arguments, without running it. Returns the request.
+    ///
+    /// # Errors
+    /// If [`Commands::run`] would refuse it, as far as [`Operation::check`](crate::operations::Operation::check) can tell.
+    pub fn check(
+        self: &Arc<Self>,
+        caller: Caller,
+        request: Request,
+    ) -> BoxFuture<'_, Result<Request, Failure>> {
+        Box::pin(async move {
+            let (request, config) = (address::normalise(request), self.config.get());
+            self.admit(&caller, &request, &config)?;
+            let context = Context {
+                commands: self.clone(),
+                config,
+                caller,
+                replies: mpsc::channel(1).0,
+            };
+            request.0.precheck(&context).await?;
+            Ok(request)
+        })
+    }
+
     /// Like [`Commands::run`], but without the audit log.
     pub(crate) async fn dispatch(
         self: &Arc<Self>,
@@ -287,13 +320,7 @@ impl Commands {
         replies: &Replies,
     ) {
         let (declaration, config) = (request.declaration(), self.config.get());
-        // Refuses a caller without the rights, a text that is too long, and a request through which the caller would gain another
-        // administrator's rights.
-        let allowed = authorize(&caller, &declaration, &request.0.addresses(), &config);
-        let allowed = allowed.and_then(|()| text_limit::check(&request));
-        let allowed = allowed.and_then(|()| self.check_level(&request));
-        let allowed = allowed.and_then(|()| server_admins::protect(&caller, &request, &config));
-        if let Err(failure) = allowed {
+        if let Err(failure) = self.admit(&caller, &request, &config) {
             let failure = failure.before_running();
             // The caller may be gone.
             let _ = replies.send(Reply::Failed { failure }).await;

@@ -125,6 +125,7 @@ pub mod vcards;
 
 use eider_config::Config;
 use eider_core::peers::FeatureLevel;
+use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -234,6 +235,13 @@ pub trait Operation: Input {
     /// The arguments for the audit log, which must not include a secret. Only what is named here may be recorded.
     fn audit(&self) -> Value {
         Value::Null
+    }
+
+    /// Finds the reasons for which [`Operation::run`] would refuse these arguments, and changes nothing. An operation needs this if
+    /// a form of the console runs it after another change. That change can create an account or a group that the arguments name,
+    /// so those may be missing.
+    fn check<'a>(&'a self, _context: &'a Context) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(std::future::ready(Ok(())))
     }
 
     /// Runs it on this member. The caller has been authorized.

@@ -341,6 +341,13 @@ pub trait Uploads: Sql {
         self.execute(statement!(sql, made_before)).await.map(drop)
     }
 
+    /// The bare JID of the account that a file belongs to.
+    async fn upload_owner(&self, file: &Upload) -> Result<Option<String>, Error> {
+        let sql = "SELECT localpart || '@' || host FROM account WHERE id = $1";
+        let rows = self.select(statement!(sql, file.account)).await?;
+        rows.first(|row| row.get(0))
+    }
+
     /// The ids with this prefix, each with the time at which its file was stored.
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error>;
 }

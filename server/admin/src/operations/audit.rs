@@ -51,7 +51,7 @@ pub struct AuditInfo {
     pub host: Option<String>,
     /// `done`, `refused`, `failed`, or `unknown` if it is still running or its process stopped.
     pub outcome: String,
-    /// The reason for a refusal, or the kind of a failure.
+    /// The reason for a refusal, the kind of a failure, or the name and the owner of a deleted file.
     pub detail: Option<String>,
     /// The `X-Request-Id` of its API request; null for other front ends.
     #[serde(default)]

@@ -1,6 +1,7 @@
 //! Operations on the default contact policies of hosts and groups, which apply to accounts without their own.
 
 use eider_storage::{ContactPolicy, SharedGroup};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::groups::existing;
@@ -60,6 +61,10 @@ impl Operation for ContactPolicySet {
         .needs(Needs::Database);
     concerns!(host);
     audit!(host, group, talks_to);
+
+    fn check<'a>(&'a self, context: &'a Context) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move { parse_policy(&self.talks_to, &context.config).map(drop) })
+    }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, storage, accounts) = (self.host.as_str(), context.storage(), context.accounts());

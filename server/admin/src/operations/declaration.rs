@@ -118,6 +118,8 @@ pub struct Declaration {
     pub frees_space: bool,
     /// Returns empty values for the fields of a change's result that only a caller with the scope for reading may see.
     pub withheld: Option<fn() -> Value>,
+    /// Describes a result for the audit log, if the arguments do not tell what was changed.
+    pub audited_result: Option<fn(&Value) -> String>,
     pub wording: Wording,
 }
 
@@ -141,6 +143,7 @@ impl Declaration {
             streams: false,
             frees_space: false,
             withheld: None,
+            audited_result: None,
             wording: Wording::NONE,
         }
     }
@@ -212,6 +215,12 @@ impl Declaration {
     /// Sets [`Declaration::withheld`], for a change that returns more than its caller has sent.
     pub const fn withholding(mut self, fields: fn() -> Value) -> Self {
         self.withheld = Some(fields);
+        self
+    }
+
+    /// Sets [`Declaration::audited_result`].
+    pub const fn auditing_result(mut self, describe: fn(&Value) -> String) -> Self {
+        self.audited_result = Some(describe);
         self
     }
 

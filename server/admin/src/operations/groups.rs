@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use eider_core::account::changes::Account;
+use eider_core::presence::RoomChange;
 use eider_core::roster::shared_groups::{HostGroups, VIEWERS_MAX};
 use eider_storage::SharedGroup;
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -225,12 +227,13 @@ async fn require_account(context: &Context, account: &Account) -> Result<(), Fai
     context.account_id(account).await.map(drop)
 }
 
-async fn change_members(
+/// Returns the accounts that join, which need not exist.
+fn change_members(
     context: &Context,
     host: &str,
     group: &mut SharedGroup,
     change: &GroupSet,
-) -> Result<(), Failure> {
+) -> Result<Vec<Account>, Failure> {
     let refuse = |what: String| Err(Failure::new(FailureKind::Usage, what));
     if group.from_directory && change.add.len() + change.remove.len() > 0 {
         return refuse(format!(
@@ -245,6 +248,7 @@ async fn change_members(
             return refuse(format!("{address} is not a member of {}", change.group));
         }
     }
+    let mut joining = Vec::new();
     for address in &change.add {
         let account = context.account(address)?;
         if account.host != host {
@@ -258,11 +262,11 @@ async fn change_members(
         if members.len() >= MEMBERS_MAX {
             return refuse(format!("a group can have at most {MEMBERS_MAX} members"));
         }
-        require_account(context, &account).await?;
-        members.insert(account.localpart);
+        members.insert(account.localpart.clone());
+        joining.push(account);
     }
     group.members = Vec::from_iter(members);
-    Ok(())
+    Ok(joining)
 }
 
 /// Applies the parts of a change that say who sees the group: `shown_to` and `everybody`.
@@ -316,6 +320,65 @@ async fn rename(
     Ok(())
 }
 
+/// Applies a change to `group`, except for its room, and stores nothing. Returns the accounts that join.
+async fn edit(
+    context: &Context,
+    host: &str,
+    group: &mut SharedGroup,
+    change: &GroupSet,
+) -> Result<Vec<Account>, Failure> {
+    let joining = change_members(context, host, group, change)?;
+    change_viewers(context, host, group, change).await?;
+    if let Some(name) = change.rename.as_ref().filter(|name| **name != group.name) {
+        rename(context, host, group, name).await?;
+    }
+    Ok(joining)
+}
+
+/// Renames the room of a group without members, if it is named after the group. The members' updates rename that of other groups.
+async fn rename_unused_room(
+    context: &Context,
+    before: &SharedGroup,
+    after: &SharedGroup,
+) -> Result<(), Failure> {
+    let is_needed =
+        before.members.is_empty() && before.name != after.name && before.room == after.room;
+    if !is_needed {
+        return Ok(());
+    }
+    let Some((room, _)) = &after.room else {
+        return Ok(());
+    };
+    let (storage, room) = (context.storage(), crate::acting::address(room)?.bare());
+    match super::rooms::show_settings(storage, &room).await {
+        Ok(found) if found.name == before.name => {}
+        Err(failure) if failure.kind != FailureKind::NotFound => return Err(failure),
+        _ => return Ok(()),
+    }
+
+    let change = RoomChange {
+        fields: vec![("roomname".to_owned(), after.name.clone())],
+        ..RoomChange::default()
+    };
+    super::rooms::set(storage, &context.config, &context.accounts(), &room, change).await
+}
+
+/// Takes a destroyed room away from the groups that had it, so that their members lose its bookmark. This runs on the keeper.
+pub(super) async fn forget_room(context: &Context, host: &str, room: &str) -> Result<(), Failure> {
+    let _editing = lock_editing(host).await;
+    for before in groups::list(context.storage(), host, "", GROUPS_MAX).await? {
+        if before.room.as_ref().is_some_and(|(own, _)| own == room) {
+            let after = SharedGroup {
+                room: None,
+                ..before.clone()
+            };
+            let accounts = context.accounts();
+            accounts.save_group(host, Some(&before), &after).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Checks a change, and stores the group with it. `before` is `None` for a new group.
 async fn store(
     context: &Context,
@@ -324,10 +387,8 @@ async fn store(
     mut group: SharedGroup,
     change: &GroupSet,
 ) -> Result<(), Failure> {
-    change_members(context, host, &mut group, change).await?;
-    change_viewers(context, host, &mut group, change).await?;
-    if let Some(name) = change.rename.as_ref().filter(|name| **name != group.name) {
-        rename(context, host, &mut group, name).await?;
+    for account in edit(context, host, &mut group, change).await? {
+        require_account(context, &account).await?;
     }
 
     let storage = context.storage();
@@ -345,6 +406,7 @@ async fn store(
         None => {}
     }
     if let Some(before) = before {
+        rename_unused_room(context, before, &group).await?;
         pause_group_links(context, host, before, &group).await?;
     }
     context.accounts().save_group(host, before, &group).await?;
@@ -360,7 +422,13 @@ async fn wait_until_applied(context: &Context) {
 }
 
 async fn show(context: &Context, group: &str) -> Result<GroupInfo, Failure> {
-    let (host, group) = existing(context, group).await?;
+    let (host, mut group) = existing(context, group).await?;
+    // A room that its owner has destroyed from an app is still stored with the group.
+    if let Some((_, id)) = group.room
+        && context.storage().room_get(id).await?.is_none()
+    {
+        group.room = None;
+    }
     let (mut info, all) = (
         info(host, &group),
         HostGroups::load(context.storage(), host).await?,
@@ -491,6 +559,13 @@ impl Operation for GroupSet {
     audit!(
         group, add, remove, room, no_room, rename, shown_to, everybody
     );
+
+    fn check<'a>(&'a self, context: &'a Context) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let (host, mut group) = existing(context, &self.group).await?;
+            edit(context, host, &mut group, self).await.map(drop)
+        })
+    }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, _) = parse_group(context, &self.group)?;

@@ -12,8 +12,9 @@ use eider_core::account::changes::{Account, Mark};
 use eider_core::account::invitations::{Error, Invitations, Kind, LinkCheck, NewInvitation};
 use eider_net::access::Policy;
 use eider_net::access::grants::GrantProblem;
-use eider_storage::{AccountId, InvitationRecord, InvitationTerms};
+use eider_storage::{AccountId, InvitationRecord, InvitationTerms, SharedGroup};
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -134,17 +135,18 @@ impl InvitationCreate {
         &self,
         context: &Context,
         host: &str,
-        uses: u32,
+        groups: &[SharedGroup],
     ) -> Result<(), Failure> {
-        if self.groups.is_empty() {
+        if groups.is_empty() {
             return Ok(());
         }
         let open = context
             .storage()
             .invitation_list(Some(host), None, clock::timestamp(), u32::MAX)
             .await?;
-        for name in &self.groups {
-            let group = existing(context, &format!("{name}@{host}")).await?.1;
+        let uses = self.uses.unwrap_or(1);
+        for group in groups {
+            let name = &group.name;
             let invited: u32 = open
                 .iter()
                 .filter(|one| one.terms.groups.contains(name))
@@ -189,7 +191,7 @@ impl InvitationCreate {
     }
 
     /// Validates and returns the invitation's groups, number of uses and note.
-    async fn terms(&self, context: &Context, host: &str) -> Result<InvitationTerms, Failure> {
+    fn terms(&self) -> Result<InvitationTerms, Failure> {
         let uses = self.uses.unwrap_or(1);
         let note = self.note.clone().filter(|note| !note.trim().is_empty());
         if !(1..=MEMBERS_MAX).contains(&(uses as usize)) || self.groups.len() > GROUPS_MAX {
@@ -209,7 +211,6 @@ impl InvitationCreate {
                 "a note must be one line of at most {NOTE_CHARACTERS} characters"
             )));
         }
-        self.check_group_sizes(context, host, uses).await?;
         Ok(InvitationTerms {
             groups: self.groups.clone(),
             extra_uses: uses - 1,
@@ -217,6 +218,56 @@ impl InvitationCreate {
             room: None,
         })
     }
+
+    /// Checks the arguments, except for the groups.
+    async fn prepare(&self, context: &Context) -> Result<Prepared, Failure> {
+        let (commands, config) = (&context.commands, &context.config);
+        let inviter = match &self.from {
+            Some(from) => Some(commands.enabled_account(from, config).await?),
+            None => None,
+        };
+        let own_host = inviter.as_ref().map(BareJid::domain);
+        let host = served_host(self.host.as_deref().or(own_host), config)?;
+        self.check_scopes(context, &host).await?;
+        let mut terms = self.terms()?;
+        terms.room = self.room_id(context, inviter.as_ref()).await?;
+        Ok(Prepared {
+            host,
+            inviter,
+            terms,
+        })
+    }
+
+    async fn new_invitation<'a>(
+        &'a self,
+        context: &Context,
+        prepared: &'a Prepared,
+    ) -> Result<NewInvitation<'a>, Failure> {
+        let (host, inviter) = (prepared.host.as_str(), prepared.inviter.as_ref());
+        // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
+        let is_contact = self.name.is_none()
+            && self.groups.is_empty()
+            && inviter.map(BareJid::domain) == Some(host);
+        Ok(NewInvitation {
+            kind: if is_contact {
+                Kind::Contact
+            } else {
+                Kind::Account
+            },
+            host,
+            name: self.name.as_deref(),
+            inviter,
+            creator: creator(context).await?,
+            valid_for: validity(self.valid_seconds)?,
+        })
+    }
+}
+
+/// The checked arguments of an invitation.
+struct Prepared {
+    host: String,
+    inviter: Option<BareJid>,
+    terms: InvitationTerms,
 }
 
 impl Operation for InvitationCreate {
@@ -228,34 +279,34 @@ impl Operation for InvitationCreate {
     concerns!(host, from);
     audit!(host, name, from, valid_seconds, groups, uses, room);
 
+    fn check<'a>(&'a self, context: &'a Context) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let prepared = self.prepare(context).await?;
+            let (host, mut groups) = (prepared.host.as_str(), Vec::new());
+            for name in &self.groups {
+                groups.extend(crate::groups::find(context.storage(), host, name).await?);
+            }
+            self.check_group_sizes(context, host, &groups).await?;
+
+            let new = self.new_invitation(context, &prepared).await?;
+            let invitations = context.commands.invitations(context.config.clone());
+            let checked = invitations.check(new, prepared.terms.clone()).await;
+            checked.map_err(failure)
+        })
+    }
+
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let (commands, config) = (&context.commands, &context.config);
-        let inviter = match &self.from {
-            Some(from) => Some(commands.enabled_account(from, config).await?),
-            None => None,
-        };
-        let own_host = inviter.as_ref().map(BareJid::domain);
-        let host = served_host(self.host.as_deref().or(own_host), config)?;
-        self.check_scopes(context, &host).await?;
-        let mut terms = self.terms(context, &host).await?;
-        terms.room = self.room_id(context, inviter.as_ref()).await?;
-        // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
-        let is_contact =
-            self.name.is_none() && self.groups.is_empty() && own_host == Some(host.as_str());
-        let new = NewInvitation {
-            kind: if is_contact {
-                Kind::Contact
-            } else {
-                Kind::Account
-            },
-            host: &host,
-            name: self.name.as_deref(),
-            inviter: inviter.as_ref(),
-            creator: creator(context).await?,
-            valid_for: validity(self.valid_seconds)?,
-        };
-        let mut created = commands
-            .create_invitation(config.clone(), new, terms)
+        let prepared = self.prepare(context).await?;
+        let (host, mut groups) = (prepared.host.as_str(), Vec::new());
+        for name in &self.groups {
+            groups.push(existing(context, &format!("{name}@{host}")).await?.1);
+        }
+        self.check_group_sizes(context, host, &groups).await?;
+
+        let new = self.new_invitation(context, &prepared).await?;
+        let mut created = context
+            .commands
+            .create_invitation(context.config.clone(), new, prepared.terms.clone())
             .await?;
         created.info.room = self.room;
         Ok(created)

@@ -4,6 +4,7 @@ use eider_core::account::profile::{PICTURE_URL_BYTES_MAX, TEXT_MAX, add_to_vcard
 use eider_storage::Profile;
 use eider_xmpp::element::Element;
 use eider_xmpp::payload::vcard;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -106,15 +107,8 @@ fn profile_details() -> Value {
     json!({ "name": null, "email": null, "phone": null, "avatar": null, "picture_url": null, "groups": [] })
 }
 
-impl Operation for ProfileSet {
-    type Output = ProfileInfo;
-    const DECLARATION: Declaration = Declaration::changes("accounts", "profile-set")
-        .withholding(profile_details)
-        .needs(Needs::Database);
-    concerns!(account);
-    audit!(account);
-
-    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+impl ProfileSet {
+    fn validate(&self) -> Result<(), Failure> {
         let texts = [&self.name, &self.email, &self.phone];
         if texts
             .into_iter()
@@ -134,6 +128,24 @@ impl Operation for ProfileSet {
                 "picture_url must begin with https:// or http://, and have no space and at most {PICTURE_URL_BYTES_MAX} bytes"
             )));
         }
+        Ok(())
+    }
+}
+
+impl Operation for ProfileSet {
+    type Output = ProfileInfo;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "profile-set")
+        .withholding(profile_details)
+        .needs(Needs::Database);
+    concerns!(account);
+    audit!(account);
+
+    fn check<'a>(&'a self, _: &'a Context) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move { self.validate() })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        self.validate()?;
         let account = context.account(&self.account)?;
         let id = context.account_id(&account).await?;
         let old = context.storage().profile_get(id).await?;

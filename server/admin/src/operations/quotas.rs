@@ -101,10 +101,10 @@ pub fn parse_size(text: &str) -> Result<i64, Failure> {
 
 /// Returns `None` for the quota of the configuration.
 fn parse_quota(text: &str) -> Result<Option<u64>, Failure> {
-    match text.trim() {
+    match text.trim().to_ascii_lowercase().as_str() {
         "default" => Ok(None),
         "unlimited" => Ok(Some(UNLIMITED_BYTES)),
-        size => match parse_size(size) {
+        _ => match parse_size(text.trim()) {
             Ok(bytes) => Ok(Some(bytes.unsigned_abs())),
             Err(failure) => Err(failure.hint("write a size, `unlimited` or `default`")),
         },

@@ -39,6 +39,9 @@ pub trait Invocation: Send + Sync {
     /// If one has no JSON form, such as a path that is not UTF-8.
     fn arguments(&self) -> serde_json::Result<Value>;
 
+    /// The result of [`Operation::check`].
+    fn precheck<'a>(&'a self, context: &'a Context) -> BoxFuture<'a, Result<(), Failure>>;
+
     /// Runs the operation on this member.
     ///
     /// # Errors
@@ -69,6 +72,10 @@ impl<O: Operation> Invocation for O {
 
     fn arguments(&self) -> serde_json::Result<Value> {
         serde_json::to_value(self)
+    }
+
+    fn precheck<'a>(&'a self, context: &'a Context) -> BoxFuture<'a, Result<(), Failure>> {
+        Operation::check(self, context)
     }
 
     fn invoke(self: Box<Self>, context: &Context) -> BoxFuture<'_, Result<Value, Failure>> {

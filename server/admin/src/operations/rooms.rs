@@ -17,6 +17,7 @@ use eider_muc::RoomConfig;
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
 use eider_xmpp::payload::data_forms::{Field, FieldKind};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -300,6 +301,21 @@ impl Operation for RoomSet {
         arguments
     }
 
+    fn check<'a>(&'a self, context: &'a Context) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let room = named(&self.room, &context.config)?;
+            let (record, rows) = find(context.storage(), &room).await?;
+            let change = RoomChange {
+                fields: self.fields.clone(),
+                affiliations: self.affiliations.clone(),
+                ..RoomChange::default()
+            };
+            let archives = host_of(&context.config, &room).archives();
+            changed(record.settings, rows, change, archives).await?;
+            Ok(())
+        })
+    }
+
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = named(&self.room, &context.config)?;
         let changes_channel = self.needed_level().is_some();
@@ -405,6 +421,11 @@ impl Operation for RoomDestroy {
             .end_room(&context.config, &room, self.to, self.reason)
             .await?;
         tracing::info!(%room, "room destroyed by command");
+        // Only a room that owns itself can be given to a group.
+        if info.owners.contains(&info.room) {
+            let host = host_of(&context.config, &room).name;
+            super::groups::forget_room(context, &host, room.as_str()).await?;
+        }
         Ok(info)
     }
 }

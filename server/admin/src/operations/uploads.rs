@@ -14,6 +14,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::upload::{Purpose, SlotRequest};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{ARCHIVE_SCOPE, Context, Declaration, Entry, FrontEnd, Needs, Operation, Paging};
 use crate::accounts::date;
@@ -206,7 +207,8 @@ fn may_download(context: &Context, account: &str) -> bool {
         || (config.archive.admin_access && caller.has_scope(ARCHIVE_SCOPE) && !is_server_admin)
 }
 
-fn short_id(id: &str) -> String {
+/// The part of a file's id that identifies it, but does not allow a download.
+pub fn short_id(id: &str) -> String {
     id.chars().take(SHORT_ID_DIGITS).collect()
 }
 
@@ -214,10 +216,40 @@ fn is_short_id(text: &str) -> bool {
     text.len() == SHORT_ID_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
+impl UploadDelete {
+    /// The file that it would delete, and the bare JID of its owner. This does not authorize the caller.
+    ///
+    /// # Errors
+    /// If there is no such file, or the database fails.
+    pub async fn find(&self, storage: &dyn Storage) -> Result<(Upload, Option<String>), Failure> {
+        let id = whole_id(storage, &self.file).await?.ok_or_else(no_file)?;
+        let found = storage.upload_get(&id).await?;
+        let found = found.filter(|file| self.host.as_ref().is_none_or(|host| *host == file.host));
+        let file = found.ok_or_else(no_file)?;
+        let owner = storage.upload_owner(&file).await?;
+        Ok((file, owner))
+    }
+}
+
+fn no_file() -> Failure {
+    Failure::new(FailureKind::NotFound, "there is no such file")
+}
+
+fn without_owner() -> Value {
+    json!({ "account": null })
+}
+
+fn describe_deleted(file: &Value) -> String {
+    let owner = file["account"].as_str().unwrap_or("a removed account");
+    format!("{} of {owner}", file["name"])
+}
+
 impl Operation for UploadDelete {
     type Output = DeletedFile;
     const DECLARATION: Declaration = Declaration::changes("uploads", "upload-delete")
         .freeing_space()
+        .withholding(without_owner)
+        .auditing_result(describe_deleted)
         .needs(Needs::Database)
         .title("Delete file")
         .success("The file was deleted.")
@@ -226,22 +258,19 @@ impl Operation for UploadDelete {
     audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let missing = || Failure::new(FailureKind::NotFound, "there is no such file");
         let storage = context.storage();
-        let id = whole_id(storage, &self.file).await?.ok_or_else(missing)?;
-        let found = storage.upload_get(&id).await?;
-        let found = found.filter(|file| self.host.as_ref().is_none_or(|host| *host == file.host));
-        let file = found.ok_or_else(missing)?;
+        let (file, account) = self.find(storage).await?;
         if !storage
-            .upload_purge(&id, clock::timestamp(), Cause::Request)
+            .upload_purge(&file.id, clock::timestamp(), Cause::Request)
             .await?
         {
-            return Err(missing());
+            return Err(no_file());
         }
         tracing::info!(host = file.host, "uploaded file deleted by command");
         Ok(DeletedFile {
             host: file.host,
             name: file.name,
+            account,
         })
     }
 }
@@ -328,6 +357,8 @@ pub struct DeletedFile {
     pub host: String,
     /// Its name, as the client sent it.
     pub name: String,
+    /// The bare JID of its owner; null if it is withheld.
+    pub account: Option<String>,
 }
 
 /// The oldest files, which were deleted or would be.

@@ -210,6 +210,14 @@ impl Invitations {
         self.store(new, terms, InvitationLimit::NONE).await
     }
 
+    /// Checks an invitation, and changes nothing.
+    ///
+    /// # Errors
+    /// As for [`Invitations::create`].
+    pub async fn check(&self, new: NewInvitation<'_>, terms: InvitationTerms) -> Result<(), Error> {
+        self.prepare(&self.config(), new, terms).await.map(drop)
+    }
+
     async fn store(
         &self,
         new: NewInvitation<'_>,
@@ -217,12 +225,31 @@ impl Invitations {
         limit: InvitationLimit,
     ) -> Result<Invitation, Error> {
         let config = self.config();
-        if !is_enabled(&config, new.host, new.kind) {
+        let (record, token) = self.prepare(&config, new, terms).await?;
+        if let (Kind::Reset, Some(account)) = (record.kind, record.account) {
+            self.storage.invitation_revoke_resets(account).await?;
+        }
+        if !self.storage.invitation_add(&record, limit).await? {
+            return Err(Error::TooMany(limit.places));
+        }
+        let (id, kind, inviter) = (&record.id, record.kind, record.inviter.as_deref());
+        tracing::info!(id, kind = kind.as_str(), inviter, "invitation created");
+        Ok(with_token(&config, record, &token))
+    }
+
+    /// The record and the token of an invitation that may be created.
+    async fn prepare(
+        &self,
+        config: &Config,
+        new: NewInvitation<'_>,
+        terms: InvitationTerms,
+    ) -> Result<(InvitationRecord, String), Error> {
+        if !is_enabled(config, new.host, new.kind) {
             return Err(Error::NotAllowed);
         }
         let named = new.name.map(|name| address(name, new.host)).transpose()?;
         if let Some(named) = &named {
-            Account::of(named).check_is_local(&config)?;
+            Account::of(named).check_is_local(config)?;
         }
         // The owner is the account with which the invitation ends: the one that is reset, or else the inviter.
         let (owner, hours) = match new.kind {
@@ -250,26 +277,19 @@ impl Invitations {
             // A reset link that an API token creates expires no later than that token.
             expires_at: expires_at.min(rights.links_expire_at(new.kind).unwrap_or(expires_at)),
         };
-        let verdict = Grants::new(&config).check_link(&rights, &record, now);
+        let verdict = Grants::new(config).check_link(&rights, &record, now);
         match verdict {
             Ok(()) => {}
             // The named account administers a host that the creator does not, so the link would give away that right.
             Err(GrantProblem::Outranked) if named.is_some() => return Err(Error::NameTaken),
             Err(_) => return Err(Error::NotAllowed),
         }
-        match (new.kind, account, &named) {
-            (Kind::Reset, Some(account), _) => {
-                self.storage.invitation_revoke_resets(account).await?
-            }
-            (_, _, Some(named)) => self.check_is_new(&config, named).await?,
-            _ => {}
+        if let Some(named) = &named
+            && new.kind != Kind::Reset
+        {
+            self.check_is_new(config, named).await?;
         }
-        if !self.storage.invitation_add(&record, limit).await? {
-            return Err(Error::TooMany(limit.places));
-        }
-        let (id, kind, inviter) = (&record.id, record.kind, record.inviter.as_deref());
-        tracing::info!(id, kind = kind.as_str(), inviter, "invitation created");
-        Ok(with_token(&config, record, &token))
+        Ok((record, token))
     }
 
     /// Checks the name that an administrator has chosen for an invitee.
