@@ -1,6 +1,9 @@
 //! The web console over HTTP: what a host's administrator gets, text from strangers, paging, forms, and a database outage.
 //! `tests/clients/console` checks it in a browser.
 
+mod forms;
+mod subjects;
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};

@@ -7,25 +7,29 @@ use askama::Template;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use eider_admin::operations::erasure::UserErase;
-use eider_admin::operations::users::UserRemove;
 use eider_admin::operations::{Entry, Request};
 use eider_admin::protocol::{Failure, FailureKind, Reply};
 use eider_base::tasks;
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use crate::cell::{Action, Prose};
+use crate::confirmation::Confirmation;
 use crate::field::Field;
 use crate::inputs::{Input, Kind};
+use crate::submission::Submission;
 use crate::view::{Details, Notice, Page, Section};
 use crate::visit::{Pairs, Visit};
-use crate::{cell, format, input_overrides, layout, result, visit, wording};
+use crate::{
+    cell, confirmation, edits, format, input_overrides, layout, result, submission, visit, wording,
+};
 
 #[derive(Template)]
 #[template(path = "console/form.html")]
 pub struct Form {
     pub action: String,
+    pub submission: String,
     pub problem: Prose,
     pub fixed: Details,
     pub fields: Vec<Field>,
@@ -44,6 +48,7 @@ impl Form {
         Self {
             // An empty value removes the parameter.
             action: visit.url_with("done", ""),
+            submission: visit.submission.clone(),
             problem: Prose::default(),
             fixed: Details::default(),
             fields,
@@ -78,55 +83,43 @@ impl OperationForm {
         Ok(Self { entry, inputs, key })
     }
 
-    fn page(&self, visit: &Visit, entered: Option<&Pairs>, problem: Prose) -> Page {
-        let (mut fixed, mut fields) = (Vec::new(), Vec::new());
+    async fn page(
+        &self,
+        visit: &Visit,
+        entered: Option<&Pairs>,
+        problem: Prose,
+    ) -> Result<Page, Failure> {
+        let Confirmation { details, warning } = Confirmation::of(visit, self.key).await?;
+        let (mut fixed, mut fields, mut initial) = (Vec::new(), Vec::new(), Vec::new());
         for input in self.inputs.iter().filter(|input| !input.is_hidden) {
-            match (fixed_value(visit, input), entered) {
-                (Some(value), _) if input.kind == Kind::Boolean => {
+            match fixed_value(visit, input) {
+                Some(_) if details.iter().any(|(label, _)| *label == input.label) => {}
+                Some(value) if input.kind == Kind::Boolean => {
                     fixed.push((input.label.clone(), cell::yes_no(value == "true")));
                 }
-                (Some(value), _) => fixed.push((input.label.clone(), cell::text(value))),
-                (None, Some(form)) => fields.push(input.field(&form.all(&input.path).join("\n"))),
-                (None, None) => fields.push(input.field(&input.initial)),
+                Some(value) => fixed.push((input.label.clone(), cell::text(value))),
+                None => {
+                    let value = entered.map(|form| form.all(&input.path).join("\n"));
+                    fields.push(input.field(value.as_ref().unwrap_or(&input.initial)));
+                    initial.push(input.field(&input.initial));
+                }
             }
         }
+        fixed.extend(details);
+        if self.inputs.iter().any(|input| input.is_current) {
+            fields.push(edits::shown_field(&initial));
+        }
+
         let title = wording::title(self.key);
         let form = Form {
             problem,
             fixed: Details::new(fixed),
-            warning: self.warning(visit),
+            warning,
             ..Form::new(visit, &title, fields)
         };
         let summary = self.entry.summary.split(", and returns").next();
         let summary = format!("{}.", summary.unwrap_or_default().trim_end_matches('.'));
-        Page::new(&title, &summary).section(Section::new("", form).class("card narrow"))
-    }
-
-    /// The warning that the confirmation shows. It is extended if the operation would lock an administrator out.
-    fn warning(&self, visit: &Visit) -> String {
-        let warning = wording::of(self.key).warning;
-        let account = visit.address(visit.query.get("account").unwrap_or_default());
-        let locks_out = matches!(
-            self.key,
-            wording::USER_DISABLE | UserErase::NAME | UserRemove::NAME
-        );
-        // The usual warning is enough unless the account is on one of the caller's hosts and is an administrator.
-        if !locks_out
-            || visit
-                .account_link(&account)
-                .and(visit.role(&account))
-                .is_none()
-        {
-            return warning.to_owned();
-        }
-        let whose = if visit.caller.name() == account {
-            "your own"
-        } else {
-            "an administrator's"
-        };
-        format!(
-            "This is {whose} account. If no administrator is left, only the server's operator can appoint one. {warning}"
-        )
+        Ok(Page::new(&title, &summary).section(Section::new("", form).class("card narrow")))
     }
 
     async fn arguments(&self, visit: &Visit, form: &Pairs) -> Result<Value, String> {
@@ -142,24 +135,57 @@ impl OperationForm {
         Ok(arguments)
     }
 
-    async fn run(&self, visit: &Visit, form: &Pairs) -> Result<Value, Failure> {
-        let usage = |message: String| Failure::new(FailureKind::Usage, message);
-        let arguments = self.arguments(visit, form).await.map_err(usage)?;
-        let request = (self.entry.parse)(arguments).map_err(|e| usage(e.to_string()))?;
-        let mut replies = start(visit, request);
-        while let Some(reply) = replies.recv().await {
-            match reply {
-                Reply::Done { result } => return Ok(result),
-                Reply::Failed { failure } => return Err(failure),
-                reply => visit.record_silent_members(reply),
-            }
+    async fn run(&self, visit: &Visit, form: &Pairs) -> Result<Response, Failure> {
+        let back = back(visit);
+        if edits::is_untouched(form) {
+            return Ok(Redirect::to(back).into_response());
         }
-        let message = "the operation ended without a result, so it may or may not have been done";
-        Err(Failure::new(FailureKind::Failed, message))
+        let arguments = self.arguments(visit, form).await.map_err(Failure::usage)?;
+        let request = (self.entry.parse)(arguments).map_err(|e| Failure::usage(e.to_string()))?;
+        if let Some(page) = confirmation::page_for(visit, &request).await? {
+            return Ok(Redirect::to(&page).into_response());
+        }
+        let value = visit.run(request).await?;
+
+        // Show the result instead of a plain success message if some cluster members have not answered or are still pending.
+        let is_complete = visit.silent.lock().is_empty() && value["pending_members"][0].is_null();
+        if is_complete && !wording::of(self.key).success.is_empty() {
+            return Ok(redirect_when_done(back, self.key));
+        }
+        let mut page = Page::new(&wording::title(self.key), "This is the result.")
+            .action(Some(Action::link("Back", back.to_owned())));
+        page.sections = result::sections(self.entry.declaration.name, value);
+        Ok(layout::show(visit, Ok(page)).await)
+    }
+
+    /// Runs a submitted form, or shows it again with the reason why it has failed.
+    async fn answer(self, submitted: Submission) -> Response {
+        let (visit, form) = (&submitted.visit, &submitted.values);
+        let failure = match submitted.interruption {
+            Some(failure) => failure,
+            None => match self.run(visit, form).await {
+                Ok(response) => return response,
+                Err(failure) => failure,
+            },
+        };
+        // An arbitrary operation, such as sending a message, may take effect again.
+        let problem = if self.entry.declaration.changes {
+            submission::problem(
+                visit,
+                &failure,
+                "Send it again, unless it has done its job.",
+            )
+        } else {
+            Notice::failed(&failure).text
+        };
+        match self.page(visit, Some(form), problem).await {
+            Ok(page) => layout::render(visit, layout::status_of(&failure), page).await,
+            Err(_) => layout::show(visit, Err(failure)).await,
+        }
     }
 }
 
-/// Runs a request in its own task, so that a change is completed and recorded even if the browser leaves.
+/// Runs a request in its own task, and returns its replies.
 pub fn start(visit: &Visit, request: Request) -> mpsc::Receiver<Reply> {
     let (sender, replies) = mpsc::channel(16);
     let (commands, caller) = (visit.commands.clone(), visit.caller.clone());
@@ -179,8 +205,10 @@ pub fn back(visit: &Visit) -> &str {
 }
 
 pub async fn show(visit: Visit, Path(name): Path<String>) -> Response {
-    let operation = OperationForm::find(&visit, &name).await;
-    let page = operation.map(|operation| operation.page(&visit, None, Prose::default()));
+    let page = match OperationForm::find(&visit, &name).await {
+        Ok(operation) => operation.page(&visit, None, Prose::default()).await,
+        Err(failure) => Err(failure),
+    };
     layout::show(&visit, page).await
 }
 
@@ -189,24 +217,8 @@ pub async fn submit(visit: Visit, Path(name): Path<String>, body: Bytes) -> Resp
         Ok(operation) => operation,
         Err(failure) => return layout::show(&visit, Err(failure)).await,
     };
-    let form = Pairs::parse(&body);
-    let value = match operation.run(&visit, &form).await {
-        Ok(value) => value,
-        Err(failure) => {
-            let page = operation.page(&visit, Some(&form), Notice::failed(&failure).text);
-            return layout::render(&visit, layout::status_of(&failure), page).await;
-        }
-    };
-    let back = back(&visit);
-    // Show the result instead of a plain success message if some cluster members have not answered or are still pending.
-    let is_complete = visit.silent.lock().is_empty() && value["pending_members"][0].is_null();
-    if is_complete && !wording::of(operation.key).success.is_empty() {
-        return redirect_when_done(back, operation.key);
-    }
-    let mut page = Page::new(&wording::title(operation.key), "This is the result.")
-        .action(Some(Action::link("Back", back.to_owned())));
-    page.sections = result::sections(&name, value);
-    layout::show(&visit, Ok(page)).await
+    let answer = move |submitted| operation.answer(submitted).boxed();
+    submission::once(visit, Pairs::parse(&body), answer).await
 }
 
 /// Opens a page of the console, which shows the success message for `key`.

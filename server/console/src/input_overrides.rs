@@ -13,6 +13,7 @@ use eider_admin::operations::custom::{CommandList, CommandRun};
 use eider_admin::operations::hosts::{HostAdd, HostSet, HostShow};
 use eider_admin::operations::messages::MessageSend;
 use eider_admin::operations::notices::{MotdSet, NoticeShow, WelcomeSet};
+use eider_admin::operations::quotas::QuotaSet;
 use eider_admin::operations::tokens::TokenAdd;
 use eider_admin::operations::{Entry, FrontEnd, Limit, table};
 use eider_admin::protocol::Failure;
@@ -20,7 +21,7 @@ use serde_json::Value;
 
 use crate::inputs::{Input, Kind};
 use crate::visit::Visit;
-use crate::{format, inputs, result};
+use crate::{format, inputs, result, sizes};
 
 /// The inputs of the form for the operation `entry`.
 pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure> {
@@ -36,6 +37,7 @@ pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure>
             let text = if is_motd { texts.motd } else { texts.welcome };
             if let Some(input) = all.iter_mut().find(|input| input.path == "text") {
                 input.initial = text.unwrap_or_default();
+                input.is_current = true;
             }
         }
         // With a host in the query, the form restores a removed host. Only the form for a new host offers `keep_together`.
@@ -99,6 +101,7 @@ fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
                 "If you keep them, others still see them under the account's name.".to_owned();
             input.kind = Kind::Choice(room_message_choices(is_limited));
         }
+        "upload" | "transfer" if operation == QuotaSet::NAME => input.kind = Kind::Quota,
         "body" => input.label = "Message".to_owned(),
         _ if operation == MessageSend::NAME => input.is_advanced = !input.is_required,
         "withdraw_messages" => input.is_advanced = true,
@@ -167,6 +170,11 @@ async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
             let lines = Vec::from_iter(items.iter().map(result::plain)).join("\n");
             (Kind::Lines, lines, "One per line.")
         }
+        _ if sizes::is_size(option) => (
+            Kind::Size,
+            value.as_u64().map(sizes::exact).unwrap_or_default(),
+            "With a unit, for example `500 MB`. Empty restores the default.",
+        ),
         _ => (
             Kind::Text,
             result::plain(&value),
@@ -178,6 +186,7 @@ async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
         // An empty field is sent as null, which restores the default. Otherwise the argument would be left out.
         when_empty: Some(Value::Null),
         initial,
+        is_current: true,
         ..Input::new(&format!("options/{option}"), help, kind)
     })
 }

@@ -8,8 +8,8 @@ use serde_json::{Map, Value, json};
 
 use crate::cell::Prose;
 use crate::field::Field;
-use crate::format;
 use crate::visit::ROWS;
+use crate::{format, sizes};
 
 /// How a value is entered.
 #[derive(Clone, PartialEq)]
@@ -18,6 +18,10 @@ pub enum Kind {
     LongText,
     Password,
     Integer,
+    /// A number of bytes, which is entered with a unit.
+    Size,
+    /// A text that is a size with a unit, or a word such as `unlimited`.
+    Quota,
     Boolean,
     /// One of these values, each with its label. An empty value labels the default.
     Choice(Vec<(String, String)>),
@@ -49,6 +53,8 @@ pub struct Input {
     pub when_empty: Option<Value>,
     /// What the form contains at first.
     pub initial: String,
+    /// Whether `initial` is the current value, so that a form without a change has nothing to do.
+    pub is_current: bool,
     pub is_hidden: bool,
     pub is_advanced: bool,
 }
@@ -64,6 +70,7 @@ impl Input {
             is_required: false,
             when_empty: None,
             initial: String::new(),
+            is_current: false,
             is_hidden: false,
             is_advanced: false,
         }
@@ -78,7 +85,7 @@ impl Input {
         field.is_optional = !self.is_required;
         let pair = |value: &str, label: &str| (value.to_owned(), label.to_owned());
         let choices = match &self.kind {
-            Kind::Text => return field,
+            Kind::Text | Kind::Size | Kind::Quota => return field,
             Kind::Integer => return field.control("number"),
             Kind::Password => {
                 field.value.clear();
@@ -122,6 +129,14 @@ impl Input {
                 let number = text.trim().parse::<i64>().map(Value::from);
                 number.map_err(|_| self.problem("must be a whole number"))
             }
+            Kind::Size => {
+                let bytes = sizes::parse(text).map(Value::from);
+                bytes.map_err(|problem| self.problem(&problem))
+            }
+            Kind::Quota => {
+                sizes::require_unit(text).map_err(|problem| self.problem(&problem))?;
+                Ok(json!(text))
+            }
             Kind::Boolean => {
                 let flag = text.parse::<bool>().map(Value::from);
                 flag.map_err(|_| self.problem("must be true or false"))
@@ -132,7 +147,11 @@ impl Input {
                 for line in lines {
                     let pair = line.split_once('=');
                     let (key, value) = pair.ok_or_else(|| self.problem("has a line without ="))?;
-                    object.insert(key.trim().to_owned(), json!(value.trim()));
+                    let key = key.trim();
+                    if sizes::is_size(key) {
+                        sizes::require_unit(value).map_err(|problem| format!("{key} {problem}"))?;
+                    }
+                    object.insert(key.to_owned(), json!(value.trim()));
                 }
                 Ok(Value::Object(object))
             }
@@ -226,6 +245,7 @@ fn add(
         Kind::Lines => " One per line.",
         Kind::Assignments => " One `key = value` per line.",
         Kind::Json => " As JSON.",
+        Kind::Size => " With a unit, for example `500 MB`.",
         _ => "",
     });
     if input.kind == Kind::Duration {
@@ -251,6 +271,7 @@ fn kind(name: &str, schema: &Value, definitions: &HashMap<String, Value>) -> Kin
         "data" if is("object") => Kind::Json,
         _ if is("string") => Kind::Text,
         _ if is("integer") && matches!(name, "valid_seconds" | "for_seconds") => Kind::Duration,
+        _ if is("integer") && sizes::is_size(name) => Kind::Size,
         _ if is("integer") => Kind::Integer,
         _ if is("boolean") => Kind::Boolean,
         _ if items["enum"].is_array() => Kind::Several(strings(&items["enum"])),
@@ -293,6 +314,7 @@ pub fn sample(entry: &Entry, host: &str) -> Value {
         let entered = match &input.kind {
             _ if !is_needed => "",
             Kind::Integer | Kind::Duration => "1",
+            Kind::Size => "1 B",
             Kind::Boolean => "false",
             Kind::Choice(choices) => choices.first().map_or("", |choice| choice.0.as_str()),
             _ if input.path == "group" => &group,

@@ -8,6 +8,7 @@ use eider_admin::operations::server::ServerStatus;
 use eider_admin::protocol::{Failure, FailureKind};
 
 use crate::cell::Text;
+use crate::format::url;
 use crate::pages::MENU;
 use crate::view::{Notice, Page, Section};
 use crate::visit::Visit;
@@ -34,23 +35,31 @@ struct MenuLink {
     /// The heading above it, if it is the first of its group.
     group: &'static str,
     label: &'static str,
-    href: &'static str,
+    href: String,
     icon: &'static str,
     is_current: bool,
 }
 
 fn menu(visit: &Visit) -> Vec<MenuLink> {
     let current = visit.path.split('/').nth(2).unwrap_or_default();
+    let hosts = visit.hosts();
+    let selected = visit.selected_host();
+    let selected = selected.filter(|host| hosts.len() > 1 && hosts.contains(host));
     let mut links = Vec::new();
     for (group, pages) in MENU {
         let mut heading = *group;
         for (href, label, operation) in *pages {
             let name = href.split('/').nth(2);
+            // The list of operations has no control that would show the selected host.
+            let host = match &selected {
+                Some(host) if name != Some("operations") => host.as_str(),
+                _ => "",
+            };
             if operation.is_empty() || visit.may(operation) {
                 links.push(MenuLink {
                     group: std::mem::take(&mut heading),
                     label,
-                    href,
+                    href: url(href, &[("host", host)]),
                     icon: name.unwrap_or("overview"),
                     is_current: name.unwrap_or_default() == current,
                 });
@@ -132,7 +141,18 @@ pub async fn render(visit: &Visit, status: StatusCode, page: Page) -> Response {
     respond(status, &document)
 }
 
-pub fn respond(status: StatusCode, document: &impl Template) -> Response {
+/// Shows the page that answered a form once more.
+pub fn repeat(html: &str) -> Response {
+    let status = r#"<div id="status" role="status">"#;
+    let notice = Notice::new(
+        "warn",
+        "This form had already been sent, and was not run again. This is its result.",
+    );
+    let html = html.replacen(status, &format!("{status}{notice}"), 1);
+    respond(StatusCode::OK, &html)
+}
+
+pub fn respond(status: StatusCode, document: &impl ToString) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
         (header::CONTENT_SECURITY_POLICY, POLICY),

@@ -15,6 +15,7 @@ mod message_status;
 mod monitoring;
 mod operations;
 mod overview;
+mod quotas;
 mod reports;
 mod rooms;
 mod sessions;

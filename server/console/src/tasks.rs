@@ -8,7 +8,8 @@ mod groups;
 pub mod hosts;
 mod import;
 mod invitations;
-mod quotas;
+mod plan;
+pub mod quotas;
 mod reports;
 pub mod rooms;
 mod tokens;
@@ -25,15 +26,16 @@ use base64::prelude::BASE64_STANDARD;
 use eider_admin::operations as ops;
 use eider_admin::protocol::{Failure, FailureKind};
 use futures_util::future::BoxFuture;
-use futures_util::stream;
+use futures_util::{FutureExt as _, stream};
 use serde_json::Value;
 
 use crate::cell::{Action, Prose};
 use crate::field::Field;
 use crate::form::{Form, back, redirect_when_done};
-use crate::view::{Notice, Page, Section};
+use crate::submission::Submission;
+use crate::view::{Page, Section};
 use crate::visit::{Pairs, Visit};
-use crate::{declared, layout, result};
+use crate::{declared, edits, layout, result, sizes, submission};
 
 type Step<'a, T> = BoxFuture<'a, Result<T, Failure>>;
 
@@ -101,6 +103,12 @@ impl TaskForm {
         }
     }
 
+    /// A form that shows current values, and changes only those that its user changes.
+    fn edit(title: &'static str, summary: impl Into<String>, mut fields: Vec<Field>) -> Self {
+        fields.push(edits::shown_field(&fields));
+        Self::new(title, summary, fields).submit("Save")
+    }
+
     fn submit(self, submit: &'static str) -> Self {
         Self { submit, ..self }
     }
@@ -117,6 +125,7 @@ impl TaskForm {
 
 /// A submitted form.
 struct SubmittedForm {
+    /// In a form from [`TaskForm::edit`], these are the current values with the user's changes.
     values: Pairs,
     /// The fields that differ from the current values.
     changed: Vec<String>,
@@ -152,6 +161,13 @@ impl SubmittedForm {
                 self.text(name)
             ))
         })
+    }
+
+    /// A number of bytes, which is entered with a unit.
+    fn size(&self, name: &str) -> Result<Option<i64>, Failure> {
+        let size = self.optional(name).map(|text| sizes::parse(&text));
+        size.transpose()
+            .map_err(|problem| Failure::usage(format!("\"{}\" {problem}", self.text(name))))
     }
 
     /// The value of the control that [`validity`] creates.
@@ -215,19 +231,21 @@ fn validity(selected_hours: u32, days: &[u32]) -> Field {
     .select(choices.collect())
 }
 
-async fn open(visit: &Visit, name: &str) -> Result<(&'static Task, TaskForm), Failure> {
+fn allowed(visit: &Visit, name: &str) -> Result<&'static Task, Failure> {
     let task = find(name)
         .ok_or_else(|| Failure::new(FailureKind::NotFound, "the console has no such form"))?;
     if !visit.may(task.operation) {
         return Err(layout::forbidden(task.operation));
     }
-    Ok((task, (task.form)(visit).await?))
+    Ok(task)
 }
 
 pub async fn show(visit: Visit, Path(name): Path<String>) -> Response {
-    let page = open(&visit, &name)
-        .await
-        .map(|(_, form)| form.page(&visit, Prose::default()));
+    let form = match allowed(&visit, &name) {
+        Ok(task) => (task.form)(&visit).await,
+        Err(failure) => Err(failure),
+    };
+    let page = form.map(|form| form.page(&visit, Prose::default()));
     layout::show(&visit, page).await
 }
 
@@ -257,25 +275,30 @@ async fn read(headers: &HeaderMap, body: Bytes) -> Result<Pairs, Failure> {
     Ok(Pairs(pairs))
 }
 
-/// Runs a task to its end, even if the browser leaves. The form keeps what was entered, in case it is shown again.
-async fn run(
-    visit: &Visit,
-    task: &'static Task,
-    form: &mut TaskForm,
-    values: Pairs,
-) -> Result<Outcome, Failure> {
-    let mut changed = Vec::new();
-    for field in &mut form.fields {
-        let entered = values.all(&field.name);
-        if BTreeSet::from_iter(entered.join("\n").lines())
-            != BTreeSet::from_iter(field.value.lines())
-        {
-            changed.push(field.name.clone());
+/// Runs a submitted form, or shows it again with the reason why it has failed.
+async fn answer(task: &'static Task, submitted: Submission) -> Response {
+    let (visit, mut values) = (&submitted.visit, submitted.values);
+    let mut form = match (task.form)(visit).await {
+        Ok(form) => form,
+        Err(failure) => return layout::show(visit, Err(failure)).await,
+    };
+    let changed = edits::apply(&mut form.fields, &mut values);
+    let entered = SubmittedForm { values, changed };
+    let outcome = match submitted.interruption {
+        Some(failure) => Err(failure),
+        None => (task.run)(visit, &entered).await,
+    };
+
+    match outcome {
+        Ok(Outcome::Done(key)) => redirect_when_done(back(visit), key),
+        Ok(Outcome::Open(page, key)) => redirect_when_done(&page, key),
+        Ok(Outcome::Show(page)) => layout::show(visit, Ok(*page)).await,
+        Err(failure) => {
+            let problem = submission::problem(visit, &failure, "Send it again to finish it.");
+            let page = form.page(visit, problem);
+            layout::render(visit, layout::status_of(&failure), page).await
         }
-        field.refill(&entered);
     }
-    let (visit, entered) = (visit.clone(), SubmittedForm { values, changed });
-    eider_base::tasks::run_to_completion(async move { (task.run)(&visit, &entered).await }).await
 }
 
 pub async fn submit(
@@ -284,21 +307,11 @@ pub async fn submit(
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    let (task, mut form) = match open(&visit, &name).await {
-        Ok(opened) => opened,
-        Err(failure) => return layout::show(&visit, Err(failure)).await,
-    };
-    let outcome = match read(&headers, body).await {
-        Ok(values) => run(&visit, task, &mut form, values).await,
-        Err(failure) => Err(failure),
-    };
-    match outcome {
-        Ok(Outcome::Done(key)) => redirect_when_done(back(&visit), key),
-        Ok(Outcome::Open(page, key)) => redirect_when_done(&page, key),
-        Ok(Outcome::Show(page)) => layout::show(&visit, Ok(*page)).await,
-        Err(failure) => {
-            let page = form.page(&visit, Notice::failed(&failure).text);
-            layout::render(&visit, layout::status_of(&failure), page).await
+    match (allowed(&visit, &name), read(&headers, body).await) {
+        (Ok(task), Ok(values)) => {
+            let answer = move |submitted| answer(task, submitted).boxed();
+            submission::once(visit, values, answer).await
         }
+        (Err(failure), _) | (_, Err(failure)) => layout::show(&visit, Err(failure)).await,
     }
 }

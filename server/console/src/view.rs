@@ -119,17 +119,41 @@ impl Notice {
     }
 
     pub fn failed(failure: &Failure) -> Self {
+        Self::new("bad", &Self::sentence(failure))
+    }
+
+    /// What has failed, with the hint if it suits the console.
+    pub fn sentence(failure: &Failure) -> String {
         let mut what = failure.what.trim_end_matches('.').to_owned();
         if failure.kind == FailureKind::Database {
             what = format!("The database is not available: {what}");
         }
         let what = capitalized(&what);
-        // Hints that are commands are meant for the command line.
-        let hint = failure.hint.as_deref();
-        match hint.filter(|hint| !hint.starts_with("eider ") && !hint.contains("--")) {
-            Some(hint) => Self::new("bad", &format!("{what} ({hint}).")),
-            None => Self::new("bad", &format!("{what}.")),
+        match failure.hint.as_deref().and_then(console_hint) {
+            Some(hint) => format!("{what} ({hint})."),
+            None => format!("{what}."),
         }
+    }
+}
+
+/// A part of a hint that advises a command, and the hint that names the console's button instead.
+#[rustfmt::skip]
+const BUTTON_HINTS: [(&str, &str); 6] = [
+    ("--withdraw-mechanisms", "set a new password first, or choose \"Withdraw mechanisms\" under \"More options\""),
+    ("eider user enable", "open the account, and choose \"Enable\""),
+    ("eider user passwd", "to change its password, open the account and choose \"Set password\""),
+    ("eider user reset", "for a forgotten password, open the account and choose \"Reset link\""),
+    ("eider token list", "remove expired or unused tokens"),
+    ("--from", "name one of the room's owners as the inviting user"),
+];
+
+/// Other hints that are commands or have flags are only for the command line.
+fn console_hint(hint: &str) -> Option<&str> {
+    let mut known = BUTTON_HINTS.into_iter();
+    match known.find(|(command, _)| hint.contains(command)) {
+        Some((_, own)) => Some(own),
+        None if hint.starts_with("eider ") || hint.contains("--") => None,
+        None => Some(hint),
     }
 }
 

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::extract::FromRequestParts;
@@ -29,7 +30,7 @@ use serde_json::Value;
 use crate::cell::Action;
 use crate::field::Field;
 use crate::format::{url, with_domain};
-use crate::{inputs, tasks, wording};
+use crate::{inputs, submission, tasks, wording};
 
 /// The rows on one page of a list.
 pub const ROWS: usize = 50;
@@ -79,6 +80,9 @@ pub struct Visit {
     pub query: Pairs,
     /// The cluster members that did not answer, and whose data is therefore missing from the page.
     pub silent: Arc<Mutex<BTreeSet<String>>>,
+    /// The [`submission`] id of the form that is shown or was submitted.
+    pub submission: String,
+    has_changed: Arc<AtomicBool>,
 }
 
 impl<S: Sync> FromRequestParts<S> for Visit {
@@ -99,6 +103,8 @@ impl<S: Sync> FromRequestParts<S> for Visit {
             path: parts.uri.path().to_owned(),
             query: Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes()),
             silent: Arc::default(),
+            submission: submission::new_id(),
+            has_changed: Arc::default(),
         })
     }
 }
@@ -115,6 +121,21 @@ impl Visit {
         parse_output(self.send(Request::new(operation), None).await)
     }
 
+    /// Like [`Visit::call_untimed`], for a request of any type.
+    pub async fn run(&self, request: Request) -> Result<Value, Failure> {
+        self.send(request, None).await
+    }
+
+    /// Returns the request if the caller may run it and its arguments are valid. It changes nothing.
+    pub async fn check(&self, request: Request) -> Result<Request, Failure> {
+        self.commands.check(self.caller.clone(), request).await
+    }
+
+    /// Whether an operation of this request has changed something.
+    pub fn has_changed(&self) -> bool {
+        self.has_changed.load(Ordering::Relaxed)
+    }
+
     /// The part of a call that is compiled only once, instead of for each operation.
     fn send(
         &self,
@@ -123,10 +144,15 @@ impl Visit {
     ) -> BoxFuture<'_, Result<Value, Failure>> {
         Box::pin(async move {
             let needs = request.declaration().needs;
+            let is_change = request.declaration().changes
+                && request.0.arguments().unwrap_or_default()["dry_run"] != true;
             let note = Box::new(move |reply: Reply| self.record_silent_members(reply));
             let result = self.commands.call_json(self.caller.clone(), request, note);
             let Some(timeout) = timeout else {
-                return result.await;
+                let result = result.await;
+                self.has_changed
+                    .fetch_or(is_change && result.is_ok(), Ordering::Relaxed);
+                return result;
             };
             let answer = tokio::time::timeout(timeout, result).await;
             answer.unwrap_or_else(|_| {
@@ -192,8 +218,15 @@ impl Visit {
             .collect()
     }
 
-    /// The current host. It comes from this page's query, or else from that of the page in `back`, or is the caller's first host.
+    /// The current host: the selected one, or else the caller's first.
     pub fn host(&self) -> String {
+        let host = self.selected_host();
+        host.or_else(|| self.hosts().into_iter().next())
+            .unwrap_or_default()
+    }
+
+    /// The host in this page's query, or else in that of the page in `back`.
+    pub fn selected_host(&self) -> Option<String> {
         let config = self.commands.config.get();
         let named_in = |query: &Pairs| {
             let subject = ["account", "room", "group"]
@@ -207,10 +240,7 @@ impl Visit {
         };
         let back = self.query.get("back").and_then(|back| back.split_once('?'));
         let back = Pairs::parse(back.unwrap_or_default().1.as_bytes());
-        let selected = named_in(&self.query).or_else(|| named_in(&back));
-        selected
-            .or_else(|| self.hosts().into_iter().next())
-            .unwrap_or_default()
+        named_in(&self.query).or_else(|| named_in(&back))
     }
 
     /// The options of the current host, if the caller administers it.

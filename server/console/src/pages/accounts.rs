@@ -11,7 +11,7 @@ use eider_admin::operations::erasure::UserErase;
 use eider_admin::operations::invitations::InvitationReset;
 use eider_admin::operations::messages::MessageSend;
 use eider_admin::operations::presence::UserPresence;
-use eider_admin::operations::quotas::{QuotaInfo, QuotaShow};
+use eider_admin::operations::quotas::QuotaShow;
 use eider_admin::operations::rebind::UserRebind;
 use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::rosters::{RosterRemove, RosterSet, RosterShow};
@@ -23,7 +23,7 @@ use eider_admin::operations::users::{UserAdd, UserEnable, UserFind, UserList, Us
 use eider_admin::protocol::{AccountInfo, Failure, FailureKind};
 use eider_storage::AccountSource;
 
-use super::sessions;
+use super::{quotas, sessions};
 use crate::cell;
 use crate::cell::{Action, Cell, Tone, text};
 use crate::format::url;
@@ -294,7 +294,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         Some("devices") => devices(&visit, name).await,
         Some("contacts") => contacts(&visit, name).await,
         Some("uploads") => files(&visit, name).await,
-        Some("quotas") => quotas(&visit, name).await,
+        Some("quotas") => None,
         _ => sessions_section(&visit, name).await,
     };
     let mut page = Page::new(name, "")
@@ -303,6 +303,9 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         .action(visit.primary("Send message", MessageSend::NAME, &[("to", name)]))
         .section(is_first.then_some(summary_section))
         .section(tab_section);
+    if selected == Some("quotas") {
+        page.sections.extend(quotas::sections(&visit, name).await);
+    }
     page.tabs = visit.tabs("tab", &tabs);
     Ok(page)
 }
@@ -412,43 +415,11 @@ async fn files(visit: &Visit, account: &str) -> Option<Section> {
     })
 }
 
-async fn quotas(visit: &Visit, account: &str) -> Option<Section> {
-    let show = QuotaShow {
-        account: account.to_owned(),
-    };
-    let found = visit.call(show).await;
-    let section = Section::of("Quotas", found, |info: QuotaInfo| {
-        let size = |bytes: Option<u64>| cell::size(bytes.unwrap_or_default());
-        let limit = |bytes: Option<u64>, is_default: bool| {
-            let note = if is_default {
-                "the server's default"
-            } else {
-                ""
-            };
-            bytes
-                .map_or_else(|| text("Unlimited"), cell::size)
-                .note(note)
-        };
-        let upload = limit(info.upload_quota_bytes, info.upload_quota_is_default);
-        let transfer = limit(info.transfer_quota_bytes, info.transfer_quota_is_default);
-        Details::new([
-            ("Upload quota", upload),
-            ("Uploaded files", size(info.upload_used_bytes)),
-            ("Transfer quota per month", transfer),
-            ("Used in this month", size(info.transfer_used_bytes)),
-            ("Transfer credit", size(info.credit_bytes)),
-        ])
-    })?;
-    let about = [("account", account)];
-    let edit = visit.task("Change quotas", "edit-quotas", &about);
-    let add = visit.task("Add credit", "add-credit", &about);
-    Some(section.action(edit).action(add))
-}
-
 /// The uploads page. Files are stored by account, so it lists the accounts until one is chosen.
 pub async fn uploads(visit: Visit) -> Result<Page, Failure> {
     if let Some(account) = visit.query.get("account") {
-        let all = Action::link("Other accounts", "/console/uploads".to_owned());
+        let list = url("/console/uploads", &[("host", &visit.host())]);
+        let all = Action::link("Other accounts", list);
         return Ok(Page::new("Uploads", &format!("The files of {account}."))
             .action(Some(all))
             .section(files(&visit, account).await));

@@ -1,12 +1,13 @@
 //! The audit log page, and the overview's section with the latest entries.
 
 use eider_admin::operations::audit::{AuditInfo, AuditList};
+use eider_admin::operations::users::UserEnable;
 use eider_admin::protocol::Failure;
 
 use crate::cell::{Tone, text};
 use crate::view::{Page, Section, Table};
 use crate::visit::{LIMIT, Visit};
-use crate::{cell, result};
+use crate::{cell, result, wording};
 
 const RECENT: u32 = 8;
 
@@ -48,10 +49,16 @@ fn table(entries: Vec<AuditInfo>) -> Table {
         if let Some(id) = one.request_id {
             source += &format!(", request {id}");
         }
+        let is_disabling = one.operation == UserEnable::NAME && one.arguments["enabled"] == false;
+        let operation = if is_disabling {
+            wording::USER_DISABLE
+        } else {
+            one.operation.as_str()
+        };
         [
-            text(one.operation).note(result::plain(&one.arguments)),
+            text(operation).note(result::plain(&one.arguments)),
             cell::badge(tone, &one.outcome).note(one.detail.unwrap_or_default()),
-            text(one.caller).note(source),
+            text(one.caller).class("unbroken").note(source),
             cell::exact_time(&one.at),
         ]
     });

@@ -5,6 +5,7 @@ use eider_admin::operations::reports::{
     ReportClose, ReportDetails, ReportForward, ReportInfo, ReportList, ReportShow,
 };
 use eider_admin::operations::rooms::RoomShow;
+use eider_admin::operations::users::UserEnable;
 use eider_admin::protocol::Failure;
 
 use super::accounts::look_up;
@@ -120,11 +121,36 @@ fn room_link(visit: &Visit, occupant: &str) -> Option<String> {
     visit.link(RoomShow::NAME, "/console/rooms/show", &[("room", room)])
 }
 
+/// The account behind a full JID, if it has a page. The address of a room's occupant keeps its nickname.
+fn sender<'a>(visit: &Visit, from: &'a str) -> &'a str {
+    match from.split_once('/') {
+        Some((account, _)) if visit.account_link(account).is_some() => account,
+        _ => from,
+    }
+}
+
+/// The button that disables the writer of a private message.
+async fn disable(visit: &Visit, writer: &str) -> Option<Action> {
+    visit.account_link(writer)?;
+    let account = visit.account(writer).await.ok()?;
+    if !account.enabled {
+        return None;
+    }
+    let fixed = [("account", writer), ("enabled", "false")];
+    visit.action("Disable account", UserEnable::NAME, &fixed)
+}
+
+/// A message's text. The message of a picture or another file is only its URL, which becomes a link.
+fn message_text(body: &str) -> Cell {
+    let is_url = body.starts_with("https://") && body.bytes().all(|byte| byte.is_ascii_graphic());
+    text(body).link(is_url.then(|| body.to_owned()))
+}
+
 async fn messages(visit: &Visit, found: &ReportDetails) -> Table {
     let mut rows = Vec::new();
     for one in &found.messages {
         let origin = one.in_room.as_ref();
-        let writer = origin.map_or(one.from.as_str(), |origin| origin.writer.as_str());
+        let writer = origin.map_or(sender(visit, &one.from), |origin| origin.writer.as_str());
         let resolve = origin.and_then(|origin| {
             let (id, host) = (found.report.id.as_str(), found.report.host.as_str());
             let about = [
@@ -148,13 +174,17 @@ async fn messages(visit: &Visit, found: &ReportDetails) -> Table {
             (Some(supplied), _) => {
                 text(supplied).note("Encrypted. Unverified text from the reporter")
             }
-            (None, Some(body)) if is_retracted => text(body).note("Retracted"),
+            (None, Some(body)) if is_retracted => message_text(body).note("Retracted"),
             (None, None) if is_retracted => cell::badge(Tone::Neutral, "Retracted"),
-            (None, body) => cell::optional(body.clone()),
+            (None, body) => message_text(body.as_deref().unwrap_or_default()),
         };
         let sent = cell::time(one.at.as_deref().unwrap_or_default());
         let written_by = look_up(visit, writer).await;
-        rows.push([body, written_by, sent, cell::buttons(writer, [resolve])]);
+        let action = match origin {
+            Some(_) => resolve,
+            None => disable(visit, writer).await,
+        };
+        rows.push([body, written_by, sent, cell::buttons(writer, [action])]);
     }
     Table::new(
         &["Message", "Written by", "Sent", ""],

@@ -1,15 +1,17 @@
 //! Adds an account, and changes its name, groups, limits and password.
 
-use std::collections::HashSet;
-
+use eider_admin::accounts::named;
+use eider_admin::operations::Request;
 use eider_admin::operations::groups::GroupSet;
 use eider_admin::operations::profiles::ProfileSet;
 use eider_admin::operations::users::{UserAdd, UserPasswd, UserSet};
 use eider_admin::protocol::{Failure, Password};
 use serde_json::json;
 
+use super::plan::Plan;
 use super::{Outcome, SubmittedForm, TaskForm, contact_policy, groups};
 use crate::field::Field;
+use crate::submission::Claim;
 use crate::visit::Visit;
 
 pub const TRUST: [(&str, &str); 3] = [
@@ -46,8 +48,9 @@ fn password(visit: &Visit, entered: &SubmittedForm) -> Result<Password, Failure>
     Ok(Password(password))
 }
 
-/// Saves the changed parts of the profile, and joins or leaves the groups whose checkboxes differ from `current`.
-async fn save_profile(
+/// Plans to save the changed parts of the profile, and to join or leave the groups whose checkboxes differ from `current`.
+async fn plan_profile(
+    plan: &mut Plan,
     visit: &Visit,
     entered: &SubmittedForm,
     account: &str,
@@ -62,11 +65,12 @@ async fn save_profile(
             phone,
             picture_url: None,
         };
-        visit.call(profile).await?;
+        plan.add(profile);
     }
-    let selected: HashSet<&str> = entered.values.all("groups").into_iter().collect();
-    for group in groups::editable(visit).await? {
-        let is_selected = selected.contains(group.as_str());
+    let editable = groups::editable(visit).await?;
+    let selected = groups::selected(entered, &editable)?;
+    for group in editable {
+        let is_selected = selected.contains(&group);
         if is_selected != current.contains(&group) {
             let mut change = GroupSet {
                 group: visit.address(&group),
@@ -77,7 +81,7 @@ async fn save_profile(
             } else {
                 change.remove.push(account.to_owned());
             }
-            visit.call(change).await?;
+            plan.add(change);
         }
     }
     Ok(())
@@ -101,12 +105,23 @@ pub(super) async fn add_form(visit: &Visit) -> Result<TaskForm, Failure> {
 
 pub(super) async fn add(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
     let account = visit.address(entered.text("account"));
-    let password = Some(password(visit, entered)?);
-    let added = visit.call(UserAdd { account, password }).await?;
-    let saved = save_profile(visit, entered, &added.account, &[]).await;
-    saved.map_err(|failure| {
-        failure.hint("the account was created; open it to set its name and groups")
-    })?;
+    let password = password(visit, entered)?;
+    let claim = Claim::read(visit, &["account", &account, &password.0]).await?;
+    let mut plan = Plan::default();
+    plan_profile(&mut plan, visit, entered, &account, &[]).await?;
+    let plan = plan.check(visit).await?;
+
+    let (commands, mut exists) = (&visit.commands, false);
+    // `UserAdd` reports an invalid address.
+    if let Ok(name) = named(&account, &commands.config.get()) {
+        let id = commands.storage.account_id(&name.host, &name.localpart);
+        exists = id.await?.is_some();
+    }
+    let password = Some(password);
+    let add = Request::new(UserAdd { account, password });
+    claim.create(visit, add, exists).await?;
+    plan.run(visit).await?;
+    claim.end(visit).await?;
     Ok(Outcome::Done(UserAdd::NAME))
 }
 
@@ -132,7 +147,7 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
         Some("As set for its groups or its host"),
     ));
     fields.push(Field::new("trust", "Spam limits", &info.trust).one_of(&TRUST));
-    Ok(TaskForm::new("Edit account", info.account, fields).submit("Save"))
+    Ok(TaskForm::edit("Edit account", info.account, fields))
 }
 
 pub(super) async fn edit(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
@@ -144,11 +159,13 @@ pub(super) async fn edit(visit: &Visit, entered: &SubmittedForm) -> Result<Outco
         trust: trust.map_err(|error| Failure::usage(error.to_string()))?,
         talks_to,
     };
+    let mut plan = Plan::default();
     if change.talks_to.is_some() || change.trust.is_some() {
-        visit.call(change).await?;
+        plan.add(change);
     }
     let profile = visit.profile(account).await?;
-    save_profile(visit, entered, account, &profile.groups).await?;
+    plan_profile(&mut plan, visit, entered, account, &profile.groups).await?;
+    plan.run(visit).await?;
     Ok(Outcome::Done(UserSet::NAME))
 }
 

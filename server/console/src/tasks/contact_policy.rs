@@ -51,6 +51,7 @@ pub(super) fn change(entered: &SubmittedForm) -> Result<Option<String>, Failure>
             Err(Failure::usage("enter at least one allowed domain"))
         }
         Some("domains") => Ok(Some(entered.words("domains").join(","))),
+        _ if entered.if_changed("talks_to").is_none() => Ok(None),
         policy => Ok(policy.map(str::to_owned)),
     }
 }

@@ -3,8 +3,9 @@
 use eider_admin::operations::contact_policies::ContactPolicySet;
 use eider_admin::operations::groups::{GroupAdd, GroupList, GroupSet, GroupShow};
 use eider_admin::operations::spreadsheets::new_room_address;
-use eider_admin::protocol::Failure;
+use eider_admin::protocol::{Failure, FailureKind};
 
+use super::plan::Plan;
 use super::{Outcome, SubmittedForm, TaskForm, contact_policy};
 use crate::field::Field;
 use crate::format::{localpart, url};
@@ -31,6 +32,21 @@ pub(super) async fn editable(visit: &Visit) -> Result<Vec<String>, Failure> {
         names(visit, false).await
     } else {
         Ok(Vec::new())
+    }
+}
+
+/// The ticked groups. One that has been renamed or removed since the form was shown is refused.
+pub(super) fn selected(
+    entered: &SubmittedForm,
+    editable: &[String],
+) -> Result<Vec<String>, Failure> {
+    let selected = entered.selected("groups");
+    match selected.iter().find(|name| !editable.contains(name)) {
+        Some(name) => {
+            let what = format!("the group {name} has been renamed or removed");
+            Err(Failure::new(FailureKind::NotFound, what))
+        }
+        None => Ok(selected),
     }
 }
 
@@ -107,19 +123,20 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
             Some("As set for the host"),
         ));
     }
-    Ok(TaskForm::new("Edit group", name, fields).submit("Save"))
+    Ok(TaskForm::edit("Edit group", name, fields))
 }
 
 pub(super) async fn edit(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
     let (group, host) = (visit.require("group")?, visit.host_options()?);
     let name = localpart(group);
+    let mut plan = Plan::default();
     if let Some(talks_to) = contact_policy::change(entered)? {
         let policy = ContactPolicySet {
             host: host.name.clone(),
             group: Some(name.clone()),
             talks_to,
         };
-        visit.call(policy).await?;
+        plan.add(policy);
     }
     let has_room = entered.if_changed("room").map(|_| entered.is_on("room"));
     let change = GroupSet {
@@ -135,8 +152,11 @@ pub(super) async fn edit(visit: &Visit, entered: &SubmittedForm) -> Result<Outco
             .map(|_| entered.selected("shown_to")),
         ..GroupSet::default()
     };
-    let changed = visit.call(change).await?;
-    Ok(Outcome::Open(page_of(&changed.group), GroupSet::NAME))
+    let page = page_of(&visit.address(change.rename.as_ref().unwrap_or(&name)));
+    // The new name comes last, because the form cannot be sent again with the old one.
+    plan.add(change);
+    plan.run(visit).await?;
+    Ok(Outcome::Open(page, GroupSet::NAME))
 }
 
 pub(super) async fn add_members_form(visit: &Visit) -> Result<TaskForm, Failure> {

@@ -7,6 +7,7 @@ use eider_admin::operations::hosts::{HostAdd, HostSet, HostShow};
 use eider_admin::protocol::Failure;
 use serde_json::json;
 
+use super::plan::Plan;
 use super::{Outcome, SubmittedForm, TaskForm, contact_policy};
 use crate::field::Field;
 use crate::format::with_domain;
@@ -46,8 +47,8 @@ pub(super) async fn add_form(visit: &Visit) -> Result<TaskForm, Failure> {
         Field::new("max_accounts", "Maximum number of accounts", "")
             .control("number")
             .optional(),
-        Field::new("upload_quota", "Storage for uploads, in MiB", "")
-            .control("number")
+        Field::new("upload_quota", "Storage for uploads", "")
+            .help("For example, `50 GB`.")
             .optional(),
         Field::checkbox(
             "isolated",
@@ -82,14 +83,7 @@ pub(super) async fn add(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         ("admins", json!(has_admins.then_some(admins))),
         ("console_login", json!(has_admins.then_some(true))),
         ("max_accounts", json!(entered.number("max_accounts")?)),
-        (
-            "upload_quota_bytes",
-            json!(
-                entered
-                    .number("upload_quota")?
-                    .map(|mib| u64::from(mib) << 20)
-            ),
-        ),
+        ("upload_quota_bytes", json!(entered.size("upload_quota")?)),
         ("isolated", json!(entered.is_on("isolated").then_some(true))),
         (
             "keep_together",
@@ -146,19 +140,11 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
             });
         }
     }
-    Ok(TaskForm::new("Host settings", summary, fields).submit("Save"))
+    Ok(TaskForm::edit("Host settings", summary, fields))
 }
 
 pub(super) async fn edit(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
     let host = visit.host();
-    if let Some(talks_to) = contact_policy::change(entered)? {
-        let policy = ContactPolicySet {
-            host: host.clone(),
-            group: None,
-            talks_to,
-        };
-        visit.call(policy).await?;
-    }
     let mut options = BTreeMap::new();
     for (key, _, choices) in SETTINGS {
         if let Some(value) = entered.if_changed(key) {
@@ -170,8 +156,19 @@ pub(super) async fn edit(visit: &Visit, entered: &SubmittedForm) -> Result<Outco
             options.insert(key.to_owned(), value);
         }
     }
+
+    let mut plan = Plan::default();
     if !options.is_empty() {
-        visit.call(HostSet { host, options }).await?;
+        let host = host.clone();
+        plan.add(HostSet { host, options });
     }
+    if let Some(talks_to) = contact_policy::change(entered)? {
+        plan.add(ContactPolicySet {
+            host,
+            group: None,
+            talks_to,
+        });
+    }
+    plan.run(visit).await?;
     Ok(Outcome::Done(HostSet::NAME))
 }

@@ -6,6 +6,7 @@ use eider_admin::operations::rooms::{RoomSet, RoomShow};
 use eider_admin::operations::users::UserEnable;
 use eider_admin::protocol::Failure;
 
+use super::plan::Plan;
 use super::{Outcome, SubmittedForm, TaskForm};
 use crate::field::Field;
 use crate::visit::Visit;
@@ -72,6 +73,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
 
 pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
     let (writer, room) = (visit.require("writer")?, visit.require("room")?);
+    let mut plan = Plan::default();
     if entered.is_on("retract") {
         for message in messages(visit).await? {
             let retraction = RoomModerate {
@@ -79,7 +81,7 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
                 id: message.id,
                 reason: entered.optional("reason"),
             };
-            visit.call(retraction).await?;
+            plan.add(retraction);
         }
     }
     if entered.is_on("ban") {
@@ -88,7 +90,7 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
             affiliations: vec![(writer.to_owned(), "outcast".to_owned())],
             ..RoomSet::default()
         };
-        visit.call(ban).await?;
+        plan.add(ban);
     }
     if entered.is_on("disable") {
         let disable = UserEnable {
@@ -96,14 +98,15 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
             enabled: false,
             withdraw_mechanisms: None,
         };
-        visit.call(disable).await?;
+        plan.add(disable);
     }
     if entered.is_on("close") {
         let close = ReportClose {
             id: visit.require("id")?.to_owned(),
             host: Some(visit.host()),
         };
-        visit.call(close).await?;
+        plan.add(close);
     }
+    plan.run(visit).await?;
     Ok(Outcome::Done(wording::REPORT_RESOLVE))
 }

@@ -118,7 +118,7 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     let room = visit.require("room")?.to_owned();
     let info = visit.call(RoomShow { room }).await?;
     let fields = info.settings.iter().map(field).collect();
-    Ok(TaskForm::new("Room settings", info.room, fields).submit("Save"))
+    Ok(TaskForm::edit("Room settings", info.room, fields))
 }
 
 pub(super) async fn edit(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
@@ -163,6 +163,10 @@ pub(super) async fn access_form(visit: &Visit) -> Result<TaskForm, Failure> {
 }
 
 pub(super) async fn set_access(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
+    // The access that the form showed can be older than a ban, so it is not set again.
+    if visit.query.get("affiliation") == Some(entered.text("affiliation")) {
+        return Ok(Outcome::Done(""));
+    }
     let jid = match (visit.query.get("jid"), entered.text("jid")) {
         (Some(jid), _) => jid.to_owned(),
         (None, typed) if typed.contains('@') => typed.trim_start_matches('@').to_owned(),
