@@ -77,6 +77,10 @@ await step("Chromium sends its history to WebKit", async () => {
   await first.sees(".fingerprint", await webkit.evaluate(shownFingerprint));
   await webkit.inspect("get-history");
   await first.press("It matches, send");
+  await first.sees(".fingerprint", "This browser");
+  await webkit.sees("dialog", "A device has sent you its history", await first.page.evaluate(shownFingerprint));
+  await webkit.press("It matches");
+  await first.press("Close");
   for (const text of ["Secret answer", "Secret news"]) await webkit.sees(MESSAGES, text, LOCK);
 });
 const keys = await messageKeysOf(first);
@@ -98,6 +102,10 @@ await step("WebKit sends the history to that Chromium, which Dino then reads", a
   await webkit.sees(".fingerprint", await third.page.evaluate(shownFingerprint));
   await webkit.inspect("send-history");
   await webkit.press("It matches, send");
+  await webkit.sees("dialog", "Your history was sent");
+  await third.sees(".fingerprint", await webkit.evaluate(shownFingerprint));
+  await third.press("It matches");
+  await webkit.press("Close");
   for (const text of [`Secret line ${RUN}.`, "Secret answer", "Secret news"])
     await third.reads(text, LOCK);
   await third.say("Secret reply");

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { checkWindows, env, finish, step, storedData, watch } from "./browser.js";
-import { MESSAGES, items, login, visit } from "./chat.js";
+import { CHATS, MESSAGES, items, login, visit } from "./chat.js";
 import { person, xml } from "./people.js";
 import { CONFIG, assertServerLacks, messageKeysOf } from "./search.js";
 
@@ -12,6 +12,7 @@ import { CONFIG, assertServerLacks, messageKeysOf } from "./search.js";
 const { configure, succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
 
 const [ANNA, BERT, CARLA] = [env.EIDER_JULIET, env.EIDER_ROMEO, `carla@${env.EIDER_HOST}`];
+const DORA = `dora@${env.EIDER_HOST}`;
 const ROOM = `family@conference.${env.EIDER_HOST}`;
 const LOCK = "End-to-end encrypted";
 // Red, 2 by 2.
@@ -124,11 +125,21 @@ async function callBriefly(from, to) {
   await client.stop();
 }
 
+async function saveCode(user) {
+  await user.sees(".recovery-code code");
+  await user.inspect("encryption-recovery-code");
+  const [code] = await user.texts(".recovery-code code");
+  await user.isTold("Your keys are backed up", () => user.press("I have saved it"));
+  return code;
+}
+
+const codes = [];
 const app = startApp();
 const photo = `${env.HOME}/Secret name.png`;
 writeFileSync(photo, PICTURE);
 const anna = await visit();
 let bert;
+let dora;
 let fingerprint;
 
 await step("a trusted login loads the encryption, and shows the app's fingerprint", async () => {
@@ -254,7 +265,7 @@ await step("she reads everything after a reload, and writes from a second tab", 
   await anna.reads("Secret second tab");
 });
 await step(
-  "his new browser says what it cannot read, shares the chat with his app, and is announced to her",
+  "his new browser says what it cannot read, shares the chat with his app, and waits until she accepts it",
   async () => {
     bert = await login(BERT);
     await bert.open("Anna");
@@ -267,7 +278,13 @@ await step(
     ]);
     app.write(ANNA, "Secret from his app");
     await bert.reads("You", "Secret from his app");
+    await anna.reads("Secret from his page", "Somebody else may have written this");
     await anna.say("Secret for both");
+    await anna.sees(items("Bert"), "New device");
+    await anna.inspect("encryption-new-device");
+    await anna.lacks(MESSAGES, "Secret for both");
+    await anna.press("Trust");
+    await anna.reads("Secret from his page", LOCK);
     await Promise.all([bert.reads("Secret for both"), app.reads("Secret for both")]);
     await anna.sees("[role=status]", "Bert has a new device");
     await anna.inspect("encryption-notice");
@@ -296,6 +313,14 @@ await step(
     await anna.sees(".fingerprint", "Web chat", shown);
     await anna.inspect("encryption-send-history");
     await anna.press("It matches, send");
+    await anna.sees("p", "Your history was sent");
+    await anna.inspect("encryption-history-sent");
+    await second.sees("p", "A device has sent you its history");
+    await second.sees(".fingerprint", ...(await anna.texts(".fingerprint code")));
+    await second.inspect("encryption-accept-history");
+    await second.lacks(MESSAGES, "Secret");
+    await anna.press("Close");
+    await second.press("It matches");
     await second.reads("Secret edit", LOCK);
     await showsPhotos(second, 2);
     await second.press(LOCK);
@@ -326,6 +351,74 @@ await step(
     await second.reads("Secret edit", LOCK);
     await second.logOut();
     await second.page.close();
+  },
+);
+await step("she is offered a recovery code, and reminded of it", async () => {
+  await anna.sees(".backup-note", "If this browser loses its data");
+  await anna.inspect("encryption-backup-offer");
+  await (await anna.sees(".backup-note .icon-button")).evaluate((button) => button.click());
+  await anna.page.reload();
+  await anna.reads("Secret for both");
+  await anna.press("Menu", "Log out");
+  await anna.control("Create a recovery code");
+  await anna.press("Cancel");
+  await anna.lacks(".backup-note");
+  await anna.page.evaluate(() =>
+    localStorage.setItem("eiderBackupPostponed", `none ${Date.now()}`),
+  );
+  await anna.page.reload();
+  await anna.press("Create a recovery code");
+  codes.push(await saveCode(anna));
+  await anna.lacks(".backup-note");
+});
+await step(
+  "a new browser reads everything with the code, and knows whom she has verified",
+  async () => {
+    await anna.open("Family");
+    app.write(ANNA, "Secret unread");
+    await anna.sees(CHATS, "Secret unread");
+    await anna.press("Menu", "Log out");
+    await anna.sees("p", "Your keys are backed up");
+    await anna.inspect("encryption-backup-logout");
+    await anna.press("Cancel");
+
+    const third = await login(ANNA);
+    await third.sees(".backup-note", "needs your current recovery code");
+    await third.open("Bert");
+    await third.press("Get earlier messages");
+    await third.fill("Recovery code", "0".repeat(32));
+    await third.press("Get earlier messages");
+    await third.sees("[role=alert]", "not your current recovery code");
+    await third.inspect("encryption-enter-code");
+    assert.match(await third.page.title(), /^\(\d+\)/);
+    await third.fill("Recovery code", codes[0]);
+    await third.press("Get earlier messages");
+    await third.reads("Secret edit", LOCK);
+    await third.reads("Secret unread", LOCK);
+    await third.page.bringToFront();
+    await third.page.waitForFunction(() => !document.title.startsWith("("), { polling: 50 });
+    await third.press(LOCK);
+    await third.sees(items("Bert"), fingerprint, "Verified");
+    await third.press("Recovery code");
+    await third.control("Delete the backup");
+    await third.inspect("encryption-backup");
+    await third.press("Replace the code");
+    codes.push(await saveCode(third));
+    await third.press("Close", "Close");
+
+    // She has verified one of her own browsers, so this one waits too.
+    await anna.open("Bert");
+    await anna.say("Secret not for that browser");
+    await anna.sees(items("Your devices"), "New device");
+    await anna.press("Do not trust");
+    await app.reads("Secret not for that browser");
+    await third.reads("The sender may have to accept this browser");
+    await anna.press("Enter the code");
+    await anna.fill("Recovery code", codes[1]);
+    await anna.isTold("Your history was loaded", () => anna.press("Get earlier messages"));
+    await anna.lacks(".backup-note");
+    await third.logOut();
+    await third.page.close();
   },
 );
 await step("a logout warns, and removes the browser's keys from the server", async () => {
@@ -428,12 +521,72 @@ await step("a report has the text only if she agrees", async () => {
   assert.match(shown, /Disclosed insult/);
   assert.doesNotMatch(shown, /Secret/);
 });
+await step(
+  "a device that turns up only while she sends is asked about, and her message then leaves",
+  async () => {
+    // She is no contact, so the server does not announce her devices.
+    await succeed("user", "add", DORA);
+    dora = await login(DORA);
+    await until("Dora has keys", () =>
+      dora.page.evaluate(() => localStorage.getItem("eiderHasKeys")),
+    );
+    await anna.writeTo(DORA, "dora");
+    await anna.press("Chat options", "Encryption");
+    await anna.sees(items("dora"), "Trusted");
+    await anna.press("It matches");
+    await anna.sees(items("dora"), "Verified");
+    await anna.press("Turn on encryption");
+    await anna.sees("p", "The search across chats will not find them");
+    await anna.press("Turn on encryption");
+    await anna.control("Turn off encryption");
+    await anna.press("Close");
+    await anna.say("Secret welcome");
+    await anna.reads("Secret welcome", "Sent");
+
+    const laptop = await login(DORA);
+    await until("her laptop has keys", () =>
+      laptop.page.evaluate(() => localStorage.getItem("eiderHasKeys")),
+    );
+    await anna.say("Secret for her laptop");
+    await anna.sees(items("dora"), "New device");
+    await anna.press("Trust");
+    await laptop.sees(CHATS, "Secret for her laptop");
+    await laptop.logOut();
+    await laptop.page.close();
+    await anna.fill("Search", "");
+  },
+);
+await step(
+  "she is told when a member has keys at last, and why a public group has none",
+  async () => {
+    await anna.open("Family");
+    await anna.sees(".composer", "Carla cannot read encrypted messages");
+    const carla = await login(CARLA);
+    await anna.lacks(".composer", "Carla cannot read");
+    await carla.logOut();
+    await carla.page.close();
+
+    await succeed("room", "set", ROOM, "announcemembers=1");
+    await succeed("group", "set", `Family@${env.EIDER_HOST}`, "--add", DORA);
+    await dora.open("Family");
+    await dora.reads("It was sent before you joined the group");
+    await dora.lacks(MESSAGES, "Get earlier messages");
+    await dora.inspect("encryption-before-joining");
+    await dora.logOut();
+    await dora.page.close();
+
+    await succeed("room", "set", ROOM, "membersonly=0");
+    await anna.sees("[role=status]", "this group is now public");
+    await succeed("room", "set", ROOM, "membersonly=1");
+    await anna.open("Bert");
+  },
+);
 await step("the server's files and log have none of the encrypted texts", async () => {
   assert.deepEqual(
     app.lines.filter((line) => line.error),
     [],
   );
-  await assertServerLacks(/Secret( |%20)/, {
+  await assertServerLacks(new RegExp(["Secret( |%20)", ...codes].join("|")), {
     unencrypted: /Public greeting/,
     account: ANNA,
     keys: await messageKeysOf(anna),
