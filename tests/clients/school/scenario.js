@@ -79,6 +79,18 @@ async function preview(path, choices = {}) {
   await admin.go("Preview");
 }
 
+/** Takes the complaints about a form that was refused as expected. */
+function expectRefusal(task) {
+  const refusal = [...complaints].filter((one) =>
+    new RegExp(`^422 .*/do/${task}|status of 422`).test(one),
+  );
+  assert.equal(refusal.length, 2);
+  for (const one of refusal) complaints.delete(one);
+}
+
+/** The links on the printed cards. */
+const cards = () => admin.page.$$eval(".codes small", (all) => all.map((one) => one.textContent));
+
 /** Scans a printed code, chooses a password, and logs in with an app. */
 async function enrol(name) {
   const path = `${env.HOME}/code.png`;
@@ -297,9 +309,7 @@ await step("the administrator chooses the encoding and the columns of a CSV file
   const guests = save("guests.csv", Buffer.from("No;Guest\r\ng1;\xd5\xc5\xce\xb0", "latin1"));
   await preview(guests);
   await admin.sees("school-encoding", "Line 2 is not text in UTF-8");
-  const refusal = [...complaints].filter((one) => /^422 .*\/do\/import|status of 422/.test(one));
-  assert.equal(refusal.length, 2);
-  for (const one of refusal) complaints.delete(one);
+  expectRefusal("import");
   await preview(guests, { "Encoding of a CSV file": "Simplified Chinese (gbk)" });
   await admin.sees("school-columns", "张伟");
   await admin.fill({ "1. No": "User name", "2. Guest": "Whole name" });
@@ -310,6 +320,51 @@ await step("the administrator chooses the encoding and the columns of a CSV file
 await step("a bad row is named with its line", async () => {
   await preview(workbook({ 五1班: ["s4001,Ole Olsen", "s4001,Pia Paul"] }));
   await admin.sees("school-mistake", `line 4: ${address("s4001")} is also in line 3`);
+});
+await step("all doubts are asked, and stay until each is answered", async () => {
+  const list = "Child,Name,Class,Section\nTim Roth,Petra Roth,V,A\nUte Sand,Olaf Sand,V,B";
+  const questions = () => admin.page.$$eval(".radios", (all) => all.length);
+  await preview(save("doubts.csv", list));
+  await admin.sees("school-doubts", "may have a part of the class");
+  await admin.go("Update preview");
+  assert.equal(await questions(), 2);
+  await admin.page.select("[name=column-1]", "name");
+  await admin.go("Update preview");
+  assert.equal(await questions(), 1);
+  await admin.fill({ "3. Class: Grade": true });
+  await admin.go("Update preview");
+  await admin.go("Import");
+  assert.match((await admin.rows()).join(), /^tim\.roth@.* VA .*ute\.sand@.* VB /);
+});
+await step("the cards after an import are for its newcomers, and cancel no others", async () => {
+  await admin.open("Print QR codes");
+  await admin.go("Create codes");
+  const earlier = await cards();
+  assert.equal(earlier.length, 2);
+  await preview(save("newcomer.csv", "Name,Class\nTim Roth,VA\nVera Wolf,VA"));
+  await admin.go("Import");
+  await admin.open("Print QR codes");
+  await admin.go("Create codes");
+  await admin.sees("school-codes-newcomer", "People who keep their earlier code: 1.");
+  assert.equal((await cards()).length, 1);
+  assert.equal((await fetch(earlier[0])).status, 200);
+
+  await admin.go("Groups");
+  await admin.go("VA");
+  await admin.open("Print QR codes");
+  await admin.go("Create codes");
+  await admin.sees("school-codes-valid", "has a valid one");
+  expectRefusal("print-codes");
+  await admin.fill({ "Replace codes": true });
+  await admin.go("Create codes");
+  assert.equal((await fetch(earlier[0])).status, 404);
+  assert.equal((await fetch(earlier[1])).status, 200);
+});
+await step("an unchanged form does not accept a private address", async () => {
+  const list = `Name,Email\nAl Ek,${address("al")}\nBo Ek,${address("bo")}\nTom Ek,t1@mail.example`;
+  await preview(save("addresses.csv", list));
+  await admin.go("Update preview");
+  await shows(admin.page, ".columns .notice", "t1@mail.example");
 });
 await checkWindows();
 await finish();

@@ -6,6 +6,8 @@ use askama::Template;
 use eider_admin::operations::invitations::InvitationReset;
 use eider_admin::operations::users::UserList;
 use eider_admin::protocol::{AccountInfo, Failure};
+use eider_base::clock;
+use eider_storage::InvitationKind;
 
 use super::{Outcome, SubmittedForm, TaskForm, groups, validity};
 use crate::cell::{Action, Text};
@@ -54,23 +56,27 @@ struct Card {
 
 pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
     let names = groups::names(visit, false).await?;
-    let selected = visit
-        .query
-        .get("group")
-        .map_or_else(|| names.join("\n"), localpart);
+    let mut selected = Vec::from_iter(visit.query.all("group").into_iter().map(localpart));
+    let is_ungrouped = visit.query.get("ungrouped").is_some();
+    if visit.query.get("all_groups").is_some() || (selected.is_empty() && !is_ungrouped) {
+        selected.clone_from(&names);
+    }
+    let selected = selected.join("\n");
     let fields = vec![
         Field::checkbox(
             "ungrouped",
             "Include people who are in no group",
-            names.is_empty(),
+            is_ungrouped || names.is_empty(),
         ),
         Field::new("groups", "One sheet for each of these groups", &selected).any_of(names),
         Field::new("language", "Language of the cards", LANGUAGES[0].tag)
             .one_of(&LANGUAGES.each_ref().map(|one| (one.tag, one.name))),
         validity(30 * 24, &[1, 7, 90]),
+        Field::checkbox("replace", "Replace codes that are still valid", false)
+            .help("Cards that were already handed out then no longer work."),
     ];
-    let summary = "Everybody who has never logged in gets a personal code for choosing a password. \
-                   It replaces their earlier code.";
+    let summary = "Everybody who has never logged in gets a personal code for choosing a password, unless they \
+                   still have a valid one.";
     Ok(TaskForm::new("Print QR codes", summary, fields).submit("Create codes"))
 }
 
@@ -127,14 +133,43 @@ async fn sheets(
     Ok(sheets)
 }
 
+/// Removes the people who have a valid code, which a new one would cancel. Returns their number.
+async fn remove_holders(
+    visit: &Visit,
+    sheets: &mut Vec<(String, Vec<AccountInfo>)>,
+) -> Result<usize, Failure> {
+    let (host, storage) = (visit.host(), &visit.commands.storage);
+    let links = storage.invitation_list(Some(&host), None, clock::timestamp(), u32::MAX);
+    let resets = links
+        .await?
+        .into_iter()
+        .filter(|one| one.kind == InvitationKind::Reset);
+    let holders = HashSet::<String>::from_iter(resets.filter_map(|one| one.localpart));
+    let mut count = 0;
+    for (_, people) in sheets.iter_mut() {
+        let has_code = |one: &mut AccountInfo| holders.contains(&localpart(&one.account));
+        count += people.extract_if(.., has_code).count();
+    }
+    sheets.retain(|(_, people)| !people.is_empty());
+    Ok(count)
+}
+
 pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcome, Failure> {
     let valid_seconds = entered.valid_seconds()?;
     let chosen = LANGUAGES
         .iter()
         .find(|one| one.tag == entered.text("language"));
     let language = chosen.unwrap_or(&LANGUAGES[0]);
-    let sheets = sheets(visit, entered).await?;
+    let mut sheets = sheets(visit, entered).await?;
+    let mut holders = 0;
+    if !entered.is_on("replace") {
+        holders = remove_holders(visit, &mut sheets).await?;
+    }
     let count: usize = sheets.iter().map(|(_, people)| people.len()).sum();
+    if count == 0 && holders > 0 {
+        let hint = "for lost cards, select \"Replace codes that are still valid\"";
+        return Err(Failure::usage("everybody who needs a code has a valid one").hint(hint));
+    }
     if count == 0 {
         let hint = "for a forgotten password, open the account and choose \"Reset link\"";
         return Err(
@@ -147,34 +182,44 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
                 .hint("select fewer groups"),
         );
     }
-    let summary = "Print this page now, because the codes are not shown again. Give each person only their own code.";
+    let mut summary =
+        "Print this page now, because the codes are not shown again. Give each person only their \
+                       own code."
+            .to_owned();
+    if holders > 0 {
+        summary.push_str(&format!(" People who keep their earlier code: {holders}."));
+    }
     let mut page =
-        Page::new("QR codes", summary).action(Some(Action::link("Back", back(visit).to_owned())));
+        Page::new("QR codes", &summary).action(Some(Action::link("Back", back(visit).to_owned())));
     page.is_printable = true;
     for (title, people) in sheets {
         let mut cards = Vec::new();
         for person in people {
-            let reset = InvitationReset {
-                account: person.account.clone(),
-                valid_seconds,
-            };
-            let created = visit.call(reset).await?;
-            let link = created.link.unwrap_or(created.uri);
-            cards.push(Card {
-                name: Text::new(person.name.unwrap_or_default()),
-                account: Text::new(person.account),
-                qr: Qr::new(&link),
-                link,
-                expires: created
-                    .info
-                    .expires
-                    .split('T')
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned(),
-            });
+            cards.push(card(visit, person, valid_seconds).await?);
         }
         page = page.section(Section::new(&title, Sheet { language, cards }).class("card sheet"));
     }
     Ok(Outcome::Show(Box::new(page)))
+}
+
+/// Creates a person's code, which replaces her earlier one.
+async fn card(
+    visit: &Visit,
+    person: AccountInfo,
+    valid_seconds: Option<u64>,
+) -> Result<Card, Failure> {
+    let reset = InvitationReset {
+        account: person.account.clone(),
+        valid_seconds,
+    };
+    let created = visit.call(reset).await?;
+    let link = created.link.unwrap_or(created.uri);
+    let date = created.info.expires.split('T').next();
+    Ok(Card {
+        name: Text::new(person.name.unwrap_or_default()),
+        account: Text::new(person.account),
+        qr: Qr::new(&link),
+        link,
+        expires: date.unwrap_or_default().to_owned(),
+    })
 }

@@ -6,12 +6,16 @@
 //! With `match_groups`, the import also changes existing groups and disables leavers. The administrator confirms each of these in
 //! the preview. *Namesakes* are different people with the same name.
 
+mod columns;
+
+use std::collections::BTreeSet;
+
 use eider_admin::operations::spreadsheets::{GroupChangeKind, ImportedUsers, UserImport};
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::tasks;
-use eider_spreadsheet::{CODE_PAGES, Column, ColumnInfo, Decoded, Question};
-use serde_json::json;
+use eider_spreadsheet::{CODE_PAGES, Decoded, Question};
 
+use self::columns::Reading;
 use super::{Outcome, SubmittedForm, TaskForm};
 use crate::cell;
 use crate::cell::{Action, Prose, Tone, text};
@@ -30,8 +34,8 @@ const CARRIED: [&str; 6] = [
     "match_groups",
     "fill_down",
 ];
-/// The field of a column is named by this and its number.
-const COLUMN_PREFIX: &str = "column-";
+/// The most bytes of group names in the link to the QR codes. With more, it selects all groups.
+const LINKED_GROUP_BYTES: usize = 1_000;
 
 pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
     let help = "An Excel workbook (.xlsx) or a CSV file, with a heading above each column. It needs names or user names. \
@@ -68,16 +72,12 @@ fn match_groups(is_on: bool) -> Field {
 
 /// The dry run that a form asks for.
 fn dry_run(visit: &Visit, entered: &SubmittedForm) -> UserImport {
-    let columns = entered.values.0.iter().filter_map(|(name, value)| {
-        let number = name.strip_prefix(COLUMN_PREFIX)?.to_owned();
-        Some((number, serde_json::from_value(json!(value)).ok()?))
-    });
     UserImport {
         host: visit.host(),
         file_base64: entered.optional("file"),
         encoding: entered.optional("encoding"),
         sheet: entered.values.owned("sheet"),
-        columns: columns.collect(),
+        columns: columns::assignments(entered),
         fill_down: entered.is_on("fill_down"),
         dry_run: true,
         no_rooms: !entered.is_on("rooms"),
@@ -112,43 +112,35 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         Decoded::Text(csv) => csv,
         Decoded::Ambiguous(question) => return show(ask(visit, entered, question)),
     };
-    let (host, assigned) = (input.host.clone(), input.columns.clone());
-    let columns =
-        tasks::compute(move || eider_spreadsheet::describe(&csv, &host, &assigned)).await?;
-    let mut reading = reading_form(visit, entered, &columns);
-    match visit.call(input).await {
+    let examined = input.clone();
+    let reading = tasks::compute(move || Reading::new(&csv, &examined)).await?;
+    let mut form = reading_form(visit, entered, &reading);
+    let section = |form: Form| Section::new("Columns", form).class("card columns");
+    let summary = match visit.call(input).await {
         Ok(result) => {
-            let page = preview(visit, entered, &result, problem);
-            show(with_rows(
-                page.section(Section::new("Columns", reading).class("card columns")),
-                &result,
-            ))
+            let page = preview(visit, entered, &reading, &result, problem);
+            return show(with_rows(page.section(section(form)), &result));
         }
-        Err(failure) if failure.kind == FailureKind::Usage => {
-            reading.problem = Notice::failed(&failure).text;
-            let page = Page::new(
-                "Check the list",
-                "Choose what each column means, or correct the file and upload it again.",
-            );
-            let again = visit.task(
-                "Upload again",
-                "import",
-                &[("back", crate::form::back(visit))],
-            );
-            show(
-                page.action(again)
-                    .section(Section::new("Columns", reading).class("card columns")),
-            )
+        Err(failure) if failure.kind != FailureKind::Usage => return Err(failure),
+        Err(_) if reading.has_doubts() => {
+            "Nothing has been saved yet. Some columns are unclear, so choose an answer for each."
         }
-        Err(failure) => Err(failure),
-    }
+        Err(failure) => {
+            form.problem = Notice::failed(&failure).text;
+            "Choose what each column means, or correct the file and upload it again."
+        }
+    };
+    let back = [("back", crate::form::back(visit))];
+    let page = Page::new("Check the list", summary);
+    let page = page.action(visit.task("Upload again", "import", &back));
+    show(page.section(section(form)))
 }
 
 /// A form with these fields, which also passes on the file and the earlier choices.
 fn next_step(visit: &Visit, entered: &SubmittedForm, submit: &str, mut fields: Vec<Field>) -> Form {
     let visible = fields.len();
     for (name, value) in &entered.values.0 {
-        let is_carried = CARRIED.contains(&name.as_str()) || name.starts_with(COLUMN_PREFIX);
+        let is_carried = CARRIED.contains(&name.as_str());
         if is_carried && fields[..visible].iter().all(|field| field.name != *name) {
             fields.push(Field::new(name, "", value).control("hidden"));
         }
@@ -173,29 +165,21 @@ fn ask(visit: &Visit, entered: &SubmittedForm, question: Question) -> Page {
 }
 
 /// The form that changes how the file is read.
-fn reading_form(visit: &Visit, entered: &SubmittedForm, columns: &[ColumnInfo]) -> Form {
-    let mut fields = Vec::new();
-    for ColumnInfo {
-        number,
-        heading,
-        example,
-        meaning,
-    } in columns
-    {
-        let (name, label) = (
-            format!("{COLUMN_PREFIX}{number}"),
-            format!("{number}. {heading}"),
-        );
-        let field = Field::new(&name, &label, json!(meaning).as_str().unwrap_or_default());
-        fields.push(field.select(Column::choices()).help(example));
-    }
+fn reading_form(visit: &Visit, entered: &SubmittedForm, reading: &Reading) -> Form {
+    let mut fields = reading.fields();
     let help = "A row without a class gets that of the row above. Use this if a CSV file had merged cells.";
     fields.push(Field::checkbox("fill_down", "Fill down", entered.is_on("fill_down")).help(help));
     fields.push(match_groups(entered.is_on("match_groups")));
     next_step(visit, entered, "Update preview", fields)
 }
 
-fn preview(visit: &Visit, entered: &SubmittedForm, result: &ImportedUsers, problem: Prose) -> Page {
+fn preview(
+    visit: &Visit,
+    entered: &SubmittedForm,
+    reading: &Reading,
+    result: &ImportedUsers,
+    problem: Prose,
+) -> Page {
     if result.changes.is_empty() && result.groups.is_empty() && result.leavers.is_empty() {
         let page = Page::new("Nothing to import", &result.summary());
         return page
@@ -209,6 +193,7 @@ fn preview(visit: &Visit, entered: &SubmittedForm, result: &ImportedUsers, probl
         }
     }
     fields.push(Field::new("confirmed", "", "1").control("hidden"));
+    fields.extend(reading.hidden_fields());
     let fixed = Details::new([
         ("New groups", text(result.new_groups.join(", "))),
         ("Columns not used", text(result.ignored_columns.join(", "))),
@@ -284,12 +269,28 @@ fn accounts_page(visit: &Visit) -> String {
     url("/console/accounts", &[("host", &visit.host())])
 }
 
+/// The parameters that select the sheets of the new accounts in the form for QR codes.
+fn groups_of_newcomers(done: &ImportedUsers) -> Vec<(&str, &str)> {
+    let newcomers = || done.changes.iter().filter(|one| one.is_new);
+    let groups = BTreeSet::from_iter(newcomers().filter_map(|one| one.joins.first()));
+    let mut query = Vec::from_iter(groups.iter().map(|&name| ("group", name.as_str())));
+    if groups.iter().map(|name| name.len()).sum::<usize>() > LINKED_GROUP_BYTES {
+        query = vec![("all_groups", "1")];
+    }
+    if newcomers().any(|one| one.joins.is_empty()) {
+        query.push(("ungrouped", "1"));
+    }
+    query
+}
+
 fn finished(visit: &Visit, done: &ImportedUsers) -> Page {
     let list = accounts_page(visit);
-    let page = if visit.has_source() {
+    let page = if visit.has_source() || done.changes.iter().all(|one| !one.is_new) {
         Page::new("Import finished", &done.summary()).action(Some(Action::link("Accounts", list)))
     } else {
-        let codes = visit.task("Print QR codes", "print-codes", &[("back", &list)]);
+        let mut query = groups_of_newcomers(done);
+        query.push(("back", &list));
+        let codes = visit.task("Print QR codes", "print-codes", &query);
         let summary = format!(
             "{} With a QR code, each person chooses a password.",
             done.summary()
