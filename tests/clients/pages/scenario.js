@@ -1,4 +1,5 @@
 // From an invitation to a chat: Romeo invites on the account page, and a friend scans the code, signs up and writes to him.
+import assert from "node:assert/strict";
 import { inspect } from "./admin.js";
 import {
   ORIGIN,
@@ -14,6 +15,7 @@ import {
   step,
 } from "./browser.js";
 import { login, user } from "./chat.js";
+import { person, xml } from "./people.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
@@ -21,15 +23,28 @@ const NAME = "pages.friend";
 const FRIEND = `${NAME}@${env.EIDER_HOST}`;
 
 /**
- * Logs in to the account page as Romeo.
+ * Logs in to the account page.
  * @param {Page} page
  */
-async function enterAccountPage(page) {
+async function enterAccountPage(page, account = env.EIDER_ROMEO) {
   await page.goto(`${ORIGIN}/account`);
   await see(page, "Your account", "login");
-  await page.type("[name=address]", env.EIDER_ROMEO);
+  await page.type("[name=address]", account);
   await page.type("[name=password]", env.EIDER_PASSWORD);
   await follow(page, "button");
+}
+
+/** Uploads a text file as the friend, and returns its URL. */
+async function upload(filename, body) {
+  const { client } = await person(NAME);
+  const request = xml("request", { xmlns: "urn:xmpp:http:upload:0", filename, size: body.length });
+  const iq = xml("iq", { type: "get", to: `upload.${env.EIDER_HOST}` }, request);
+  const slot = (await client.iqCaller.request(iq)).getChild("slot");
+  const put = slot.getChild("put");
+  const headers = put.getChildren("header").map((one) => [one.attrs.name, one.text()]);
+  assert((await fetch(put.attrs.url, { method: "PUT", headers, body })).ok);
+  await client.stop();
+  return slot.getChild("get").attrs.url;
 }
 
 const romeo = await phone("iPhone 13");
@@ -65,7 +80,7 @@ await step(
 );
 await step("the invitation passes axe-core", async () => {
   const page = await freshWindow();
-  await page.goto(link);
+  await page.goto(`${link}).`);
   await inspect(page, "invitation", "Your name");
 });
 await step("the friend creates an account without JavaScript", async () => {
@@ -111,5 +126,36 @@ await step("that browser deletes what it has stored", async () => {
       }),
     { polling: 50 },
   );
+});
+await step("the friend can open her file, and is asked before it is deleted", async () => {
+  const url = await upload("holiday plans for the whole family, second draft.txt", "By train");
+  const page = await freshWindow();
+  await enterAccountPage(page, FRIEND);
+  await inspect(page, "files", "8 B");
+  assert.equal(await page.$eval(".files a", (one) => one.href), url);
+  assert(!(await page.$eval(".files button", (one) => one.checkVisibility())));
+  await page.click(".files summary");
+  await inspect(page, "file-question", "Delete “holiday plans");
+  await follow(page, ".files button");
+  await inspect(page, "file-deleted", "draft.txt” was deleted");
+  assert.equal((await fetch(url)).status, 404);
+});
+await step("a reload creates no second device password, and undoes no logout", async () => {
+  const page = await freshWindow();
+  await enterAccountPage(page, FRIEND);
+  await page.type("[name=name]", "Tablet");
+  await follow(page, "[value=add_password] ~ button");
+  await page.reload();
+  await inspect(page, "already-created", "already created");
+  assert.equal((await page.$$(".passwords li")).length, 1);
+
+  const other = await page.browserContext().newPage();
+  await enterAccountPage(other, FRIEND);
+  await follow(other, "[value=log_out] ~ button");
+  await page.bringToFront();
+  await page.reload();
+  await inspect(page, "logged-out", "Your login has expired");
+  await page.goto(link);
+  await inspect(page, "used-link", "cannot be used");
 });
 await finish();
