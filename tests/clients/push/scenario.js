@@ -411,6 +411,33 @@ async function groups() {
   assert(!sentTo(iphone).some((one) => one.shown), "the owner was alerted");
 }
 
+async function restrictedName() {
+  const [account, author] = [await newAccount("guesser"), await newAccount("rose")];
+  const phone = await deviceOf(google);
+  await register(account, phone);
+  const desk = await online(author, "desk");
+  const NICK = "http://jabber.org/protocol/nick";
+  const item = xml("item", { id: "current" }, xml("nick", NICK, "朱丽叶"));
+  await desk.iqCaller.set(
+    xml("pubsub", "http://jabber.org/protocol/pubsub", xml("publish", { node: NICK }, item)),
+  );
+  const write = (to, type, text) => desk.send(xml("message", { to, type }, xml("body", {}, text)));
+  await write(account, "chat", "Who am I?");
+  assert.doesNotMatch(JSON.stringify(await gets(phone, "Who am I?")), /朱丽叶/);
+
+  const room = `push-shy@conference.${env.EIDER_HOST}`;
+  await succeed("room", "create", room, "whois=anyone", "--owner", author, "--member", account);
+  await desk.send(
+    xml("presence", { to: `${room}/Rose` }, xml("x", "http://jabber.org/protocol/muc")),
+  );
+  await desk.stanza("the subject", (stanza) => stanza.getChild("subject"));
+  await write(room, "groupchat", "In private");
+  await gets(phone, "朱丽叶: In private");
+  await succeed("room", "set", room, "whois=moderators");
+  await write(room, "groupchat", "In disguise");
+  assert.doesNotMatch(JSON.stringify(await gets(phone, "Rose: In disguise")), /朱丽叶/);
+}
+
 async function moderation() {
   const [account, author, phone] = [
     await newAccount("pupil"),
@@ -563,6 +590,7 @@ await test("only known callers ring on a device that asks for that", knownCaller
 if (env.EIDER_TESTS_LONG) await test("a call is missed if its caller vanishes", vanishedCaller);
 await test("an APNs token that was registered after it expired is kept", reinstalled);
 await test("names in groups, and a service's own content", groups);
+await test("a nickname for contacts names its owner only to her fellow members", restrictedName);
 await test("a muted chat wakes no device", muting);
 await test("a token belongs to its last account, and a node to its last token", ownership);
 await test("private endpoints and invalid registrations are refused", refusals);
