@@ -1,7 +1,17 @@
 // A person who calls in /chat, and what can be seen of her browser: its connections, its tracks and its ringtone.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TIMEOUT_MS, click, env, finish, freshWindow, step as report, watch } from "./browser.js";
+import { problemsOf } from "./admin.js";
+import {
+  TIMEOUT_MS,
+  click,
+  env,
+  finish,
+  freshWindow,
+  screenshot,
+  step as report,
+  watch,
+} from "./browser.js";
 import { visit } from "./chat.js";
 
 export const CALL = ".call[open], .call-bar";
@@ -103,11 +113,28 @@ async function readStatistics() {
   };
 }
 
+/** Runs in the page. The parts of a call that are out of view, cut off or broken into lines. */
+function findHidden(selector) {
+  const parts = document.querySelector(selector).querySelectorAll("button, p, [role=timer]");
+  const isHidden = (part) => {
+    const { left, top, right, bottom } = part.getBoundingClientRect();
+    const frames = [part.parentElement, part.closest(selector), document.documentElement];
+    const isInside = (frame) =>
+      left >= frame.left - 1 && right <= frame.right + 1 && bottom <= frame.bottom + 1 && top >= 0;
+    return (
+      part.getClientRects().length > 1 ||
+      !frames.every((frame) => isInside(frame.getBoundingClientRect()))
+    );
+  };
+  return [...parts].filter(isHidden).map((part) => part.ariaLabel ?? part.textContent.trim());
+}
+
 /** Opens /chat in a page, by default in a fresh window. Without a name, the page's browser must be logged in. */
-export async function party(name, page) {
+export async function party(name, page, { isTrusted = true } = {}) {
   page ??= await freshWindow();
   await page.evaluateOnNewDocument(installProbe);
   const user = await visit(page);
+  if (!isTrusted) await user.press("This is a trusted device");
   await (name ? user.logIn(name) : user.hasList());
 
   const statistics = () => page.evaluate(readStatistics);
@@ -149,6 +176,24 @@ export async function party(name, page) {
         shown = (await user.texts(CALL)).join();
         return texts.every((text) => shown.includes(text));
       }).catch(() => assert.fail(`${name ?? "a tab"} shows "${shown}", and not "${texts}"`));
+    },
+    async fitsSmallScreens(screen) {
+      const viewport = page.viewport();
+      for (const [width, height] of [
+        [320, 568],
+        [390, 844],
+        [720, 340],
+        [1440, 900],
+      ]) {
+        await page.setViewport({ width, height });
+        await page.waitForFunction(() => document.documentElement.scrollHeight <= innerHeight, {
+          polling: 50,
+        });
+        await screenshot(page, `call-${screen}-${width}x${height}`);
+        const problems = [...(await page.evaluate(findHidden, CALL)), ...(await problemsOf(page))];
+        assert.deepEqual(problems, [], `${screen} at ${width}x${height}: ${problems}`);
+      }
+      await page.setViewport(viewport);
     },
     route: async () => (await statistics()).route,
     /** The energy alone could be that of the noise with which a browser hides a gap. */

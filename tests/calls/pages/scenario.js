@@ -1,14 +1,15 @@
 // Calls between pages in Chromium, on a server with the default configuration of its relay.
 import assert from "node:assert/strict";
-import { checkWindows, env, finish } from "./browser.js";
+import { checkWindows, click, env, finish } from "./browser.js";
 import { CHATS, MESSAGES } from "./chat.js";
 import { disturbEachState } from "./disturbances.js";
 import { createFamily, eider, operate } from "./operator.js";
 import { CALL, address, all, connect, hangUp, party, step, talk, until } from "./party.js";
 
 const IS_LONG = env.FORM === "long";
+const LONG_NAME = "Maximiliane Freifrau von Oberhausen-Unterpfaffenhofen";
 
-await createFamily("anna", "bert", "carla");
+await createFamily("anna", "bert", "carla", "max");
 await operate("add_account", "dora");
 const [anna, bert] = await Promise.all([party("anna"), party("bert")]);
 const rows = (one) => one.texts(`${MESSAGES} .call-row`);
@@ -189,11 +190,13 @@ await step("only a missed call is unread, and a busy person misses one", async (
   await bert.press("Decline");
   await anna.shows("Declined");
   await anna.inspect("call-declined");
+  await bert.sees(CHATS, "anna", "Voice call · Declined");
   await bert.lacks(CHATS, "unread");
   await anna.press("Call again");
   await bert.shows("Incoming");
   await hangUp(anna, bert);
-  await bert.sees(CHATS, "anna", "1 unread");
+  await bert.sees(CHATS, "anna", "Missed call", "1 unread");
+  await anna.sees(CHATS, "bert", "Voice call · No answer");
   await bert.openChat(anna);
   await lastRow(bert, /Missed/);
   await bert.inspect("call-history");
@@ -206,8 +209,72 @@ await step("only a missed call is unread, and a busy person misses one", async (
   await carla.call(bert);
   await carla.shows("In another call");
   await hangUp(anna, bert);
-  await bert.sees(CHATS, "carla", "1 unread");
+  await bert.sees(CHATS, "anna", "call · Answered");
+  await bert.sees(CHATS, "carla", "Missed call", "1 unread");
+  await carla.press("Close");
+  await carla.sees(CHATS, "bert", "Voice call · In another call");
+  await carla.lacks(CHATS, "unread");
   await carla.page.close();
+});
+await step("a browser without keys asks while it cannot see behind a call", async () => {
+  const carla = await party("carla", undefined, { isTrusted: false });
+  await carla.sees(CHATS, "bert", "Voice call");
+  await carla.cutSocket({ isNoticed: false });
+  await carla.openChat(bert);
+  await carla.say("Call me back");
+  await carla.noticeCut();
+  await carla.sees("p", "may be encrypted");
+  await carla.press("Cancel");
+  assert.deepEqual(await carla.sent(/Call me back/), []);
+
+  await carla.reads("In another call");
+  await carla.press("Send");
+  await bert.sees(CHATS, "carla", "Call me back");
+  await carla.page.close();
+});
+await step("a call stops a voice recording, which then waits", async () => {
+  await bert.openChat(anna);
+  await bert.record();
+  await anna.call(bert);
+  await bert.shows("Incoming");
+  await until("the recording stops", async () => (await bert.liveTracks()).length === 0);
+
+  // He can start another one while it rings.
+  await bert.press("Go on chatting", "Remove");
+  await bert.record();
+  await bert.press("Accept");
+  await talk(anna, bert);
+  await bert.lacks(".recording");
+  await hangUp(anna, bert);
+  await bert.press("Remove");
+});
+await step("the duration leaves out the wait for the server", async () => {
+  await connect(anna, bert);
+  await anna.cutSocket({ isNoticed: false });
+  await anna.press("Hang up");
+  await anna.isIdle();
+  await bert.shows("Reconnecting");
+  await anna.noticeCut();
+  await bert.isIdle();
+  const [finish] = (await anna.sent(/<finish/)).slice(-1);
+  const seconds = Number(finish.match(/(\d+)<\/seconds>/)[1]);
+  const shown = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
+  for (const one of [anna, bert]) await lastRow(one, new RegExp(` ${shown}$`));
+});
+await step("the controls fit small screens, also with a long name", async () => {
+  await eider("user", "profile", address("max"), "--name", LONG_NAME);
+  const max = await party("max");
+  await max.call(bert, "Video call");
+  await bert.shows("Incoming", LONG_NAME);
+  await bert.fitsSmallScreens("ringing");
+  await bert.press("Accept");
+  await talk(max, bert);
+  await bert.seesVideo();
+  await bert.fitsSmallScreens("video");
+  await bert.press("Go on chatting");
+  await bert.fitsSmallScreens("bar");
+  await hangUp(max, bert);
+  await max.page.close();
 });
 await step("denied, missing and busy devices each have their message", async () => {
   for (const [error, microphone, camera] of [
@@ -236,10 +303,13 @@ await step("a stranger does not ring, but a member of his private group does", a
   const dora = await party("dora");
   const told = (await bert.sent(/<ringing|<received/)).length;
   await dora.call(bert);
-  await bert.sees(CHATS, "dora", "Voice call");
-  await dora.shows("Calling");
+  await bert.sees(CHATS, "dora", "call");
+  await dora.shows("Calling", "Calls ring only between contacts");
+  await dora.fitsSmallScreens("stranger");
   await bert.lacks(CALL);
   assert.equal((await bert.sent(/<ringing|<received/)).length, told);
+  await dora.press("Add to contacts");
+  await dora.shows("Your contact request was sent");
   await hangUp(dora);
 
   const room = `cousins@conference.${env.EIDER_HOST}`;
@@ -256,6 +326,21 @@ await step("a stranger does not ring, but a member of his private group does", a
   );
   await connect(dora, bert);
   await hangUp(dora, bert);
+
+  // A block ends the ringing.
+  await dora.call(bert);
+  await bert.shows("Incoming");
+  await dora.lacks(".call-stranger");
+  await bert.press("Go on chatting");
+  await bert.openChat(dora);
+  await click(bert.page, ".chat-header h2 button");
+  await bert.press("Block");
+  await bert.sees("dialog .form", "Block");
+  await bert.press("Block");
+  await bert.isIdle();
+  await bert.press("Close");
+  await bert.lacks("dialog[open]");
+  await hangUp(dora);
   await dora.page.close();
 });
 

@@ -14,6 +14,25 @@ const VIEWS = [
 const AXE_RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 let inspected = 0;
 
+/** What axe-core and a few rules of our own find in the window, at its present size. @param {Page} page */
+export async function problemsOf(page) {
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
+  return page.evaluate(async (rules) => {
+    // axe-core would measure the contrast in the middle of a fade.
+    for (const animation of document.getAnimations()) animation.cancel();
+    const { violations } = await window.axe.run({
+      runOnly: rules,
+      resultTypes: ["violations"],
+      preload: false,
+    });
+    const found = violations.map((one) => `${one.id} in ${one.nodes[0].html}`);
+    if (document.documentElement.scrollWidth > innerWidth) found.push("it scrolls sideways");
+    if (/[\u202e\u2069]/.test(document.body.innerText)) found.push("it contains a direction mark");
+    if (document.querySelector("img[onerror]")) found.push("it contains a stranger's HTML");
+    return found;
+  }, AXE_RULES);
+}
+
 /**
  * Checks that what the window shows now contains a text, fits its width and passes axe-core.
  * @param {Page} page
@@ -22,28 +41,13 @@ let inspected = 0;
  */
 export async function inspect(page, name, text) {
   await shows(page, "body", text);
-  await page.evaluate(axe.source);
   for (const [theme, width] of env.EIDER_TESTS_SCREENSHOTS
     ? VIEWS
     : [VIEWS[inspected++ % VIEWS.length]]) {
     await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: theme }]);
     await page.setViewport({ width, height: 900 });
     await screenshot(page, `${name}-${theme}-${width}`);
-    const problems = await page.evaluate(async (rules) => {
-      // axe-core would measure the contrast in the middle of a fade.
-      for (const animation of document.getAnimations()) animation.cancel();
-      const { violations } = await window.axe.run({
-        runOnly: rules,
-        resultTypes: ["violations"],
-        preload: false,
-      });
-      const found = violations.map((one) => `${one.id} in ${one.nodes[0].html}`);
-      if (document.documentElement.scrollWidth > innerWidth) found.push("it scrolls sideways");
-      if (/[\u202e\u2069]/.test(document.body.innerText))
-        found.push("it contains a direction mark");
-      if (document.querySelector("img[onerror]")) found.push("it contains a stranger's HTML");
-      return found;
-    }, AXE_RULES);
+    const problems = await problemsOf(page);
     if (problems.length) throw new Error(`${theme}, ${width} pixels: ${problems.join("; ")}`);
   }
   await page.setViewport({ width: 1440, height: 900 });
