@@ -12,6 +12,8 @@ use flate2::{Compression, Crc};
 const WEB: &str = "../../web";
 /// The endings of the files in `web/chat` that are served as they are.
 const ASSETS: [&str; 5] = [".json", ".png", ".svg", "LICENSES", "worker.js"];
+/// The beginnings of the paths in `web/client/src` that Converse's plugins import.
+const SHARED_MODULES: [&str; 4] = ["metadata/", "errors.js", "platform.js", "protocol/ns.js"];
 const PAGE: &str = "index.html";
 /// The page's script and style sheet, whose URLs are released. They get a checksum as a query instead of a hash in the name.
 const ENTRY_POINTS: [&str; 2] = ["main.js", "main.css"];
@@ -30,6 +32,11 @@ fn main() -> io::Result<()> {
     files.extend(read_all(&web.join("converse"), "")?);
     files.retain(|name, _| !name.ends_with(".md"));
     files.insert("classic.html".to_owned(), files[PAGE].clone());
+    for (name, content) in read_all(&web.join("client/src"), "")? {
+        if SHARED_MODULES.iter().any(|start| name.starts_with(start)) {
+            files.insert(format!("client/src/{name}"), content);
+        }
+    }
     let vendored = read_all(&web.join("client/vendor"), "client/vendor/")?;
     files.extend(
         vendored

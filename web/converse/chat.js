@@ -6,6 +6,7 @@ import { messageBursts } from './plugins/bursts.js';
 import { inputMethods } from './plugins/composition.js';
 import { dropRemovedContacts } from './plugins/contacts.js';
 import { releaseEnterKey } from './plugins/dialog.js';
+import { deleteRetractedFiles, removeLocations } from './plugins/files.js';
 import { groups } from './plugins/groups.js';
 import { consistentHistory } from './plugins/history.js';
 import { iconColours } from './plugins/icons.js';
@@ -14,7 +15,7 @@ import { clearAtLogout } from './plugins/logout.js';
 import { media } from './plugins/media.js';
 import { pageNotifications, webPush } from './plugins/notifications.js';
 import { occupants } from './plugins/occupants.js';
-import { keptNames } from './plugins/profile.js';
+import { keptNames, privatePhotos } from './plugins/profile.js';
 import { recentChats } from './plugins/recent.js';
 import { reports } from './plugins/reports.js';
 import { resendMessages } from './plugins/resend.js';
@@ -39,13 +40,16 @@ else signIn.remove();
  * @param {string} content
  */
 function replace(name, content) {
-    customElements.define(name, class extends HTMLElement {
-        connectedCallback() {
-            this.replaceChildren(document.getElementById(content).content.cloneNode(true));
-            this.querySelectorAll('[data-domain]').forEach((one) => one.append(server.domain));
-            this.querySelector(`[data-omemo="${!server.omemo}"]`)?.remove();
-        }
-    });
+    customElements.define(
+        name,
+        class extends HTMLElement {
+            connectedCallback() {
+                this.replaceChildren(document.getElementById(content).content.cloneNode(true));
+                this.querySelectorAll('[data-domain]').forEach((one) => one.append(server.domain));
+                this.querySelector(`[data-omemo="${!server.omemo}"]`)?.remove();
+            }
+        },
+    );
 }
 
 replace('converse-brand-logo', 'heading');
@@ -100,7 +104,10 @@ converse.plugins.add('private-groups', {
         ChatRoom: {
             async onOwnPresence(presence) {
                 if (presence.codes.includes('201')) {
-                    this.set({ auto_configure: true, roomconfig: { ...NEW_GROUP, ...this.get('roomconfig') } });
+                    this.set({
+                        auto_configure: true,
+                        roomconfig: { ...NEW_GROUP, ...this.get('roomconfig') },
+                    });
                 }
                 await this.__super__.onOwnPresence.call(this, presence);
                 if (!presence.codes.includes('201')) return;
@@ -124,9 +131,12 @@ converse.plugins.add('eider', {
         messageBursts(this._converse);
         consistentHistory(this._converse);
         media(this._converse);
+        removeLocations(this._converse);
+        deleteRetractedFiles(this._converse);
         iconColours(this._converse);
         occupants(this._converse);
         keptNames(this._converse);
+        privatePhotos(this._converse);
         groups(this._converse, login.room);
         limitVCardRequests(this._converse);
         pageNotifications(this._converse);
@@ -139,10 +149,14 @@ converse.plugins.add('eider', {
 });
 
 // The keyboards of phones add a space after a completed word.
-document.addEventListener('submit', (event) => {
-    const name = event.target.querySelector('#converse-login-jid');
-    if (name) name.value = name.value.trim();
-}, { capture: true });
+document.addEventListener(
+    'submit',
+    (event) => {
+        const name = event.target.querySelector('#converse-login-jid');
+        if (name) name.value = name.value.trim();
+    },
+    { capture: true },
+);
 
 converse.initialize({
     allow_registration: server.registration,

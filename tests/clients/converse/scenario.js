@@ -14,6 +14,7 @@ import {
   registrations,
   startOutage,
 } from "./device.js";
+import { checkFiles, checkLostDevices } from "./leaks.js";
 import { person } from "./people.js";
 
 // This file runs as a copy in another directory.
@@ -103,5 +104,7 @@ await step("a logout at /chat/classic ends the login at /chat too", async () => 
   assert.match(stored, /usedPreKeys/);
   await (await visit(juliet.page)).control("Username");
 });
+await checkFiles(romeo);
+await checkLostDevices();
 await configure([]);
 await finish();

@@ -22,13 +22,14 @@
  * @property {Collection<StoredMessage>} messages
  * @property {() => object} getMessagesCollection
  * @property {(message: StoredMessage) => void} incrementUnreadMsgsCounter
+ * @property {(message: StoredMessage) => Promise<void> | void} retractOwnMessage
+ * @property {(files: Iterable<File>) => Promise<void>} sendFiles
  * @property {Model} [features]
  * @property {Collection<Model>} [occupants]
  * @property {Map<string, Message>} [reactionTimes]
  *
  * @typedef {object} RoomParts
  * @property {(code: string, presence: {is_self: boolean}) => void} createInfoMessageFromPresence
- * @property {(message: StoredMessage) => Promise<void>} retractOwnMessage
  * @property {(code: string, presence: object) => string} getActionInfoMessage
  *
  * @typedef {'from' | 'from_muc' | 'occupant_id' | 'msgid' | 'replace_id' | 'retracted_id' | 'reaction_to_id'} Identifier
@@ -61,7 +62,7 @@
  * @property {{on(name: string, listener: (...values: never[]) => unknown): void}} listen
  * @property {(name: string) => Promise<unknown>} waitUntil
  * @property {(stanza: Stanza) => unknown} send
- * @property {(stanza: object, timeout?: number, reject?: boolean) => Promise<Element | null>} sendIQ
+ * @property {(stanza: Stanza, timeout?: number, reject?: boolean) => Promise<Element | null>} sendIQ
  * @property {{connected(): boolean, get(): Connection}} connection
  * @property {VCards} vcard
  * @property {(title: string, question: string) => Promise<unknown>} confirm
@@ -72,11 +73,12 @@
  * @property {(name: string, ...values: unknown[]) => Promise<unknown>} hook
  * @property {{get(name: string): string, set(name: string, value: string): void}} settings
  * @property {{login(jid: string, password: object): Promise<void>, logout(): void}} user
- * @property {{own: {features: {add(name: string): void}}}} disco
+ * @property {{own: {features: {add(name: string): void}}, features: {get(name: string, jid?: string): Promise<Model[]>}}} disco
  * @property {{registry: Record<string, CustomElementConstructor>}} elements
  *
  * @typedef {object} VCards
  * @property {(jid: string) => Promise<{fullname?: string, nickname?: string} | null>} get
+ * @property {(jid: string, profile: {image?: string}) => Promise<unknown>} set
  * @property {(model: Model, force?: boolean) => Promise<unknown>} update
  *
  * @typedef {object} Connection
@@ -125,8 +127,15 @@
  * @property {(stanza: Element) => void} onDirectMUCInvitation
  * @property {(stanza: Element) => Promise<unknown>} handleMessageStanza
  *
- * @typedef {{config: Model, chatboxes: Collection<Chat>, roster?: Collection<Model>, bookmarks?: Bookmarks, login_info?: Model}}
- *   State
+ * @typedef {object} State
+ * @property {Model} config
+ * @property {Model} connfeedback
+ * @property {Collection<Chat>} chatboxes
+ * @property {Collection<Model>} vcards
+ * @property {Collection<Model>} [roster]
+ * @property {Bookmarks} [bookmarks]
+ * @property {Model} [login_info]
+ *
  * @typedef {(template: unknown, parent: Element) => void} Render
  *
  * @typedef {object} Store
@@ -137,7 +146,7 @@
  *
  * @typedef {object} Converse
  * @property {Api} api
- * @property {Model & {attributes: {unacked_stanzas?: string[], unsent?: string[]}}} session
+ * @property {Model & {attributes: {unacked_stanzas?: string[], unsent?: string[], undeleted?: string[]}}} session
  * @property {Exports} exports
  * @property {Record<string, Store>} storage
  * @property {State} state
@@ -157,6 +166,9 @@
  * @property {(visit: (item: T) => void) => void} forEach
  * @property {(events: string, listener: () => void) => void} on
  */
+
+/** @param {Stanza} stanza */
+export const elementOf = (stanza) => (stanza instanceof Element ? stanza : stanza.tree());
 
 /**
  * Sends an IQ to the user's account, or to another address. Returns null after an error or a timeout.

@@ -1,6 +1,7 @@
 // Keeps a trusted device logged in with a token. Converse stores SCRAM keys instead, which only a new password revokes, and which
 // the accounts of a directory do not have.
 
+import { clearWithKeys } from './logout.js';
 import { FAST, exchange, finishLogin, passwordLogin, tokenRequest } from './sasl2.js';
 import { texts } from './texts.js';
 
@@ -13,6 +14,8 @@ const LOGIN = 'eiderLogin';
 /** Takes the password's place once there is a token, so that a revoked page cannot log in again. */
 const USE_TOKEN = {};
 const TIMEOUT_MS = 5000;
+/** Names the channel to the other tabs, and the note for the reloaded page. */
+const REVOKED = 'eiderRevoked';
 
 /** @returns {import('./sasl2.js').Login | null} */
 const storedLogin = () => JSON.parse(localStorage.getItem(LOGIN) ?? 'null');
@@ -30,13 +33,48 @@ const claimTab = (number = 1) =>
         });
     });
 const tab = navigator.locks && (await claimTab());
+const revocations = tab ? new BroadcastChannel(REVOKED) : undefined;
+/** Whether this tab is deleting its data. It must not leave the page before that is done. */
+let isRevoked = false;
+
+/**
+ * Deletes the account's data, and shows the login.
+ * @param {Converse} converse
+ */
+async function forgetRevoked(converse) {
+    if (isRevoked) return;
+    isRevoked = true;
+    await clearWithKeys(converse);
+    // The token goes last, so that a page that was closed meanwhile learns of the logout again.
+    for (const key of ['eiderAgent', 'eiderResource', 'conversejs-session-jid', LOGIN])
+        localStorage.removeItem(key);
+    sessionStorage.removeItem('conversejs-session-jid');
+    sessionStorage.setItem(REVOKED, 'true');
+    location.replace(location.pathname);
+}
+
+/** @param {Converse} converse */
+function followRevocations(converse) {
+    const { env, session, state } = converse;
+    revocations?.addEventListener('message', ({ data }) => {
+        if (data === session.get('bare_jid')) forgetRevoked(converse);
+    });
+    if (!sessionStorage.getItem(REVOKED)) return;
+    sessionStorage.removeItem(REVOKED);
+    state.connfeedback.set({
+        connection_status: env.Strophe.Status.AUTHFAIL,
+        message: texts.loginEnded,
+    });
+}
 
 /**
  * @param {Converse} converse
  * @param {Connection} connection
  * @param {import('./common.js').Mechanism} mechanism
  */
-async function logIn({ api, env: { stx, Strophe }, state }, connection, mechanism) {
+async function logIn(converse, connection, mechanism) {
+    const { api, env, state } = converse;
+    const { stx, Strophe } = env;
     const [jid, stored] = [connection.jid.split('/')[0], storedLogin()];
     const usesToken = connection.pass === USE_TOKEN;
     let answer;
@@ -44,6 +82,12 @@ async function logIn({ api, env: { stx, Strophe }, state }, connection, mechanis
     if (!usesToken) answer = await passwordLogin(stx, connection, mechanism);
     else if (stored?.jid === jid)
         answer = await exchange(connection, await tokenRequest(stx, stored, { invalidate: false }));
+    // After any other refusal, such as for a new password, the browser may have the only copy of its keys.
+    if (usesToken && answer?.getElementsByTagNameNS('urn:eider:login:0', 'logged-out').length) {
+        revocations?.postMessage(jid);
+        return forgetRevoked(converse);
+    }
+    if (isRevoked) return;
     if (answer?.localName !== 'success') {
         // A fresh page is refused too, but shows nothing of the account.
         if (usesToken && connection.reconnecting) return location.reload();
@@ -114,6 +158,7 @@ export function stayLoggedIn(converse) {
     const { api, env, state } = converse;
     // Old browsers keep Converse's own login.
     if (!tab) return;
+    followRevocations(converse);
     api.listen.on('connectionInitialized', () => useTokens(converse));
     api.listen.on('beforeLogout', () => forgetToken(converse));
     api.listen.on(
@@ -138,7 +183,8 @@ export function stayLoggedIn(converse) {
         bind.call(this);
     };
     addEventListener('storage', ({ key, newValue }) => {
-        if (key === LOGIN && !newValue && api.connection.connected()) api.user.logout();
+        if (key === LOGIN && !newValue && !isRevoked && api.connection.connected())
+            api.user.logout();
     });
     // Converse reads this box only with a password, but it also applies to the sign-in at a provider.
     document.addEventListener('change', ({ target }) => {

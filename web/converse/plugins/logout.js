@@ -3,13 +3,14 @@
 
 /** The OMEMO keys and settings, and the state of the box "This is a trusted device". */
 const KEPT = /^converse\.(omemo|devicelist|client-config)/;
+const TRUST = /^converse\.client-config/;
 
-/** @param {import('./common.js').Store} store */
-async function clear(store) {
+/** @param {import('./common.js').Store} store @param {RegExp} kept */
+async function clear(store, kept) {
     // Converse delays its writes, which would bring data back.
     store.setItem = store.setItems = async () => {};
     const keys = await store.keys();
-    await Promise.all(keys.filter((key) => !KEPT.test(key)).map((key) => store.removeItem(key)));
+    await Promise.all(keys.filter((key) => !kept.test(key)).map((key) => store.removeItem(key)));
 }
 
 /**
@@ -49,11 +50,19 @@ function clearOwnPage() {
     });
 }
 
+/**
+ * For a device that was logged out from elsewhere, and so may be lost. Eider's own page has another login, and stays as it is.
+ * @param {import('./common.js').Converse} converse
+ */
+export const clearWithKeys = ({ storage }) =>
+    Promise.all(Object.values(storage).map((store) => clear(store, TRUST)));
+
 /** @param {import('./common.js').Converse} converse */
 export function clearAtLogout(converse) {
     converse.api.listen.on('logout', () => {
         // The next user must find neither the password in the form nor the recent chats.
-        Promise.all([...Object.values(converse.storage).map(clear), clearOwnPage()]).finally(() =>
+        const clearing = Object.values(converse.storage).map((store) => clear(store, KEPT));
+        Promise.all([...clearing, clearOwnPage()]).finally(() =>
             location.replace(location.pathname),
         );
     });

@@ -1,8 +1,42 @@
-// Converse reports that a profile was saved without reading it back, but the server keeps an account's display name.
+// Corrects how Converse saves a profile.
 
+import { photoWithoutLocation } from '../client/src/metadata/photos.js';
+import { binary, fromBinary } from '../client/src/platform.js';
+import { elementOf } from './common.js';
 import { texts } from './texts.js';
 
-/** @param {import('./common.js').Converse} converse */
+/**
+ * Removes the location from a new photo, and keeps the user's own from strangers. Converse would publish a small one as it is.
+ * @param {import('./common.js').Converse} converse
+ */
+export function privatePhotos({ api, env, session, state }) {
+    /** The user's own new photo, while it is being saved. @type {string | undefined} */
+    let chosen;
+    const set = api.vcard.set.bind(api.vcard);
+    api.vcard.set = (jid, profile) => {
+        const isNew = profile.image !== state.vcards.get(jid)?.get('image');
+        if (!profile.image || !isNew) return set(jid, profile);
+
+        const bytes = fromBinary(atob(profile.image));
+        const image = btoa(binary(photoWithoutLocation(bytes) ?? bytes));
+        if (jid === session.get('bare_jid')) chosen = image;
+        return set(jid, { ...profile, image }).finally(() => (chosen = undefined));
+    };
+
+    // Converse has no hook for the vCard that it sends.
+    const sendIQ = api.sendIQ;
+    api.sendIQ = (stanza, ...options) => {
+        const data = chosen && elementOf(stanza).querySelector('vCard > PHOTO > BINVAL');
+        if (data && data.textContent === chosen)
+            data.after(elementOf(env.stx`<restricted xmlns="urn:eider:photo:0"/>`));
+        return sendIQ(stanza, ...options);
+    };
+}
+
+/**
+ * Converse reports that a profile was saved without reading it back, but the server keeps an account's display name.
+ * @param {import('./common.js').Converse} converse
+ */
 export function keptNames(converse) {
     const dialog = converse.api.elements.registry['converse-profile-modal'].prototype;
     const save = dialog.setVCard;

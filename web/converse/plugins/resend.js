@@ -1,7 +1,7 @@
 // Sends messages again until the server has acknowledged them (XEP-0198 §4). Converse drops them if a session cannot be resumed,
 // if it was resumed before, or while there is no connection. The server recognises those that it already has.
 
-import { onConnected } from './common.js';
+import { elementOf, onConnected } from './common.js';
 
 /** @typedef {import('./common.js').Converse} Converse */
 
@@ -11,9 +11,6 @@ import { onConnected } from './common.js';
  */
 const hasContent = (stanza) =>
     stanza.matches('message') && stanza.querySelector('body, payload, reactions, x[jid]') !== null;
-
-/** @param {import('./common.js').Stanza} stanza */
-const elementOf = (stanza) => (stanza instanceof Element ? stanza : stanza.tree());
 
 /**
  * Stores messages with the tab's session, which survives a reload.

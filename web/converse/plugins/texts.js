@@ -42,6 +42,8 @@ const en = {
     video: 'Video',
     call: 'Call',
     incomingCall: 'Incoming call. Calls can be answered only in an app.',
+    locationKept:
+        'This file may reveal where it was recorded, and that cannot be removed. Send it anyway?',
     nameKept: 'Only an administrator can change your name. Everything else was saved.',
     noPush: 'Notifications need an open page until an administrator turns on Web Push.',
 };
@@ -93,6 +95,8 @@ const LANGUAGES = {
         video: 'Video',
         call: 'Anruf',
         incomingCall: 'Eingehender Anruf. Anrufe lassen sich nur in einer App annehmen.',
+        locationKept:
+            'Diese Datei kann den Aufnahmeort verraten, und er lässt sich nicht entfernen. Trotzdem senden?',
         nameKept: 'Den Namen kann nur die Administration ändern. Alles andere wurde gespeichert.',
         noPush: 'Benachrichtigungen brauchen eine offene Seite, bis die Administration Web Push einschaltet.',
     },
@@ -139,6 +143,8 @@ const LANGUAGES = {
         video: 'Vídeo',
         call: 'Llamada',
         incomingCall: 'Llamada entrante. Solo se puede responder en una app.',
+        locationKept:
+            'Este archivo puede revelar dónde se grabó, y ese dato no se puede quitar. ¿Enviarlo de todos modos?',
         nameKept: 'Solo un administrador puede cambiar tu nombre. Lo demás se ha guardado.',
         noPush: 'Las notificaciones requieren la página abierta hasta que un administrador active Web Push.',
     },
@@ -185,6 +191,8 @@ const LANGUAGES = {
         video: 'Vidéo',
         call: 'Appel',
         incomingCall: 'Appel entrant. Seule une application permet de répondre.',
+        locationKept:
+            'Ce fichier peut révéler le lieu de la prise de vue, qui ne peut pas être effacé. L’envoyer quand même ?',
         nameKept: 'Seul un administrateur peut changer votre nom. Le reste a été enregistré.',
         noPush: 'Les notifications exigent une page ouverte tant qu’un administrateur n’a pas activé Web Push.',
     },
@@ -228,6 +236,7 @@ const LANGUAGES = {
         video: '视频',
         call: '通话',
         incomingCall: '来电。只能在应用中接听。',
+        locationKept: '此文件可能包含拍摄地点，且无法移除。仍要发送吗？',
         nameKept: '只有管理员可以更改您的姓名。其他内容已保存。',
         noPush: '在管理员开启 Web Push 之前，只有页面打开时才能收到通知。',
     },

@@ -1,0 +1,165 @@
+// What Eider's plugins keep Converse.js from revealing: locations, a profile photo, retracted files, and a lost device's data.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { ORIGIN, click, env, freshWindow, shows, step, storedData } from "./browser.js";
+import { chatWith, enterChat, say } from "./converse.js";
+import { closeDeadSockets, endOutage, newTab, startOutage } from "./device.js";
+import { address, xml } from "./people.js";
+import { picture } from "./picture.js";
+
+// This file runs as a copy in another directory.
+const { succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
+
+const CLASSIC = `${ORIGIN}/chat/classic`;
+const bytesOf = (text) => Buffer.from(text, "latin1");
+/** The chunk of EXIF data comes before the last one. */
+function photo() {
+  const plain = picture(8, 8);
+  const exif = bytesOf("\0\0\0\x06eXIfMantua\0\0\0\0");
+  return Buffer.concat([plain.subarray(0, -12), exif, plain.subarray(-12)]);
+}
+const FILES = {
+  "photo.png": photo(),
+  "clip.webm": bytesOf("\x1a\x45\xdf\xa3\x80\x12\x54\xc3\x67\x8cnear Mantua."),
+  "unknown.avi": bytesOf("RIFF....AVI Mantua"),
+};
+
+async function choose(page, input, name) {
+  writeFileSync(`${env.HOME}/${name}`, FILES[name]);
+  await (await page.waitForSelector(input)).uploadFile(`${env.HOME}/${name}`);
+}
+
+async function logIn(name, page) {
+  await succeed("user", "add", address(name));
+  await page.goto(CLASSIC);
+  await enterChat(page, address(name));
+  return page;
+}
+
+const confirm = (page) => click(page, "converse-confirm-modal.show [type=submit]");
+const isDeleted = async (url) => (await fetch(url)).status === 404;
+
+export async function checkFiles(romeo) {
+  const page = await logIn("converse-nurse", await newTab());
+  const attach = (name) => choose(page, ".chatbox:not(.hidden) input.fileupload", name);
+  async function received(name) {
+    const has = (stanza) => stanza.getChildText("body")?.endsWith(`/${name}`);
+    return (await romeo.client.stanza(name, has)).getChildText("body");
+  }
+  async function retract(url) {
+    await click(page, `converse-chat-message:has([text="${url}"]) .chat-msg__action-retract`);
+    await confirm(page);
+    await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+  }
+  const urls = [];
+
+  await step("photos and videos from Converse.js lose their location, or it asks", async () => {
+    await chatWith(page, address("converse-romeo"));
+    for (const name of ["photo.png", "clip.webm"]) {
+      await attach(name);
+      urls.push(await received(name));
+      const response = await fetch(urls.at(-1));
+      assert.equal(response.status, 200);
+      assert.doesNotMatch(await response.text(), /Mantua/);
+    }
+    await attach("unknown.avi");
+    await shows(page, "converse-confirm-modal.show", "may reveal where it was recorded");
+    assert.doesNotMatch(await succeed("upload", "list", address("converse-nurse")), /unknown/);
+    await confirm(page);
+    assert.match(await (await fetch(await received("unknown.avi"))).text(), /Mantua/);
+  });
+  await step("a retraction deletes the file, also after an outage", async () => {
+    await retract(urls[0]);
+    await until("the photo is deleted", () => isDeleted(urls[0]));
+    assert(!(await isDeleted(urls[1])));
+
+    await startOutage(page);
+    await retract(urls[1]);
+    await page.waitForFunction(() => window.lost.includes("<retract"));
+    await endOutage(page);
+    await closeDeadSockets(page);
+    await until("the video is deleted", () => isDeleted(urls[1]));
+  });
+  await step("the same holds in a group", async () => {
+    const group = `converse-kitchen@conference.${env.EIDER_HOST}`;
+    const members = ["--owner", address("converse-romeo"), "--member", address("converse-nurse")];
+    await succeed("room", "create", group, ...members);
+    await romeo.join(group, "Romeo");
+    await page.evaluate((group) => (location.hash = `#converse/room?jid=${group}`), group);
+    FILES["group.png"] = photo();
+    await choose(page, "converse-muc:not(.hidden) input.fileupload", "group.png");
+    const url = await received("group.png");
+    assert.doesNotMatch(await (await fetch(url)).text(), /Mantua/);
+    await retract(url);
+    await until("the photo is deleted", () => isDeleted(url));
+  });
+  await step("a first profile photo has no location, and strangers do not get it", async () => {
+    await click(page, ".show-profile");
+    await click(page, "#profile-tab");
+    await choose(page, "input[name=avatar_image]", "photo.png");
+    await click(page, "#profile-tabpanel [type=submit]");
+    const card = () =>
+      romeo.client.iqCaller.get(xml("vCard", { xmlns: "vcard-temp" }), address("converse-nurse"));
+    const data = await until("her host sees the photo", async () =>
+      (await card().catch(() => undefined))?.getChild("PHOTO")?.getChildText("BINVAL"),
+    );
+    assert.deepEqual(Buffer.from(data, "base64"), picture(8, 8));
+
+    // The avatar of a public photo would be open to everybody.
+    const items = xml("items", { node: "urn:xmpp:avatar:metadata" });
+    const request = xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, items);
+    await assert.rejects(romeo.client.iqCaller.get(request, address("converse-nurse")), {
+      condition: "not-authorized",
+    });
+  });
+  await page.close();
+}
+
+/** A browser with a stored message. */
+async function withData(name) {
+  const page = await logIn(name, await freshWindow());
+  await chatWith(page, address("converse-romeo"));
+  await say(page, "A secret");
+  await until("it is stored", async () => (await storedData(page)).includes("A secret"));
+  return page;
+}
+
+async function revoke(account) {
+  const { id } = JSON.parse(await succeed("client", "list", account, "--json"));
+  await succeed("client", "revoke", account, id);
+}
+
+const showsLogout = (page) => shows(page, ".conn-feedback", "This device was logged out");
+
+export async function checkLostDevices() {
+  await step("a logout from elsewhere deletes the data of all tabs", async () => {
+    const page = await withData("converse-paris");
+    const tab = await page.browserContext().newPage();
+    await tab.goto(CLASSIC);
+    await tab.waitForSelector("converse-user-profile");
+    await revoke(address("converse-paris"));
+    for (const one of [page, tab]) {
+      await one.bringToFront();
+      await showsLogout(one);
+      assert.doesNotMatch(await storedData(one), /secret|paris|token/);
+    }
+    await enterChat(tab, address("converse-paris"));
+    await page.browserContext().close();
+  });
+  await step("so does an erasure, when a closed page is opened again", async () => {
+    const page = await withData("converse-tybalt");
+    await page.goto("about:blank");
+    await succeed("user", "erase", address("converse-tybalt"));
+    await page.goto(CLASSIC);
+    await showsLogout(page);
+    assert.doesNotMatch(await storedData(page), /secret|tybalt|token/);
+    await page.browserContext().close();
+  });
+  await step("a new password deletes nothing", async () => {
+    const page = await withData("converse-peter");
+    await succeed("user", "passwd", address("converse-peter"));
+    await showsLogout(page);
+    assert.match(await storedData(page), /A secret/);
+    await page.browserContext().close();
+  });
+}
