@@ -553,3 +553,15 @@ async fn a_replaced_database_is_reported_after_eight_days() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replaced_database_is_reported_after_a_move_to_postgresql() -> Result<()> {
+    let cluster = Cluster::start(1, "")?;
+    let member = &cluster.members[0];
+    let left = fs::File::create(member.directory.join("data/eider.sqlite"))?;
+    ensure!(!findings(member)?.contains("backup-replaced-database"));
+
+    left.set_modified(std::time::UNIX_EPOCH)?;
+    ensure!(findings(member)?.contains("backup-replaced-database"));
+    Ok(())
+}

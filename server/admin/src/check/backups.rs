@@ -1,7 +1,10 @@
 //! Checks that the database has backups, and that erased data leaves them.
 
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
 use eider_base::clock;
-use eider_config::{BackupPlace, Config};
+use eider_config::{BackupPlace, Config, Engine};
 use eider_uploads::store::Bucket;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
@@ -42,12 +45,12 @@ const REPLACED: Kind = Kind {
     id: "backup-replaced-database",
     severity: Severity::Warning,
     symptom: Symptom::Messages,
-    what: "the database that a restore has replaced is still in {replaced}",
+    what: "the database that a restore or a move to PostgreSQL has replaced is still in {replaced}",
     effect: "it keeps the accounts and messages that have been erased or deleted since",
-    remedy: "delete that directory, unless you still need the messages that the backup lacked",
+    remedy: "delete it, unless you still need it as a fallback, or for the messages that a backup lacked",
 };
 
-/// How long the operator may need a replaced database to check a restore.
+/// How long the operator may need a replaced database to check the new one.
 const REPLACED_SECONDS: u64 = 8 * 86_400;
 
 pub const KINDS: &[&Kind] = &[&MISSING, &SAME_DISK, &VERSIONED, &REPLACED];
@@ -65,24 +68,33 @@ pub(super) async fn check(server: &dyn Server) -> Option<Finding> {
     finding(server.call(BackupStatus {}).await.ok()?.protection)
 }
 
-/// Only the operator can tell whether the messages that a restore has lost are still needed, so Eider does not delete them.
+/// Only the operator can tell whether a replaced database is still needed, so Eider does not delete it.
 pub(super) fn check_replaced(config: &Config) -> Vec<Finding> {
     let limit = clock::timestamp().minus_seconds(REPLACED_SECONDS);
-    let is_old = |entry: &std::fs::DirEntry| {
-        let name = entry.file_name();
-        let time = name
-            .to_str()
-            .and_then(|name| name.strip_prefix(REPLACED_PREFIX)?.parse::<i64>().ok());
-        time.is_some_and(|time| time < limit.0)
-    };
+    let is_old = |path: &PathBuf| replaced_at(config, path).is_some_and(|time| time < limit.0);
     // Other checks report a data directory that cannot be read.
     let entries = std::fs::read_dir(&config.data_directory)
         .into_iter()
         .flatten()
         .flatten();
-    let finding =
-        |entry: std::fs::DirEntry| REPLACED.finding(&[("replaced", &entry.path().display())]);
-    entries.filter(is_old).map(finding).collect()
+    let old = entries.map(|entry| entry.path()).filter(is_old);
+    old.map(|path| REPLACED.finding(&[("replaced", &path.display())]))
+        .collect()
+}
+
+/// The time in microseconds at which a database went out of use, if the path is that of a replaced one.
+fn replaced_at(config: &Config, path: &Path) -> Option<i64> {
+    if config.storage.engine != Engine::Sqlite && path == config.sqlite_file() {
+        let modified = path.metadata().ok()?.modified().ok()?;
+        return modified
+            .duration_since(UNIX_EPOCH)
+            .ok()?
+            .as_micros()
+            .try_into()
+            .ok();
+    }
+    let name = path.file_name()?.to_str()?;
+    name.strip_prefix(REPLACED_PREFIX)?.parse().ok()
 }
 
 /// The alert `backup-failed` reports a bucket that does not answer.

@@ -29,7 +29,7 @@ const REMAINING_DATA: [&str; 13] = [
     "messages, notifications and hook events that still wait to be sent",
     "copies on other servers and on users' devices",
     "backups and the database's own logs; Eider erases the account again if a backup is restored",
-    "the old SQLite databases that `eider restore --replace` has moved into directories named replaced-TIME, until you delete them",
+    "the old SQLite databases that `eider storage copy` has left, or `eider restore --replace` has moved into directories named replaced-TIME, until you delete them",
     "a salted hash of its address, in the list of erased accounts",
 ];
 
