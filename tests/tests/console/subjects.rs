@@ -107,8 +107,10 @@ async fn a_groups_room_follows_its_name_and_can_be_replaced() -> Result<()> {
     let page = admin.get(&destroy, 200).await?;
     ensure!(page.contains("Room of the group") && page.contains(">Family<"));
     admin.request("POST", &destroy, "", 303).await?;
-    let group = server.json_rows(&["group", "list"])?.remove(0);
-    ensure!(group["room"].is_null(), "{group}");
+    for page in ["groups", "groups/show?group=Family@localhost"] {
+        let page = admin.get(&format!("/console/{page}"), 200).await?;
+        ensure!(!page.contains(room), "{page}");
+    }
 
     let form = Form::open(&admin, "do/edit-group?group=Family@localhost").await?;
     form.with(&[("room", "1")]).send(&admin, 303).await?;

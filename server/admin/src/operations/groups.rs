@@ -363,22 +363,6 @@ async fn rename_unused_room(
     super::rooms::set(storage, &context.config, &context.accounts(), &room, change).await
 }
 
-/// Takes a destroyed room away from the groups that had it, so that their members lose its bookmark. This runs on the keeper.
-pub(super) async fn forget_room(context: &Context, host: &str, room: &str) -> Result<(), Failure> {
-    let _editing = lock_editing(host).await;
-    for before in groups::list(context.storage(), host, "", GROUPS_MAX).await? {
-        if before.room.as_ref().is_some_and(|(own, _)| own == room) {
-            let after = SharedGroup {
-                room: None,
-                ..before.clone()
-            };
-            let accounts = context.accounts();
-            accounts.save_group(host, Some(&before), &after).await?;
-        }
-    }
-    Ok(())
-}
-
 /// Checks a change, and stores the group with it. `before` is `None` for a new group.
 async fn store(
     context: &Context,
@@ -423,7 +407,7 @@ async fn wait_until_applied(context: &Context) {
 
 async fn show(context: &Context, group: &str) -> Result<GroupInfo, Failure> {
     let (host, mut group) = existing(context, group).await?;
-    // A room that its owner has destroyed from an app is still stored with the group.
+    // A destroyed room stays stored with the group, so that members keep its bookmark and their apps can say that it is gone.
     if let Some((_, id)) = group.room
         && context.storage().room_get(id).await?.is_none()
     {

@@ -421,11 +421,6 @@ impl Operation for RoomDestroy {
             .end_room(&context.config, &room, self.to, self.reason)
             .await?;
         tracing::info!(%room, "room destroyed by command");
-        // Only a room that owns itself can be given to a group.
-        if info.owners.contains(&info.room) {
-            let host = host_of(&context.config, &room).name;
-            super::groups::forget_room(context, &host, room.as_str()).await?;
-        }
         Ok(info)
     }
 }

@@ -53,6 +53,16 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     };
     let mut groups = visit.call(list).await?;
     let pages = visit.pages(&mut groups, |one| localpart(&one.group));
+    // Unlike `group-show`, the list has rooms that have been destroyed.
+    for group in &mut groups {
+        if let Some((name, service)) = group.room.as_deref().and_then(|room| room.split_once('@')) {
+            let found = visit.commands.storage.room_record(service, name).await?;
+            if found.is_none() {
+                group.room = None;
+            }
+        }
+    }
+
     let rows = groups.iter().map(|one| {
         let link = url("/console/groups/show", &[("group", one.group.as_str())]);
         [
