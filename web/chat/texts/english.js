@@ -572,7 +572,7 @@ export const ENGLISH = {
     locationForwarded:
         'Documents and files from other sites are forwarded unchanged, and may reveal a location.',
     cannotRemoveLocation:
-        'The video’s location cannot be removed. To send it anyway, save it and attach it.',
+        'The file’s location data cannot be removed. To send it anyway, save it and attach it.',
     shareWith: 'Share with',
     shareLost:
         'Nothing has arrived from the other app. It may be too large, or you need to share it again.',
