@@ -1,5 +1,6 @@
 // Two windows of Converse.js exchange messages that the server cannot read.
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import {
   ORIGIN,
@@ -15,6 +16,7 @@ import {
   storedData,
 } from "./browser.js";
 import { chatWith, enterChat, logOut, say } from "./converse.js";
+import { person, xml } from "./people.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
@@ -95,5 +97,35 @@ await step("a logout deletes the messages, and keeps the keys and the lock", asy
   await juliet.waitForSelector(".toggle-omemo .fa-lock");
   await say(juliet, "still readable");
   await shows(romeo, ".chat-msg__text", "still readable");
+});
+await step("a retraction deletes an encrypted file, and does not send its key", async () => {
+  writeFileSync(`${env.HOME}/note.txt`, "a secret file");
+  await (await romeo.waitForSelector("input.fileupload")).uploadFile(`${env.HOME}/note.txt`);
+  const message = await romeo.waitForSelector('converse-chat-message:has([text^="aesgcm:"])');
+  const link = await message.evaluate(({ model }) => model.get("message"));
+  const [url, key] = link.replace("aesgcm:", "https:").split("#");
+  await juliet.waitForSelector('[text^="aesgcm:"]');
+  assert.equal((await fetch(url)).status, 200);
+
+  await message.$eval(".chat-msg__action-retract", (button) => button.click());
+  await click(romeo, "converse-confirm-modal.show [type=submit]");
+  const end = Date.now() + TIMEOUT_MS;
+  while ((await fetch(url)).status !== 404) {
+    assert(Date.now() < end, "the file is not deleted");
+    await setTimeout(200);
+  }
+  assert(!sent[0].join().includes(key));
+});
+await step("a logout from elsewhere deletes the keys too", async () => {
+  assert.match(await storedData(juliet), /identity_keypair/);
+  const { iqCaller } = (await person(env.EIDER_JULIET.split("@")[0])).client;
+  const xmlns = "urn:xmpp:cam:0";
+  const list = await iqCaller.request(xml("iq", { type: "get" }, xml("list", { xmlns })));
+  for (const client of list.getChild("clients").getChildren("client")) {
+    if (String(client).includes("Web chat"))
+      await iqCaller.set(xml("revoke", { xmlns, id: client.attrs.id }));
+  }
+  await shows(juliet, ".conn-feedback", "This device was logged out");
+  assert.doesNotMatch(await storedData(juliet), /identity_keypair|still readable/);
 });
 await finish();
