@@ -279,3 +279,38 @@ test("a nickname for contacts stays hidden after an export and an import", async
     assert.doesNotMatch(await answerFor(tybalt), /朱丽叶/);
   }
 });
+
+test("a photo of an unknown format is refused if it has GPS data", async (t) => {
+  const [anna, bert] = await people(t, server, "anna", "bert");
+  const raw = (text) => ({ file: new File([bytesOf(`FUJIFILMCCD-RAW ${text}`)], "a.RAF") });
+  const located = raw("\x88%\0\x04\0\0\0\x01");
+  await assert.rejects(anna.with(bert).send(located, { waitUntilStored: true }), {
+    code: "cannot-remove-location",
+  });
+  await anna.with(bert).send(located, { waitUntilStored: true, keepsMetadata: true });
+  await anna.with(bert).send(raw("pixels"), { waitUntilStored: true });
+});
+
+test("a page with the default store asks before it drops unsent work", async (t) => {
+  // Node.js has no window.
+  const page = new EventTarget();
+  for (const name of ["addEventListener", "removeEventListener"]) {
+    globalThis[name] = page[name].bind(page);
+    t.after(() => delete globalThis[name]);
+  }
+  const asks = () => !page.dispatchEvent(new Event("beforeunload", { cancelable: true }));
+  const address = await server.addUser("forgetful");
+  const anna = await (await deviceOf(t, { server, address }, { store: undefined })).online();
+
+  await anna.chat.pause();
+  await anna.with(address).send({ text: "later" });
+  assert.equal(asks(), true);
+  anna.chat.reconnect();
+  await anna.drained();
+  assert.equal(asks(), false);
+
+  await anna.chat.pause();
+  await anna.with(address).send({ text: "never" });
+  await anna.chat.close();
+  assert.equal(asks(), false);
+});

@@ -1,12 +1,35 @@
 // Removes the location from a file that is about to be sent. The classic client loads this directory unbundled, so
 // server/chat/build.rs lists the modules that it imports.
+/* eslint-disable no-control-regex -- The patterns describe binary formats. */
 
 import { ChatError } from '../errors.js';
+import { binary } from '../platform.js';
 import { photoWithoutLocation } from './photos.js';
 import { isVideo, videoWithoutMetadata } from './videos.js';
 
+/** EXIF's pointer to the GPS data in both byte orders, which also occurs in RAW files and in documents with photos. */
+const GPS_POINTER = /[\x88ˆ]%\0[\x04\r]\0\0\0\x01|%[\x88ˆ][\x04\r]\0\x01\0\0\0/;
+/** The names in XMP, QuickTime, Canon's RAW files and dashcam videos, and coordinates as in ISO 6709. */
+const GPS_TEXT =
+    /GPSLatitude|ISO6709|CMT4II\*|freeGPS |[+-]\d\d\.\d{3,}[+-]\d{3}\.\d{3,}([+-][\d.]+)?\//;
+const PHOTO =
+    /^image\/|\.(arw|avif|cr[23]|dng|hei[cf]|jfif|jpe?g|jxl|nef|orf|png|raf|rw2|tiff?|webp)$/i;
+
+/** Whether a part of a file has signs of GPS data. @param {string} text One character for each byte. */
+export const namesLocation = (text) => GPS_POINTER.test(text) || GPS_TEXT.test(text);
+
+/** Only a photo is read into memory, where its location can be removed. @param {{name?: string, type?: string}} [file] */
+export const isPhoto = (file) => PHOTO.test(file?.type ?? '') || PHOTO.test(file?.name ?? '');
+
+/** @param {string} kind */
+const cannotRemove = (kind) =>
+    new ChatError(
+        'cannot-remove-location',
+        `This ${kind} may reveal where it was recorded, and that cannot be removed.`,
+    );
+
 /**
- * Fails for a video that it cannot read.
+ * Fails for a video that it cannot read, and for a photo of an unknown format with GPS data.
  * @param {Uint8Array<ArrayBuffer> | Blob} body A photo must be passed as bytes.
  * @param {{name?: string, type?: string}} [file]
  * @returns {Promise<Uint8Array<ArrayBuffer> | Blob>}
@@ -14,6 +37,8 @@ import { isVideo, videoWithoutMetadata } from './videos.js';
 export async function withoutLocation(body, file) {
     const photo = !('size' in body) && photoWithoutLocation(body);
     if (photo) return photo;
+    if (!('size' in body) && isPhoto(file) && namesLocation(binary(body)))
+        throw cannotRemove('photo');
     try {
         const blob = 'size' in body ? body : new Blob([body]);
         const video = await videoWithoutMetadata(blob, file?.name);
@@ -21,9 +46,6 @@ export async function withoutLocation(body, file) {
     } catch {
         // React Native gets here with every file, because it cannot read or make a Blob.
         if (!file || !isVideo(file)) return body;
-        throw new ChatError(
-            'cannot-remove-location',
-            'This video may reveal where it was recorded, and that cannot be removed.',
-        );
+        throw cannotRemove('video');
     }
 }

@@ -10,6 +10,7 @@ import { compose } from './compose.js';
 import { Deletions } from './deletions.js';
 import { Sender } from './sender.js';
 import { isBeingCopied, nextMessage, nextUpload } from './turns.js';
+import { guardUnloading } from './unloading.js';
 
 /** @import { FileInfo, Mention, Reason, XmlElement } from '../../api.js' */
 /** @import { MessageRecord } from '../messages/record.js' */
@@ -106,6 +107,7 @@ export class Outbox {
         this.unsent = new Value(this.#listUnsent());
         for (const source of [this.entries, this.#storage.deletions])
             source.subscribe(() => this.unsent.set(this.#listUnsent()));
+        guardUnloading(parts.session, this.unsent);
     }
 
     /** Everything that a logout would drop. */

@@ -4,7 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
 import { ChatError, ignoreRefusal, isPermanent, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
-import { withoutLocation } from '../metadata/location.js';
+import { isPhoto, withoutLocation } from '../metadata/location.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -23,7 +23,6 @@ import * as ns from '../protocol/ns.js';
 
 /** XEP-0363 §5 allows no others. */
 const HEADERS = ['authorization', 'cookie', 'expires'];
-const PHOTO = /^image\/|\.(avif|dng|hei[cf]|jfif|jpe?g|png|tiff?|webp)$/i;
 const STALL_MS = 60_000;
 /** Well within the time after which another tab takes over. */
 const HEARTBEAT_MS = 5000;
@@ -33,9 +32,6 @@ const CHUNK_BYTES = 65_536;
 
 /** The URLs of failed uploads, whose slots still hold a part of the quota. @type {WeakMap<Session, Set<string>>} */
 const failedSlots = new WeakMap();
-
-/** Only a photo is read into memory, where its location can be removed. @param {Entry['file']} file */
-const isPhoto = (file) => PHOTO.test(file?.type ?? '') || PHOTO.test(file?.name ?? '');
 
 /** @param {Transfer['body']} body */
 const sizeOf = (body) => ('size' in body ? body.size : body.length);
