@@ -5,7 +5,16 @@ import { readFileSync } from "node:fs";
 import { request } from "node:https";
 import { connect } from "node:tls";
 import { inspect as inspectPage } from "./admin.js";
-import { checkWindows, env, finish, freshWindow, screenshot, shows, step } from "./browser.js";
+import {
+  checkWindows,
+  complaints,
+  env,
+  finish,
+  freshWindow,
+  screenshot,
+  shows,
+  step,
+} from "./browser.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 /** @typedef {(xml: string, until?: RegExp) => Promise<string>} Send */
@@ -311,6 +320,92 @@ await step("a report opens from the list", async () => {
   );
   await visit(link.replace("/console", ""));
   await inspect("report", MARKUP);
+});
+
+const BALTHASAR = `balthasar@${HOST}`;
+
+/**
+ * Replaces the text of a field.
+ * @param {string} name
+ * @param {string} text
+ */
+const enter = (name, text) => page.locator(`[name="${name}"]`).fill(text);
+
+await step("a reload shows the same invitation, and creates no second one", async () => {
+  const shownLink = () => page.$eval("#secret", (one) => one.textContent);
+  await visit("/accounts");
+  await open("Invite");
+  await enter("new_group", "Montagues");
+  await follow("Create invitation");
+  const first = await shownLink();
+  await page.reload();
+  if ((await shownLink()) !== first) throw new Error("the link is another one");
+  await inspect("repeated-form", "had already been sent");
+});
+await step("an edit keeps the group that somebody else has added meanwhile", async () => {
+  await api("user-add", { account: BALTHASAR, password: env.EIDER_PASSWORD });
+  await visit(`/accounts/show?account=${BALTHASAR}`);
+  await open("Edit");
+  await api("group-set", { group: `Montagues@${HOST}`, add: [BALTHASAR] });
+  await enter("name", "Balthasar Mantua");
+  await follow("Save");
+  await shows(page, ".details", "Balthasar Mantua");
+  await shows(page, ".details", "Montagues");
+});
+await step("a credit needs a unit, and is listed as it was entered", async () => {
+  await visit(`/accounts/show?account=${BALTHASAR}&tab=quotas`);
+  await open("Add credit");
+  await enter("size", "20");
+  await enter("reference", "invoice-17");
+  await follow("Add credit");
+  await inspect("size-without-unit", "needs a unit");
+  for (const one of complaints) if (one.includes("422")) complaints.delete(one);
+  await enter("size", "20 GB");
+  await follow("Add credit");
+  await inspect("quotas", "+20\u00a0GB");
+});
+await step("destroying a group's room names the group", async () => {
+  await visit(`/groups/show?group=Montagues@${HOST}`);
+  await Promise.all([page.waitForNavigation(), page.click("a[href*='/rooms/show']")]);
+  await open("Destroy");
+  await inspect("destroy-room", "Room of the group");
+  await follow("Destroy room");
+  await shows(page, "#status", "The room was destroyed");
+});
+await step("deleting a file names it, and so does the audit log", async () => {
+  await visit(`/uploads?account=${ROMEO}`);
+  await open("Delete: <b>sonnet.txt");
+  await shows(page, "dialog", "<b>sonnet.txt");
+  await inspect("delete-file", "Owner");
+  await follow("Delete file");
+  await visit("/audit");
+  await inspect("audit-file", `sonnet.txt" of ${ROMEO}`);
+});
+await step("a reported picture is a link, and its sender can be disabled", async () => {
+  const picture = `https://${HOST}/upload/${"0123456789abcdef".repeat(2)}/picture.jpg`;
+  const sender = await client(BALTHASAR, "Conversations");
+  await sender(
+    `<message type='chat' to='${ROMEO}'><body>${picture}</body></message>
+     <iq type='get' id='sent'><ping xmlns='urn:xmpp:ping'/></iq>`,
+  );
+  const newest = await romeo(
+    `<iq type='set' id='newest'><query xmlns='urn:xmpp:mam:2'>
+     <set xmlns='http://jabber.org/protocol/rsm'><max>1</max><before/></set></query></iq>`,
+    /<\/fin>/,
+  );
+  const [, id] = newest.match(/<last>([^<]+)/);
+  await romeo(
+    `<iq type='set' id='report'><block xmlns='urn:xmpp:blocking'><item jid='${BALTHASAR}'>
+     <report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:abuse'>
+     <stanza-id xmlns='urn:xmpp:sid:0' by='${ROMEO}' id='${id}'/></report></item></block></iq>`,
+  );
+  await visit("/reports");
+  await follow(`View: ${BALTHASAR}`);
+  await page.waitForSelector(`a[href="${picture}"]`);
+  await inspect("report-private", "Balthasar Mantua");
+  await open(`Disable account: ${BALTHASAR}`);
+  await follow("Disable account");
+  await shows(page, "#status", "The account was disabled");
 });
 await step("every page of the menu has been visited, and a phone can open the menu", async () => {
   await page.setViewport({ width: 390, height: 900 });
