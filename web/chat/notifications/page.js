@@ -20,40 +20,71 @@ import { playSound, prepareSound } from './sound.js';
 const mayNotify = () =>
     globalThis.Notification?.permission === 'granted' && Boolean(session.get()?.isTrusted);
 
-/** @param {string} title @param {NotificationOptions & {renotify?: boolean}} options */
-export async function notify(title, options) {
-    if (document.hasFocus() || !mayNotify()) return;
-
-    await inTurn(async (worker) => {
-        await worker.showNotification(title, { icon: 'icon.png', ...options });
-        // Safari does not replace a notification by its tag. Chromium can lose the new one if the old one is closed first.
-        for (const shown of await worker.getNotifications({ tag: options.tag }))
-            if (shown.body !== options.body) closeShown(worker, shown);
-    });
+/** @param {ServiceWorkerRegistration} worker @param {string} title @param {NotificationOptions} options */
+async function show(worker, title, options) {
+    await worker.showNotification(title, { icon: 'icon.png', ...options });
+    // Safari does not replace a notification by its tag. Chromium can lose the new one if the old one is closed first.
+    for (const shown of await worker.getNotifications({ tag: options.tag }))
+        if (shown.body !== options.body) closeShown(worker, shown);
 }
 
-/** Returns the signal that it has given. @param {ConversationSummary} summary @param {boolean} isMention @param {string} body */
-function signal(summary, isMention, body) {
+/** @param {string} title @param {NotificationOptions & {renotify?: boolean}} options */
+export async function notify(title, options) {
+    if (!document.hasFocus() && mayNotify()) await inTurn((worker) => show(worker, title, options));
+}
+
+/**
+ * Returns the signal that it has given.
+ * @param {ConversationSummary} summary
+ * @param {boolean} isMention
+ * @param {string} body
+ * @param {string} [key] The message that the notification shows.
+ */
+function signal(summary, isMention, body, key) {
     const { address, name, isGroup } = summary;
     const kind = signalFor(summary, isMention, {
         hasFocus: document.hasFocus(),
         isChatOpen: route.get().address === address,
         mayNotify: mayNotify(),
     });
-    const options = { body, tag: address, renotify: true, data: { jid: address, isRoom: isGroup } };
+    const data = { jid: address, isRoom: isGroup, key };
+    const options = { body, tag: address, renotify: true, data };
     if (kind === 'sound') playSound();
     if (kind === 'notification') notify(nameOf(address, name), options).catch(console.warn);
     return kind;
 }
 
 /** @param {Message} message */
+const mentionsUser = (message) => client().conversation(message.conversation).mentionsUser(message);
+
+/** @param {Message} message */
+function bodyOf(message) {
+    const { text } = previewOf(message);
+    return summaryOf(message.conversation).isGroup ? `${authorOf(message).name}: ${text}` : text;
+}
+
+/** @param {Message} message */
 function notifyOfMessage(message) {
     // A call rings instead, and has notifications of its own.
     if (message.call && hasCalls()) return;
-    const summary = summaryOf(message.conversation);
-    const { text } = previewOf(message);
-    const isMention = client().conversation(summary.address).mentionsUser(message);
-    signal(summary, isMention, summary.isGroup ? `${authorOf(message).name}: ${text}` : text);
+    signal(summaryOf(message.conversation), mentionsUser(message), bodyOf(message), message.key);
+}
+
+/** An edit corrects its notification silently. It alerts only if it brings the first reason to. @param {Message} message @param {Message} previous */
+function notifyOfEdit(message, previous) {
+    const { address, mentionsOnly, unread } = summaryOf(message.conversation);
+    const isWanted = !mentionsOnly || mentionsUser(message);
+    if (mentionsOnly && isWanted && !mentionsUser(previous) && unread > 0)
+        return notifyOfMessage(message);
+
+    inTurn(async (worker) => {
+        const all = await worker.getNotifications({ tag: address });
+        const shown = all.find(({ data }) => data?.key === message.key);
+        if (!shown) return;
+        const options = { body: bodyOf(message), tag: address, data: shown.data, silent: true };
+        if (isWanted) await show(worker, shown.title, options);
+        else closeShown(worker, shown);
+    }).catch(console.warn);
 }
 
 function watchReactions() {
@@ -104,6 +135,7 @@ function watchContactRequests() {
 
 export function useNotifications() {
     useLayoutEffect(() => client().onMessage(notifyOfMessage), []);
+    useLayoutEffect(() => client().onEdit(notifyOfEdit), []);
     useLayoutEffect(
         () => client().onRetraction((chat) => closeNotifications(chat).catch(console.warn)),
         [],
