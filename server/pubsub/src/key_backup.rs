@@ -9,7 +9,7 @@ use crate::paging::ALL;
 use crate::{Call, Engine, Problem};
 
 /// One has the backup. While its recovery code is replaced, the other has the new one.
-pub(crate) const NODES: [&str; 2] = ["urn:eider:omemo-backup:0:a", "urn:eider:omemo-backup:0:b"];
+pub const NODES: [&str; 2] = ["urn:eider:omemo-backup:0:a", "urn:eider:omemo-backup:0:b"];
 
 pub(crate) fn is_key_backup(call: &Call<'_>, node: &str) -> bool {
     !call.authority.is_standalone() && NODES.contains(&node)

@@ -41,6 +41,7 @@ pub use error::Problem;
 pub use fan_out::Notifier;
 pub use form::NODE as NODE_FIELD;
 use futures_util::future::BoxFuture;
+pub use key_backup::NODES as KEY_BACKUP_NODES;
 pub use nodes::deletion_notification;
 pub use ownership::Authority;
 use prometheus_client::metrics::counter::Counter;

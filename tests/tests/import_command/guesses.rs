@@ -360,3 +360,19 @@ fn snikkets_limited_users_stay_limited() -> Result<()> {
     assert_eq!(limited, ["child@localhost"]);
     Ok(())
 }
+
+#[test]
+fn a_backup_of_message_keys_has_its_own_space() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "limits.pep_bytes = 10000")?;
+    let node = |name: &str, bytes: usize| {
+        format!(
+            "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='{name}'>\
+             <item id='1'><x xmlns='urn:a'>{}</x></item></items></pubsub>",
+            "x".repeat(bytes)
+        )
+    };
+    let nodes = node("urn:a", 9_000) + &node("urn:eider:omemo-backup:0:a", 4_000);
+    let report = import(&server, &document(&[user("anna", &nodes)]), &[])?;
+    ensure!(report.counts("item") == [2, 0, 0], "{report:?}");
+    Ok(())
+}

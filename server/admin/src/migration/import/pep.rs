@@ -13,7 +13,7 @@
 use bytes::Bytes;
 use eider_config::Limits;
 use eider_import::record::{Item, Node};
-use eider_pubsub::{AccessModel, Amount, NodeConfig, pep_items_max};
+use eider_pubsub::{AccessModel, Amount, KEY_BACKUP_NODES, NodeConfig, pep_items_max};
 use eider_storage::{
     Cause, Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode, PubsubRelation,
     PubsubRetention, Storage, Timestamp,
@@ -248,10 +248,16 @@ async fn publish(
         ..NodeConfig::default()
     };
     let node = find_or_create_node(storage, limits, service, name, &encode(&owner_only)).await?;
+    // The nodes of a backup of message keys may together have as much again.
+    let shares = if KEY_BACKUP_NODES.contains(&name) {
+        2
+    } else {
+        1
+    };
     let conditions = PublishConditions {
         retention: retention(name, &config_of(&node), limits),
         version: node.version,
-        service_bytes: limits.pep_bytes,
+        service_bytes: limits.pep_bytes.saturating_mul(shares),
         replaces_others: true,
     };
     if conditions.retention.items == 0 {
