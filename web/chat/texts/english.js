@@ -548,6 +548,8 @@ export const ENGLISH = {
     backupFailed: 'Your newest keys could not be backed up.',
     backupGone: 'Your backup is no longer on the server.',
     backupDamaged: 'Your backup is partly damaged. Some messages may stay unreadable.',
+    distrustedReadsBackup:
+        'A device with your recovery code can still read your messages. Log it out, and replace the code.',
     deleteBackup: 'Delete the backup',
     deleteBackupHint:
         'Your recovery code stops working. Messages that none of your browsers can read now are lost for good.',
