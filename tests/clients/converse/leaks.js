@@ -31,12 +31,16 @@ async function choose(page, input, name) {
 
 async function logIn(name, page) {
   await succeed("user", "add", address(name));
+  // The page asks if it is left before the server has acknowledged a message.
+  page.on("dialog", (dialog) => dialog.accept());
   await page.goto(CLASSIC);
   await enterChat(page, address(name));
   return page;
 }
 
 const confirm = (page) => click(page, "converse-confirm-modal.show [type=submit]");
+const asksBeforeClosing = (page) =>
+  page.evaluate(() => !dispatchEvent(new Event("beforeunload", { cancelable: true })));
 const isDeleted = async (url) => (await fetch(url)).status === 404;
 
 export async function checkFiles(romeo) {
@@ -76,9 +80,11 @@ export async function checkFiles(romeo) {
     await startOutage(page);
     await retract(urls[1]);
     await page.waitForFunction(() => window.lost.includes("<retract"));
+    assert(await asksBeforeClosing(page));
     await endOutage(page);
     await closeDeadSockets(page);
     await until("the video is deleted", () => isDeleted(urls[1]));
+    await until("the tab may be closed", async () => !(await asksBeforeClosing(page)));
   });
   await step("the same holds in a group", async () => {
     const group = `converse-kitchen@conference.${env.EIDER_HOST}`;

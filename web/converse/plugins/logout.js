@@ -13,6 +13,13 @@ async function clear(store, kept) {
     await Promise.all(keys.filter((key) => !kept.test(key)).map((key) => store.removeItem(key)));
 }
 
+/** @param {import('./common.js').Converse} converse @param {RegExp} kept */
+function clearAll({ session, storage }, kept) {
+    // The browser would otherwise ask before the reload.
+    session.set({ unsent: [], undeleted: [], unacked_stanzas: [] });
+    return Promise.all(Object.values(storage).map((store) => clear(store, kept)));
+}
+
 /**
  * Eider's own page would otherwise stay logged in. This logout does not warn of losing that page's OMEMO keys, so they stay, with
  * the id of their login. web/chat/account/stored.js does the same there.
@@ -54,15 +61,13 @@ function clearOwnPage() {
  * For a device that was logged out from elsewhere, and so may be lost. Eider's own page has another login, and stays as it is.
  * @param {import('./common.js').Converse} converse
  */
-export const clearWithKeys = ({ storage }) =>
-    Promise.all(Object.values(storage).map((store) => clear(store, TRUST)));
+export const clearWithKeys = (converse) => clearAll(converse, TRUST);
 
 /** @param {import('./common.js').Converse} converse */
 export function clearAtLogout(converse) {
     converse.api.listen.on('logout', () => {
         // The next user must find neither the password in the form nor the recent chats.
-        const clearing = Object.values(converse.storage).map((store) => clear(store, KEPT));
-        Promise.all([...clearing, clearOwnPage()]).finally(() =>
+        Promise.all([clearAll(converse, KEPT), clearOwnPage()]).finally(() =>
             location.replace(location.pathname),
         );
     });

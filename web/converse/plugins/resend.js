@@ -47,6 +47,12 @@ export function resendMessages(converse) {
         api,
         env: { Strophe, stx, u },
     } = converse;
+    // The tab's session ends with the tab.
+    addEventListener('beforeunload', (event) => {
+        const { unsent = [], undeleted = [], unacked_stanzas = [] } = converse.session.attributes;
+        const isUnderWay = unacked_stanzas.some((text) => hasContent(u.toStanza(text)));
+        if (isUnderWay || unsent.length + undeleted.length > 0) event.preventDefault();
+    });
     api.listen.on('beforeTearDown', () => converse.session.set({ smacks_resumed: false }));
 
     /** @type {string[]} */
