@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { describe, test } from "node:test";
 import { equals, plainSession } from "./support/devices.js";
 import { Puppet } from "./support/encrypted.js";
-import { helpersFor, keysOf, reload, shown, trust, trustIn } from "./support/keys.js";
+import { deviceAs, helpersFor, keysOf, reload, shown, trust, trustIn } from "./support/keys.js";
 import { Eider, eventually } from "./support/servers.js";
 
 const options = "federation.enabled = false\nlogin.iterations = 4096";
@@ -16,7 +16,7 @@ const [server, small] = await Promise.all([
     options: `${options}\nlimits.pep_bytes = ${SMALL_BYTES}\nlimits.pep_items = 3`,
   }).start(),
 ]);
-const { open, people, encryptedChat } = helpersFor(server);
+const { addUser, open, people, encryptedChat } = helpersFor(server);
 
 const BACKUP = "urn:eider:omemo-backup:0";
 const UNREADABLE = "not-for-this-device";
@@ -67,6 +67,22 @@ async function assertHas(tab, names) {
     names.filter((name) => !keys[name]),
     [],
   );
+}
+
+/** Stops a tab at its first read of a stored value after it has sent such a frame. Resolves with the function that continues. */
+function pause(tab, frame, name) {
+  const { store } = tab.link;
+  const { get } = store;
+  const { promise, resolve } = Promise.withResolvers();
+  tab.sent = [];
+  store.get = async (key) => {
+    if (key.endsWith(name) && tab.sent.some((one) => frame.test(one))) {
+      store.get = get;
+      await new Promise(resolve);
+    }
+    return get(key);
+  };
+  return promise;
 }
 
 describe("the backup", { concurrency: 2 }, () => {
@@ -203,6 +219,143 @@ describe("the backup", { concurrency: 2 }, () => {
     const trusts = [];
     for (const tab of [bert, known, stolen, later]) trusts.push(await trustIn(laptop, tab));
     assert.deepEqual(trusts, ["verified", "trusted", "distrusted", "distrusted, waiting"]);
+  });
+
+  test("a verification outlasts the removal of its batch", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const known = await open(t, bert.address);
+    const code = await createCode(anna);
+    await trust(anna, bert, "verified");
+    await anna.omemo.saveBackup();
+    const verification = (await itemsOf(anna)).at(-1);
+    await anna.say(bert, "third");
+    await anna.omemo.saveBackup();
+    await anna.crash();
+
+    await retract(anna, verification);
+    const later = await open(t, bert.address);
+    const laptop = await recover(t, anna, code);
+    const trusts = [];
+    for (const tab of [bert, known, later]) trusts.push(await trustIn(laptop, tab));
+    assert.deepEqual(trusts, ["verified", "trusted", "distrusted, waiting"]);
+  });
+
+  test("a stranger's empty key spoils neither a batch nor a file", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const stranger = (await new Puppet(server, await addUser("stranger"), 7).publish()).meet(anna);
+    await stranger.send(anna.address, await stranger.encrypt("x", undefined, new Uint8Array(0)));
+    await equals(() => shown(anna, stranger), ["failed"]);
+    const code = await createCode(anna);
+    const laptop = await recover(t, anna, code);
+    await equals(() => shown(laptop, bert), ["first", "second"]);
+
+    // Version 0.6 refuses a file with such a key, and has written them.
+    const file = JSON.parse(await (await anna.omemo.exportHistory()).text());
+    assert.ok(Object.values(file.keys).every(({ key }) => key));
+    Object.assign(file.keys, { empty: { key: "" }, nothing: null });
+    const phone = await open(t, anna.address);
+    await phone.omemo.importHistory(new Blob([JSON.stringify(file)]));
+    await equals(() => shown(phone, bert), ["first", "second"]);
+  });
+
+  for (const [change, run, state] of [
+    ["deletes the backup", (tab) => tab.omemo.deleteBackup(), "gone"],
+    ["replaces the code", createCode, "locked"],
+  ]) {
+    test(`no key stays under the old code if a device saves while another ${change}`, async (t) => {
+      const [anna, bert] = await encryptedChat(t);
+      const laptop = await recover(t, anna, await createCode(anna));
+      await laptop.omemo.saveBackup();
+      const device = await deviceAs(laptop, bert);
+      // It has read the backup to its end, and is about to append.
+      const paused = pause(laptop, /backup:0:a.*<after/, "backup-queue");
+      await laptop.omemo.setTrust(bert.address, device, "trusted");
+      const resume = await paused;
+      await run(anna);
+      resume();
+      await laptop.omemo.saveBackup();
+      assert.ok(laptop.sent.some((frame) => frame.includes("<batch")));
+      assert.deepEqual(await itemsOf(anna), []);
+      assert.equal(laptop.omemo.backup.get(), state);
+    });
+  }
+
+  test("a device that creates a code keeps the backup that another has just finished", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const laptop = await open(t, anna.address);
+    await laptop.omemo.saveBackup();
+    const paused = pause(laptop, /id=.head/, "omemo/backup");
+    const refused = assert.rejects(createCode(laptop), { code: "backup-locked" });
+    const resume = await paused;
+    const code = await createCode(anna);
+    resume();
+    await refused;
+    await laptop.omemo.restoreBackup(code);
+    await equals(() => shown(laptop, bert), ["first", "second"]);
+  });
+
+  test("the head of a replaced code does not count when it is published again", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const old = await createCode(anna);
+    const away = await recover(t, anna, old);
+    const head = (await itemsOf(anna)).find(({ id }) => id === "head");
+    const code = await createCode(anna);
+    await away.omemo.saveBackup();
+
+    await put(anna, head.xml.replace(/serial=.\d+./, `serial='${Number.MAX_SAFE_INTEGER}'`));
+    await anna.omemo.saveBackup();
+    assert.equal(anna.omemo.backup.get(), "on");
+    const laptop = await open(t, anna.address);
+    await assert.rejects(laptop.omemo.restoreBackup(old), { code: "wrong-code" });
+    await laptop.omemo.restoreBackup(code);
+    await equals(() => shown(laptop, bert), ["first", "second"]);
+
+    await anna.omemo.deleteBackup();
+    await put(anna, head.xml);
+    for (const tab of [anna, laptop, away])
+      await assert.rejects(tab.omemo.restoreBackup(old), { code: "wrong-code" });
+
+    // A device that knows no earlier serial can still create a code for the others.
+    const phone = await open(t, anna.address);
+    await phone.omemo.deleteBackup();
+    await anna.omemo.restoreBackup(await createCode(phone));
+  });
+
+  test("a replaced code stops working before its backup is deleted", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const old = await createCode(anna);
+    const { code, activate } = await anna.omemo.newRecoveryCode();
+    anna.intercept = (frame) => void (/<delete node=.[^>]*:a/.test(frame) && anna.crash());
+    await assert.rejects(activate());
+    assert.notDeepEqual(await itemsOf(anna), []);
+
+    const laptop = await open(t, anna.address);
+    await assert.rejects(laptop.omemo.restoreBackup(old), { code: "wrong-code" });
+    await laptop.omemo.restoreBackup(code);
+    await equals(() => shown(laptop, bert), ["first", "second"]);
+  });
+
+  test("it survives an export and an import", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const code = await createCode(anna);
+    // These are more batches than `limits.pep_items` on the other server.
+    const names = [];
+    for (let count = 0; count < 5; count++) {
+      names.push(...(await addKeys(anna, 20)));
+      await anna.omemo.saveBackup();
+    }
+    await trust(anna, bert, "verified");
+    await anna.omemo.saveBackup();
+
+    for (const { address } of [anna, bert]) {
+      const directory = `${server.directory}/export-${address}`;
+      await server.command("export", address, directory);
+      await small.command("import", directory);
+    }
+    const laptop = await recover(t, { server: small, address: anna.address }, code);
+    await assertHas(laptop, names);
+    await equals(() => shown(laptop, bert), ["first", "second"]);
+    assert.equal(await trustIn(laptop, bert), "verified");
   });
 
   test("neither an item without the code nor a file can verify a device", async (t) => {

@@ -2,17 +2,30 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { equals } from "./support/devices.js";
-import { Puppet } from "./support/encrypted.js";
+import { listOf, publish, Puppet } from "./support/encrypted.js";
 import { helpersFor, reload, shown, trust, trustIn } from "./support/keys.js";
 import { Eider, eventually } from "./support/servers.js";
 
 const server = await new Eider({
   options: "federation.enabled = false\nlogin.iterations = 4096",
 }).start();
-const { open, encryptedChat } = helpersFor(server);
+const { addUser, open, people, encryptedChat } = helpersFor(server);
 
 const failed = (tab, peer) =>
   eventually(() => tab.messages(peer).find(({ state }) => state === "failed") ?? false);
+
+/** Ends the tab, and removes what version 0.6 did not record. */
+async function reduceToOldStore(tab) {
+  await tab.crash();
+  const added = ["verification", "metAt", "chosenAt"];
+  for (const [key, value] of tab.browser.values) {
+    if (!key.includes("/omemo/people/")) continue;
+    const json = JSON.stringify(JSON.parse(Buffer.from(value)), (name, part) =>
+      added.includes(name) ? undefined : part,
+    );
+    tab.browser.values.set(key, Buffer.from(json));
+  }
+}
 
 describe("verified people", { concurrency: 3 }, () => {
   test("a later device gets no keys until the user accepts it, and an earlier one keeps them", async (t) => {
@@ -59,21 +72,79 @@ describe("verified people", { concurrency: 3 }, () => {
     const [anna, bert] = await encryptedChat(t);
     const known = await open(t, bert.address);
     await trust(anna, bert, "verified");
-    await anna.crash();
-    const added = ["verification", "metAt", "chosenAt"];
-    for (const [key, value] of anna.browser.values) {
-      if (!key.includes("/omemo/people/")) continue;
-      const json = JSON.stringify(JSON.parse(Buffer.from(value)), (name, part) =>
-        added.includes(name) ? undefined : part,
-      );
-      anna.browser.values.set(key, Buffer.from(json));
-    }
+    await reduceToOldStore(anna);
     anna.start();
 
     const later = await open(t, bert.address);
     const trusts = [];
     for (const tab of [bert, known, later]) trusts.push(await trustIn(anna, tab));
     assert.deepEqual(trusts, ["verified", "trusted", "distrusted, waiting"]);
+  });
+
+  test("a device that is not listed while she verifies waits when it returns", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const { code, activate } = await anna.omemo.newRecoveryCode();
+    await activate();
+    const laptop = await open(t, anna.address);
+    await laptop.omemo.restoreBackup(code);
+    await bert.chat.close();
+    const hidden = (await new Puppet(server, bert.address, 7).publish()).meet(anna);
+    for (const tab of [anna, laptop]) assert.equal(await trustIn(tab, hidden), "trusted");
+    await hidden.say(anna.address, "third");
+    await anna.say(bert, "fourth");
+
+    await publish(server, bert.address, "devicelist", listOf(bert.id));
+    await trust(anna, bert, "verified");
+    for (const tab of [anna, laptop]) await tab.omemo.saveBackup();
+    await reload(anna);
+    await equals(() => shown(anna, bert).sort(), ["first", "fourth", "second", "third"]);
+
+    await publish(server, bert.address, "devicelist", listOf(bert.id, hidden.id));
+    for (const tab of [anna, laptop]) {
+      await reload(tab);
+      tab.sent = [];
+      await tab.say(bert, tab === anna ? "fifth" : "sixth");
+      const frame = await eventually(
+        () => tab.sent.findLast((one) => one.includes("<payload")) ?? false,
+      );
+      assert.ok(frame.includes(`rid="${bert.id}"`) && !frame.includes(`rid="${hidden.id}"`));
+      assert.equal(await trustIn(tab, hidden), "distrusted, waiting");
+    }
+  });
+
+  test("a device that stays unlisted after she has verified writes with a warning", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    await bert.chat.close();
+    const hidden = (await new Puppet(server, bert.address, 7).publish()).meet(anna);
+    assert.equal(await trustIn(anna, hidden), "trusted");
+    await publish(server, bert.address, "devicelist", listOf(bert.id));
+    await trust(anna, bert, "verified");
+    await hidden.say(anna.address, "third");
+    await equals(() => shown(anna, bert).slice(2), ["untrusted"]);
+  });
+
+  test("a verification of version 0.6 outlasts the distrust of a device that has copied a message", async (t) => {
+    const [anna] = await people(t, "anna");
+    const author = (await new Puppet(server, await addUser("author"), 7).publish()).meet(anna);
+    const copier = new Puppet(server, await addUser("copier"), 7);
+    await Object.assign(copier, { store: author.store }).publish();
+    await trust(anna, copier, "verified");
+    const message = await author.encrypt("mine");
+    await copier.send(anna.address, message);
+    await anna.sees(copier, "mine");
+    await reduceToOldStore(anna);
+
+    // The copy was read first, but has the later time.
+    const name = `${anna.address}/omemo/keys`;
+    const keys = JSON.parse(Buffer.from(anna.browser.values.get(name)));
+    for (const claim of keys.usedPreKeys.flatMap(({ claims }) => claims)) claim.time += 3_600_000;
+    anna.browser.values.set(name, Buffer.from(JSON.stringify(keys)));
+    await author.send(anna.address, message);
+    anna.start();
+    await anna.sees(author, "mine");
+    assert.equal(await trustIn(anna, copier), "distrusted");
+    const later = await new Puppet(server, copier.address, 8).publish();
+    assert.equal(await trustIn(anna, later), "distrusted, waiting");
   });
 
   test("with asksUser, nothing is sent until she has decided, also about her own devices", async (t) => {

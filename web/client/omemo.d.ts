@@ -143,7 +143,7 @@ export interface Device {
     /** Eight groups of eight hexadecimal digits, as apps show it. For `changed`, it is that of the new key. */
     fingerprint: string;
     trust: Trust;
-    /** It is new, and the user has verified a device of that person before. It is `distrusted` until she has chosen. */
+    /** It is new or has returned, and the user has verified a device of that person before. It is `distrusted` until she has chosen. */
     isWaiting?: boolean;
     isThisDevice: boolean;
     /** Only for the user's own devices: the option `device`, or the name of an app that has written in a direct chat. */

@@ -169,10 +169,10 @@ export class Puppet {
       this.session = picomemo.encrypt(this.session, new Uint8Array(32)).session;
   }
 
-  /** Returns the `<encrypted/>` element. `damage` can change the envelope. */
-  async encrypt(text, damage = () => {}) {
+  /** Returns the `<encrypted/>` element. `damage` can change the envelope, and `wrongKey` replaces the payload's. */
+  async encrypt(text, damage = () => {}, wrongKey = undefined) {
     const { key, iv, payload } = await encryptText(text);
-    const { session, ...message } = picomemo.encrypt(this.session, key);
+    const { session, ...message } = picomemo.encrypt(this.session, wrongKey ?? key);
     this.session = session;
     const envelope = {
       device: this.id,

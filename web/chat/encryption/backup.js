@@ -13,7 +13,7 @@ import { html, useState } from '../vendor/preact.js';
 import { keys } from './people.js';
 import { BACKUP_POSTPONED } from './state.js';
 
-/** @import { BackupState, RecoveryCode } from '../../client/omemo.js' */
+/** @import { BackupState, Choice, Device, RecoveryCode } from '../../client/omemo.js' */
 
 const DAY_MS = 86_400_000;
 /** Safari deletes a page's storage after a week without a visit, so the first reminder comes sooner. */
@@ -37,6 +37,28 @@ const ERRORS = {
 
 /** @param {BackupState | undefined} state */
 const hasCode = (state) => state === 'on' || state === 'full' || state === 'failed';
+
+/** Distrust does not stop one of the user's own devices from reading the backup. @param {string} person */
+function mayReadBackup(person) {
+    const state = keys().backup.get();
+    return person === client().address && (hasCode(state) || state === 'locked');
+}
+
+/** @param {string} person @param {Pick<Device, 'id' | 'fingerprint'>} device @param {Choice} choice */
+export async function setTrust(person, device, choice) {
+    await keys().setTrust(person, device, choice);
+    if (choice === 'distrusted' && mayReadBackup(person)) showToast(texts.distrustedReadsBackup);
+}
+
+/** For a list of devices. @param {{person: string, devices: readonly Device[]}} props */
+export function DistrustAdvice({ person, devices }) {
+    useLive(keys().backup);
+    const hasDistrusted = devices.some(
+        ({ trust, isWaiting }) => trust === 'distrusted' && !isWaiting,
+    );
+    if (!hasDistrusted || !mayReadBackup(person)) return null;
+    return html`<p>${texts.distrustedReadsBackup}</p>`;
+}
 
 /** @returns {{state?: BackupState, until?: number}} */
 function postponed() {

@@ -11,7 +11,7 @@ import { confirmAction, showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html, useState } from '../vendor/preact.js';
-import { showBackup } from './backup.js';
+import { DistrustAdvice, setTrust, showBackup } from './backup.js';
 import { DeviceRow } from './device-row.js';
 import { showGetHistory } from './history.js';
 import { checkKeys } from './missing-keys.js';
@@ -97,7 +97,7 @@ function DeviceList({ chat, person, name }) {
 
     /** @param {Device} device @param {Choice} trust */
     async function choose(device, trust) {
-        await attempt(keys().setTrust(person, device, trust));
+        await attempt(setTrust(person, device, trust));
         reload();
         if (chat && isEncrypted(chat)) await checkKeys(chat);
     }
@@ -113,5 +113,6 @@ function DeviceList({ chat, person, name }) {
             `,
             )}
         </ul>
+        <${DistrustAdvice} person=${person} devices=${devices} />
     `;
 }

@@ -10,7 +10,7 @@ import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt, showToast } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
-import { BackupAdvice, EnterCode } from './backup.js';
+import { BackupAdvice, EnterCode, setTrust } from './backup.js';
 import { keys } from './people.js';
 
 /** @import { Choice, Device, HistoryTransfer } from '../../client/omemo.js' */
@@ -41,7 +41,7 @@ function Acceptance({ device, close }) {
     // She may answer in another tab.
     useLayoutEffect(() => keys().waitingHistory.subscribe(close), []);
     /** @param {Choice} choice */
-    const choose = (choice) => keys().setTrust(client().address, device, choice);
+    const choose = (choice) => setTrust(client().address, device, choice);
     return html`
         <${Form} action=${texts.verifyKey} onCancel=${close} onSubmit=${() => choose('verified')}>
             <p>${texts.acceptHistoryHint}</p>

@@ -9,6 +9,7 @@ import { fill, LOCALE, texts } from '../texts/texts.js';
 import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
+import { setTrust } from './backup.js';
 import { ask } from './consent.js';
 import { DeviceRow } from './device-row.js';
 import { keys, nameIn, peopleIn } from './people.js';
@@ -150,7 +151,7 @@ function NewDevices({ address, waiting }) {
     /** @param {Device & {person: string}} device @param {Choice} choice */
     async function choose(device, choice) {
         const { person } = device;
-        await attempt(keys().setTrust(person, device, choice));
+        await attempt(setTrust(person, device, choice));
         await checkKeys(address);
     }
 

@@ -2,6 +2,9 @@
 //
 // An account has two such nodes, so that a new backup can be whole before the old one goes. A node counts only once it has its
 // head, which is written last. Eider gives these nodes a size limit of their own.
+//
+// Whoever has the password can publish a head. A head's node and serial are therefore authenticated by its own key, and by the key
+// that it replaces.
 
 import { fromUtf8, utf8 } from '../src/platform.js';
 import { pubsub } from '../src/protocol/items.js';
@@ -17,6 +20,7 @@ import { FILE_BYTES_MAX, readHistory, writeHistory } from './history.js';
 /** @import { Tools } from '../src/cipher.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { Element } from '../vendor/xmpp.js' */
+/** @import { Bytes } from './bytes.js' */
 /** @import { Decision } from './decisions.js' */
 /** @import { MessageKey } from './vault.js' */
 
@@ -33,6 +37,8 @@ const LOOSE = 'loose-';
 const CODE_BYTES = 16;
 const KEY_BYTES = 32;
 const BATCH_BYTES = 48_000;
+/** @type {Content} */
+const EMPTY = { keys: [], decisions: [] };
 /** The server must keep each item, and refuse what does not fit. */
 const SETTINGS = {
     'pubsub#access_model': 'whitelist',
@@ -45,6 +51,9 @@ const SETTINGS = {
 
 /** @param {string} slot */
 const nodeOf = (slot) => `${BACKUP}:${slot}`;
+
+/** @param {'head' | 'replaces'} role @param {{slot: string, serial: number}} head */
+const claimOf = (role, { slot, serial }) => utf8(`${role} ${nodeOf(slot)} ${serial}`);
 
 /** @param {string} type */
 const settings = (type) => form({ FORM_TYPE: `${ns.PUBSUB}#${type}`, ...SETTINGS });
@@ -71,7 +80,7 @@ export function keyOf(code, account) {
     return toBase64(hkdf(sha256, fromHex(digits), utf8(account), utf8(BACKUP), KEY_BYTES));
 }
 
-/** The current backup is the first. A second is left from an interrupted replacement. @param {Connection} connection */
+/** The highest serial is first. A second head is left from an interrupted replacement, or forged. @param {Connection} connection */
 export async function readHeads(connection) {
     const reads = SLOTS.map(async (slot) => {
         const request = pubsub(xml('items', { node: nodeOf(slot) }, xml('item', { id: HEAD })));
@@ -87,6 +96,24 @@ export async function deleteSlot(connection, slot) {
     await connection
         .request('set', asOwner(xml('delete', { node: nodeOf(slot) })))
         .catch(ignoreMissing);
+}
+
+/**
+ * The backup that a key opens, unless it has been replaced. `serial` is the highest that this key can authenticate.
+ * @param {Connection} connection
+ * @param {Tools} tools
+ * @param {Head[]} heads
+ * @param {string | undefined} key
+ * @returns {Promise<{serial: number, head?: Head, node?: BackupNode}>}
+ */
+export async function findBackup(connection, tools, heads, key) {
+    if (!key) return { serial: 0 };
+    for (const head of heads) {
+        const node = new BackupNode(connection, tools, head.slot, key);
+        if (await node.isReplacedBy(head)) return { serial: head.serial };
+        if (await node.opens(head)) return { serial: head.serial, head, node };
+    }
+    return { serial: 0 };
 }
 
 /** @param {Content} content @param {number} bytesMax */
@@ -112,6 +139,7 @@ function split({ keys, decisions }, bytesMax) {
 export class BackupNode {
     #connection;
     #tools;
+    #slot;
     #node;
     #key;
 
@@ -119,6 +147,7 @@ export class BackupNode {
     constructor(connection, tools, slot, key) {
         this.#connection = connection;
         this.#tools = tools;
+        this.#slot = slot;
         this.#node = nodeOf(slot);
         this.#key = fromBase64(key);
     }
@@ -136,25 +165,40 @@ export class BackupNode {
     }
 
     /** Whether this is the head's key. @param {Head} head */
-    async opens({ element }) {
-        return Boolean(await this.#decrypt(element));
+    async opens(head) {
+        return Boolean(await this.#decrypt(head.element.text(), claimOf('head', head)));
     }
 
-    /** @param {number} serial */
-    async writeHead(serial) {
-        await this.#publish(HEAD, { keys: [], decisions: [] }, { serial });
+    /** Whether a device with this key has written the head of another. @param {Head} head */
+    async isReplacedBy(head) {
+        return Boolean(await this.#decrypt(head.element.attrs.replaces, claimOf('replaces', head)));
+    }
+
+    async hasHead() {
+        const head = (await readHeads(this.#connection)).find(({ slot }) => slot === this.#slot);
+        return Boolean(head && (await this.opens(head)));
+    }
+
+    /** @param {number} serial @param {BackupNode} [old] The backup that it replaces. */
+    async writeHead(serial, old) {
+        const head = { slot: this.#slot, serial };
+        const replaces = old && (await old.#encrypt(EMPTY, claimOf('replaces', head)));
+        const text = await this.#encrypt(EMPTY, claimOf('head', head));
+        await this.#publish(HEAD, text, { serial, replaces });
     }
 
     /**
      * Each batch has a new id, so it replaces no other.
      * @param {Content} content
-     * @param {{isLoose?: boolean, repeated?: Decision[]}} options `repeated` goes into every batch.
+     * @param {{isLoose?: boolean, repeated?: Decision[]}} options `repeated` goes into every batch, as far as it fits.
      */
     async append(content, { isLoose, repeated = [] } = {}) {
         const bytesMax = Math.min(BATCH_BYTES, this.#connection.stanzaBytesMax / 3);
+        const [fitting = EMPTY] = split({ keys: [], decisions: repeated }, bytesMax);
         for (const { keys, decisions } of split(content, bytesMax)) {
             const id = `${isLoose ? LOOSE : ''}${toHex(randomBytes(12))}`;
-            await this.#publish(id, { keys, decisions: [...decisions, ...repeated] });
+            const batch = { keys, decisions: [...decisions, ...fitting.decisions] };
+            await this.#publish(id, await this.#encrypt(batch));
         }
     }
 
@@ -187,7 +231,7 @@ export class BackupNode {
                 bytes += `${item}`.length;
                 after = id;
                 if (id === HEAD) continue;
-                const content = await this.#decrypt(item.getChild('batch', BACKUP));
+                const content = await this.#decrypt(item.getChild('batch', BACKUP)?.text());
                 batches.push({ id, isLoose: id.startsWith(LOOSE), content });
             }
             const place = page.getChild('set', ns.RSM);
@@ -198,31 +242,33 @@ export class BackupNode {
         throw new this.#tools.ChatError('too-large', 'The backup is too large to be read.');
     }
 
-    /** @param {Element | undefined} element @returns {Promise<Content | undefined>} */
-    async #decrypt(element) {
-        const bytes = fromBase64(element?.text());
-        return gcm('decrypt', this.#key, bytes.slice(0, IV_BYTES), bytes.slice(IV_BYTES)).then(
+    /** @param {Content} content @param {Bytes} [claim] */
+    async #encrypt(content, claim) {
+        const iv = randomBytes(IV_BYTES);
+        const json = writeHistory(this.#connection.account, content);
+        return toBase64(concat(iv, await gcm('encrypt', this.#key, iv, json, claim)));
+    }
+
+    /** @param {string | undefined} text @param {Bytes} [claim] @returns {Promise<Content | undefined>} */
+    async #decrypt(text, claim) {
+        const bytes = fromBase64(text);
+        return gcm(
+            'decrypt',
+            this.#key,
+            bytes.slice(0, IV_BYTES),
+            bytes.slice(IV_BYTES),
+            claim,
+        ).then(
             (json) => readHistory(fromUtf8(json), this.#connection.account),
             () => undefined,
         );
     }
 
-    /** @param {string} id @param {Content} content @param {{serial?: number}} attributes */
-    async #publish(id, content, attributes = {}) {
+    /** @param {string} id @param {string} text @param {{serial?: number, replaces?: string}} attributes */
+    async #publish(id, text, attributes = {}) {
         const connection = this.#connection;
         const node = this.#node;
-        const iv = randomBytes(IV_BYTES);
-        const encrypted = await gcm(
-            'encrypt',
-            this.#key,
-            iv,
-            writeHistory(connection.account, content),
-        );
-        const batch = xml(
-            'batch',
-            { xmlns: BACKUP, ...attributes },
-            toBase64(concat(iv, encrypted)),
-        );
+        const batch = xml('batch', { xmlns: BACKUP, ...attributes }, text);
         const request = pubsub(
             xml('publish', { node }, xml('item', { id }, batch)),
             xml('publish-options', {}, settings('publish-options')),

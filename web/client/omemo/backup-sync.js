@@ -2,10 +2,12 @@
 //
 // New keys are appended as small, *loose* batches. When there are many, a device appends their content again as ordinary batches,
 // and removes those that it has read. Ordinary batches stay, so the last one is an anchor from which any device can read on.
-// If the server has lost anything that this device has seen there, or the queue has overflowed, both are compared in full.
+// If the server has lost the newest batches that this device has seen, or the queue has overflowed, both are compared in full.
+// The loss of an earlier batch goes unnoticed, so each batch repeats the decisions that keep a device out.
 
 import { decisionsOf, digestOf, merge } from './decisions.js';
 
+/** @import { Decision } from './decisions.js' */
 /** @import { BackupNode, Batch, Content } from './backup-node.js' */
 
 /**
@@ -20,8 +22,8 @@ import { decisionsOf, digestOf, merge } from './decisions.js';
 
 const LOOSE_BATCHES_MAX = 100;
 const LOOSE_NAMES_MAX = 1000;
-/** Each batch repeats the newest, so a server cannot withhold a distrust without all that follows it. */
-const REPEATED_DISTRUSTS = 20;
+/** Of each kind of decision. A server cannot withhold one of these without all that follows it. */
+const REPEATED_MAX = 20;
 /** @type {Place} */
 const START = { looseCount: 0, loose: [], decisions: [] };
 
@@ -44,6 +46,18 @@ const without = ({ keys, decisions }, names) => ({
     keys: keys.filter(([name]) => !names.has(name)),
     decisions: decisions.filter((decision) => !names.has(digestOf(decision))),
 });
+
+/** The newest distrusts and verifications, the most important first. @param {Decision[]} decisions */
+function repeatedOf(decisions) {
+    /** @param {Decision} decision */
+    const timeOf = ({ device, verification }) => Number((device ?? verification)?.time);
+    const newest = [...decisions].sort((one, other) => timeOf(other) - timeOf(one));
+    return [
+        newest.filter(({ device }) => device?.choice === 'distrusted'),
+        newest.filter(({ verification }) => verification),
+        newest.filter(({ device }) => device?.choice === 'verified'),
+    ].flatMap((kind) => kind.slice(0, REPEATED_MAX));
+}
 
 /** @param {Place} place @param {Batch[]} batches @returns {Place} */
 function advance(place, batches) {
@@ -126,11 +140,16 @@ export class BackupSync {
 
     /** @param {Content} content @param {{isLoose?: boolean}} options */
     async #append(content, { isLoose } = {}) {
-        const repeated = (await this.#ownDecisions())
-            .filter(({ device }) => device?.choice === 'distrusted')
-            .sort((one, other) => Number(one.device?.time) - Number(other.device?.time))
-            .slice(-REPEATED_DISTRUSTS);
+        const repeated = repeatedOf(await this.#ownDecisions());
         await this.#node.append(content, { isLoose, repeated });
+    }
+
+    /** Publishing creates a node again that another device has just deleted. No key may stay there under the old code. */
+    async #checkHead() {
+        if (await this.#node.hasHead()) return;
+        const own = (await this.#node.read())?.filter(({ content }) => content) ?? [];
+        if (own.length > 0) await this.#node.remove(own.map(({ id }) => id));
+        throw this.#changed();
     }
 
     /** Returns the names that it has appended. @param {Set<string>} saved */
@@ -168,6 +187,7 @@ export class BackupSync {
         });
         if (namesOf(content).length === 0) return false;
         await this.#append(content, { isLoose: true });
+        await this.#checkHead();
         return true;
     }
 
@@ -175,6 +195,7 @@ export class BackupSync {
     async #compare(comparisons) {
         const { vault } = this.#base;
         const { batches, content } = await this.load();
+        await this.#checkHead();
         const place = await this.#settle(advance(START, batches), content);
         const missing = await this.#missing(new Set(namesOf(content)));
         // If they do not fit, the next attempt begins with some of them.
@@ -185,6 +206,7 @@ export class BackupSync {
             ),
         );
         await this.#append(missing);
+        await this.#checkHead();
         return this.#readOn({ ...place, comparisons });
     }
 
@@ -250,6 +272,7 @@ export class BackupSync {
         const loose = batches.filter(({ isLoose, content }) => isLoose && content);
         if (loose.length === 0) return;
         await this.#append(contentOf(loose));
+        await this.#checkHead();
         await this.#node.remove(loose.map(({ id }) => id));
     }
 }

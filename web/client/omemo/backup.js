@@ -1,15 +1,28 @@
 // The backup of message keys under a recovery code: creating, opening and deleting it, and keeping it current. The store has only
-// the key that is derived from the code, and forgets it as soon as the server's backup is another.
+// the key that is derived from the code, and forgets it as soon as the server's backup is another. It keeps the highest serial,
+// so a replaced backup that is published again is refused.
 
 import { isEqual, Value } from '../src/live.js';
-import { serial } from '../src/tasks.js';
-import { BackupNode, deleteSlot, keyOf, randomCode, readHeads, SLOTS } from './backup-node.js';
+import { serial as oneAtATime } from '../src/tasks.js';
+import {
+    BackupNode,
+    deleteSlot,
+    findBackup,
+    keyOf,
+    randomCode,
+    readHeads,
+    SLOTS,
+} from './backup-node.js';
 import { BackupSync } from './backup-sync.js';
 
 /** @import { BackupState } from '../omemo.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
+/** @import { Head } from './backup-node.js' */
 
-/** @typedef {{state: Exclude<BackupState, 'none'>, key?: string}} StoredBackup */
+/**
+ * @typedef {{state: BackupState, key?: string, serial?: number}} StoredBackup
+ * @typedef {{heads: Head[], head?: Head, node?: BackupNode}} Opened `head` and `node` are those that the stored key opens.
+ */
 
 /** It is up to twice this, so that one of the user's devices is first, and the others find the key saved. */
 const DELAY_MS = 1000;
@@ -21,7 +34,7 @@ export class Backup {
     #base;
     #history;
     #own;
-    #inTurn = serial();
+    #inTurn = oneAtATime();
     #hasAsked = false;
     #savedAt = -Infinity;
 
@@ -73,14 +86,15 @@ export class Backup {
     restore(connection, code) {
         const { session, tools } = this.#base;
         return this.#exclusively(connection, async () => {
-            const { head } = await this.#open(connection);
-            if (!head) throw new tools.ChatError('no-backup', 'The server has no backup.');
+            const { heads } = await this.#open(connection);
+            if (heads.length === 0)
+                throw new tools.ChatError('no-backup', 'The server has no backup.');
             const key = keyOf(`${code}`, session.account);
-            const node = key && new BackupNode(connection, tools, head.slot, key);
-            if (!node || !(await node.opens(head)))
+            const { node, serial } = await findBackup(connection, tools, heads, key);
+            if (!key || !node || serial < (await this.#highestSerial()))
                 throw new tools.ChatError('wrong-code', 'This is not the code of the backup.');
 
-            await this.#adopt(key);
+            await this.#adopt(key, serial);
             const sync = new BackupSync(this.#base, this.#history, node);
             // A full backup has been read by then.
             await this.#update(node, sync).catch((error) => {
@@ -108,81 +122,90 @@ export class Backup {
             const [head] = await readHeads(connection);
             for (const slot of SLOTS) if (slot !== head?.slot) await deleteSlot(connection, slot);
             if (head) await deleteSlot(connection, head.slot);
-            await this.#store(null);
+            await this.#store({ state: 'none' });
         });
     }
 
     /** @param {Connection} connection @param {string} key */
     async #create(connection, key) {
         const { tools } = this.#base;
-        const { head, node: old } = await this.#open(connection);
+        const opened = await this.#open(connection);
         // An earlier attempt can have succeeded without an answer.
-        const isWritten =
-            head && (await new BackupNode(connection, tools, head.slot, key).opens(head));
-        if (!isWritten) {
-            if (head && !old)
-                throw new tools.ChatError(
-                    'backup-locked',
-                    'A backup exists, and this device lacks its code.',
-                );
-            await this.#write(connection, key, head, old);
-        }
+        const written = await findBackup(connection, tools, opened.heads, key);
+        const isWritten = written.node && written.serial >= (await this.#highestSerial());
+        if (!isWritten && opened.heads.length > 0 && !opened.node)
+            throw new tools.ChatError(
+                'backup-locked',
+                'A backup exists, and this device lacks its code.',
+            );
 
-        await this.#adopt(key);
+        const serial = isWritten ? written.serial : await this.#write(connection, key, opened);
+        await this.#adopt(key, serial);
         // This also deletes the old one.
         const { node } = await this.#open(connection);
-        if (!node)
-            throw new tools.ChatError('backup-locked', 'Another device has changed the backup.');
+        if (!node) throw this.#changedElsewhere();
         // The code is valid by now. What is left is repeated, or shown by the state.
         await this.#update(node).catch(() => this.#base.vault.queued.emit());
     }
 
-    /**
-     * @param {Connection} connection
-     * @param {string} key
-     * @param {import('./backup-node.js').Head | undefined} head
-     * @param {BackupNode | undefined} old
-     */
-    async #write(connection, key, head, old) {
-        const { tools } = this.#base;
+    /** Returns the new serial. @param {Connection} connection @param {string} key @param {Opened} opened */
+    async #write(connection, key, { heads, head, node: old }) {
+        const { session, tools } = this.#base;
         const slot = /** @type {string} */ (SLOTS.find((one) => one !== head?.slot));
         const node = new BackupNode(connection, tools, slot, key);
         const loadOld = async () => old && new BackupSync(this.#base, this.#history, old).load();
-        const isUnchanged = async () =>
-            `${(await readHeads(connection))[0]?.element}` === `${head?.element}`;
+        const before = heads.map(({ element }) => `${element}`);
+        async function isUnchanged() {
+            const now = (await readHeads(connection)).map(({ element }) => `${element}`);
+            return (
+                now.every((one) => before.includes(one)) &&
+                (!head || now.includes(`${head.element}`))
+            );
+        }
 
+        if (!(await isUnchanged())) throw this.#changedElsewhere();
         await deleteSlot(connection, slot);
         await node.create();
         try {
             await new BackupSync(this.#base, this.#history, node).fill(loadOld);
-            if (!(await isUnchanged()))
-                throw new tools.ChatError(
-                    'backup-locked',
-                    'Another device has changed the backup.',
-                );
+            if (!(await isUnchanged())) throw this.#changedElsewhere();
         } catch (error) {
             if (!connection.error && (await isUnchanged())) await deleteSlot(connection, slot);
             throw error;
         }
-        await node.writeHead((head?.serial ?? 0) + 1);
+
+        // The time also exceeds the serial of a deleted backup, which only other devices remember.
+        const serial = Math.max(Math.floor(session.clock.now()), (await this.#highestSerial()) + 1);
+        await node.writeHead(serial, old);
+        return serial;
+    }
+
+    #changedElsewhere() {
+        return new this.#base.tools.ChatError(
+            'backup-locked',
+            'Another device has changed the backup.',
+        );
     }
 
     /**
-     * Compares the server's backup with the stored key. There is a node only if that opens it.
+     * Compares the server's backup with the stored key.
      * @param {Connection} connection
+     * @returns {Promise<Opened>}
      */
     async #open(connection) {
         const { tools, vault } = this.#base;
-        const [head, outdated] = await readHeads(connection);
+        const heads = await readHeads(connection);
         const known = await vault.backup.load();
-        const node = head && known?.key && new BackupNode(connection, tools, head.slot, known.key);
-        if (node && (await node.opens(head))) {
+        const { head, node, serial } = await findBackup(connection, tools, heads, known?.key);
+        if (node) {
+            const outdated = heads.find((one) => one.serial < serial);
             if (outdated) await deleteSlot(connection, outdated.slot);
-            return { head, node };
+            return { heads, head, node };
         }
 
-        await this.#store(head ? { state: 'locked' } : known && { state: 'gone' });
-        return { head: /** @type {typeof head | undefined} */ (head) };
+        const absence = known && known.state !== 'none' ? 'gone' : 'none';
+        await this.#store({ state: heads.length > 0 ? 'locked' : absence, serial });
+        return { heads };
     }
 
     /** @param {BackupNode} node */
@@ -204,16 +227,22 @@ export class Backup {
         }
     }
 
-    /** Without a place, the next update compares everything. @param {string} key */
-    async #adopt(key) {
+    /** Without a place, the next update compares everything. @param {string} key @param {number} serial */
+    async #adopt(key, serial) {
         const { vault } = this.#base;
         await vault.locked(() => vault.backupPlace.erase());
-        await this.#store({ state: 'on', key });
+        await this.#store({ state: 'on', key, serial });
     }
 
-    /** @param {StoredBackup | null} backup */
-    async #store(backup) {
+    async #highestSerial() {
+        return (await this.#base.vault.backup.load())?.serial ?? 0;
+    }
+
+    /** @param {StoredBackup} next */
+    async #store(next) {
         const { vault } = this.#base;
+        const serial = Math.max(next.serial ?? 0, await this.#highestSerial());
+        const backup = next.state === 'none' && serial === 0 ? null : { ...next, serial };
         if (!isEqual(backup, await vault.backup.load()))
             await vault.locked(() => vault.backup.update(() => backup));
         this.#hasAsked = true;

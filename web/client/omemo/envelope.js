@@ -83,10 +83,12 @@ export function nameOf(conversation, sender, { device, iv, payload, keys }) {
  * @param {Bytes} key
  * @param {Bytes} iv
  * @param {BufferSource} input
+ * @param {Bytes} [additionalData]
  */
-export async function gcm(action, key, iv, input) {
+export async function gcm(action, key, iv, input, additionalData) {
     const imported = await crypto.subtle.importKey('raw', key, 'AES-GCM', false, [action]);
-    return new Uint8Array(await crypto.subtle[action]({ name: 'AES-GCM', iv }, imported, input));
+    const algorithm = { name: 'AES-GCM', iv, ...(additionalData && { additionalData }) };
+    return new Uint8Array(await crypto.subtle[action](algorithm, imported, input));
 }
 
 /** What an empty message transports. With a tag, Dino would decrypt an empty text, and show it. */

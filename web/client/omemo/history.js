@@ -39,6 +39,10 @@ const UPLOAD_LIFETIME_MS = 30 * 86_400_000;
 /** @param {unknown} text */
 const isShortBase64 = (text) => typeof text === 'string' && BASE64.test(text);
 
+/** A sender can encrypt a key of any length, and version 0.6 has exported those too. @param {Content['keys'][number]} entry */
+const isWellFormed = ([name, found]) =>
+    [name, found?.key, found?.identity ?? name].every(isShortBase64);
+
 /** @param {string} account @param {Content} content */
 export const writeHistory = (account, { keys, decisions }) =>
     utf8(
@@ -60,12 +64,15 @@ export function readHistory(text, account) {
     try {
         const file = JSON.parse(text);
         if (file.format !== FORMAT || file.account !== account) return undefined;
+        const entries = Object.entries(file.keys);
         /** @type {Content['keys']} */
-        const keys = Object.entries(file.keys).map(([name, { key, identity, isUntrusted }]) => {
-            if (![name, key, identity ?? key].every(isShortBase64))
-                throw new Error('A key is malformed.');
-            return [name, { key, identity, isUntrusted: isUntrusted ? true : undefined }];
-        });
+        const keys = entries
+            .filter(isWellFormed)
+            .map(([name, { key, identity, isUntrusted }]) => [
+                name,
+                { key, identity, isUntrusted: isUntrusted ? true : undefined },
+            ]);
+        if (entries.length > 0 && keys.length === 0) return undefined;
         return { keys, decisions: file.decisions ?? [] };
     } catch {
         return undefined;
@@ -100,16 +107,15 @@ export class History {
         // The other device has not met the senders, and would take each for trusted.
         const people = await vault.people.entries();
         const untrusted = new Set(people.flatMap(([, person]) => untrustedIdentities(person)));
-        return (await vault.messageKeys.entries(names)).map(
-            ([name, { key, identity, isUntrusted }]) => [
-                name,
-                {
-                    key,
-                    identity,
-                    isUntrusted: isUntrusted || untrusted.has(identity ?? '') || undefined,
-                },
-            ],
-        );
+        const stored = await vault.messageKeys.entries(names);
+        return stored.filter(isWellFormed).map(([name, { key, identity, isUntrusted }]) => [
+            name,
+            {
+                key,
+                identity,
+                isUntrusted: isUntrusted || untrusted.has(identity ?? '') || undefined,
+            },
+        ]);
     }
 
     async export() {

@@ -4,7 +4,7 @@ import { Signal } from '../src/live.js';
 import { eventOf } from '../src/protocol/items.js';
 import { DEVICE_LIST } from './directory.js';
 import { sendingSession, startSession } from './sessions.js';
-import { deviceOf, mayReceive, meet } from './trust.js';
+import { deviceOf, mayReceive, meet, noteReturn } from './trust.js';
 
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { RatchetSession } from './sessions.js' */
@@ -142,7 +142,9 @@ export class People {
         person.listed = listed;
         if (listed.length > 0 || address === this.#base.session.account) person.initial ??= listed;
 
-        const changes = [];
+        const changes = person.devices
+            .filter(({ id }) => listed.includes(id))
+            .flatMap((device) => noteReturn(person, device) ?? []);
         for (const [id, { identity }] of started) {
             const { device, change } = meet(person, id, identity, this.#base.session.clock.now());
             if (device) device.published = identity;

@@ -12,7 +12,15 @@ import { rivalOf } from './exchanges.js';
 import { splitLink, withDetails } from './files.js';
 import { readKeyMessage } from './protobuf.js';
 import { decryptKey, SKIPPED_MAX } from './sessions.js';
-import { deviceOf, isAccepted, isTrusted, limitSkippedKeys, meet, setChoice } from './trust.js';
+import {
+    deviceOf,
+    isAccepted,
+    isTrusted,
+    limitSkippedKeys,
+    meet,
+    setChoice,
+    verificationOf,
+} from './trust.js';
 
 /** @import { Message } from '../api.js' */
 /** @import { Source } from '../src/cipher.js' */
@@ -313,6 +321,8 @@ export class Receiver {
         const person = await this.#people.get(address);
         const device = deviceOf(person, id);
         if (!device) return;
+        // In a store of version 0.6, this device's choice can be the only record of it.
+        person.verification = verificationOf(person);
         setChoice(device, 'distrusted', session.clock.now());
         await vault.people.set(address, person);
         await vault.revision.update((revision) => revision + 1);

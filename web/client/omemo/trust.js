@@ -33,7 +33,7 @@ import { SKIPPED_MAX } from './sessions.js';
  *
  * @typedef {object} Verification The user's first one of a person's devices.
  * @property {number} time
- * @property {string[]} known The devices that were trusted then, and stay so, each by its `labelOf`.
+ * @property {string[]} known The devices that were listed and trusted then, and stay so, each by its `labelOf`.
  *
  * @typedef {Pick<DeviceNotice, 'type' | 'device'>} Change
  */
@@ -78,8 +78,8 @@ export const untrustedIdentities = ({ devices }) =>
 /** A distrusted key must not return under another id. @param {{id: number, identity: string}} device */
 export const labelOf = ({ id, identity }) => `${id} ${identity}`;
 
-/** @param {Person} person @param {number} time @returns {Verification} */
-const verificationAt = ({ devices }, time) => ({
+/** @param {KnownDevice[]} devices @param {number} time @returns {Verification} */
+const verificationAt = (devices, time) => ({
     time,
     known: devices.filter(({ choice }) => !choice).map(labelOf),
 });
@@ -88,8 +88,22 @@ const verificationAt = ({ devices }, time) => ({
 export const verificationOf = (person) =>
     person.verification ??
     (person.devices.some(({ choice }) => choice === 'verified')
-        ? verificationAt(person, 0)
+        ? verificationAt(person.devices, 0)
         : undefined);
+
+/**
+ * A device that was not listed during the verification was not shown to the user, so it waits once it is listed or writes again.
+ * Until then, its earlier messages keep their trust. Version 0.6 did not record what she was shown.
+ * @param {Person} person
+ * @param {KnownDevice} device
+ * @returns {Change | undefined}
+ */
+export function noteReturn({ verification }, device) {
+    if (device.choice || !verification?.time || verification.known.includes(labelOf(device)))
+        return undefined;
+    Object.assign(device, WAITING);
+    return { type: 'new-device', device: device.id };
+}
 
 /**
  * Returns false if the person has too many devices about which the user has decided.
@@ -121,12 +135,13 @@ export function addDevice(person, device) {
 export function meet(person, id, identity, now) {
     const known = deviceOf(person, id);
     if (known) {
+        const change = noteReturn(person, known);
         if (
             identity === known.identity ||
             identity === known.changed ||
             known.former?.includes(identity)
         )
-            return { device: known };
+            return { device: known, change };
         Object.assign(known, { changed: identity, published: undefined });
         return { device: known, change: { type: 'changed-key', device: id } };
     }
@@ -152,9 +167,10 @@ export function choose(person, device, { fingerprint, choice, now }) {
         (one) => one && fingerprintOf(one) === fingerprint,
     );
     if (!identity) return false;
+    const listed = person.devices.filter(({ id }) => person.listed?.includes(id));
     // It outlasts the verified device: a thief's next login must not be trusted because the stolen one no longer is.
     person.verification =
-        verificationOf(person) ?? (choice === 'verified' ? verificationAt(person, now) : undefined);
+        verificationOf(person) ?? (choice === 'verified' ? verificationAt(listed, now) : undefined);
     if (identity !== device.identity) {
         // The old key keeps its trust for the messages that it has sent.
         if (device.choice !== 'distrusted')
