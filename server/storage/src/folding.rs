@@ -42,7 +42,12 @@ fn replaced(letter: char) -> impl Iterator<Item = char> {
 
 /// The characters of [`fold`], for a caller that may need only the first ones.
 pub(crate) fn folded(text: &str) -> impl Iterator<Item = char> {
-    text.nfkd()
+    // Each of these ligatures would become a whole phrase, and so multiply the work.
+    let letters = text
+        .chars()
+        .filter(|one| !matches!(one, '\u{fdfa}' | '\u{fdfb}'));
+    letters
+        .nfkd()
         .flat_map(char::to_lowercase)
         .filter(|letter| !is_ignored(*letter))
         .flat_map(replaced)

@@ -7,6 +7,7 @@
 //! have stored.
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
@@ -58,12 +59,14 @@ fn composed(text: &str) -> Cow<'_, str> {
     text.nfc().filter(stays).collect()
 }
 
+fn is_emoji(one: char) -> bool {
+    !one.is_ascii() && one.is_emoji_char() && !one.is_alphanumeric() && !is_ignored(one)
+}
+
 /// The emojis of a text, without their skin tones. A flag is one emoji, and a joined sequence several.
 fn emojis(text: &str) -> Vec<String> {
-    let is_emoji = |one: &char| {
-        !one.is_ascii() && one.is_emoji_char() && !one.is_alphanumeric() && !is_ignored(*one)
-    };
-    let mut characters = text.chars().filter(is_emoji).take(WORDS_MAX).peekable();
+    let characters = text.chars().filter(|one| is_emoji(*one));
+    let mut characters = characters.take(WORDS_MAX).peekable();
     let mut emojis = Vec::new();
     while let Some(first) = characters.next() {
         let mut emoji = String::from(first);
@@ -203,10 +206,10 @@ impl LooseTerm {
         }
     }
 
-    fn is_in(&self, joined: &str) -> bool {
+    fn is_in(&self, joined: &str, folded: &LazyCell<String, impl FnOnce() -> String>) -> bool {
         match self {
             LooseTerm::Beginning(term) => joined.split(' ').any(|word| begins(word, term)),
-            LooseTerm::Anywhere(term) => !joined.is_ascii() && fold(joined).contains(term),
+            LooseTerm::Anywhere(term) => !joined.is_ascii() && folded.contains(term),
         }
     }
 }
@@ -223,6 +226,8 @@ fn begins(word: &str, term: &str) -> bool {
 /// The terms of a search that compares folded text, and finds the beginnings of words. All of them must match.
 pub(crate) struct LooseTerms {
     terms: Vec<LooseTerm>,
+    /// Earlier versions stored no emojis, so these are compared only if a text has any, or if there is no other term.
+    emojis: Vec<LooseTerm>,
     /// The terms as earlier versions would have stored them, if that differs.
     earlier: Option<SearchTerms>,
 }
@@ -237,12 +242,21 @@ impl LooseTerms {
         }
 
         let words = current.words.iter().chain(&current.parts);
-        let terms = Vec::from_iter(words.filter_map(|word| LooseTerm::new(word)));
+        let (emojis, others): (Vec<&String>, Vec<&String>) =
+            words.partition(|word| word.starts_with(is_emoji));
+        let loose = |words: Vec<&String>| {
+            Vec::from_iter(words.into_iter().filter_map(|word| LooseTerm::new(word)))
+        };
+        let (mut terms, mut emojis) = (loose(others), loose(emojis));
+        if terms.is_empty() {
+            terms.append(&mut emojis);
+        }
         if terms.is_empty() {
             return None;
         }
         Some(LooseTerms {
             terms,
+            emojis,
             earlier: alternatives.find(|terms| !terms.is_empty()),
         })
     }
@@ -252,7 +266,9 @@ impl LooseTerms {
         let is_in_earlier_format = |terms: &SearchTerms| {
             terms.are_in(joined) && (terms.parts.is_empty() || !joined.contains(MARKED))
         };
-        self.terms.iter().all(|term| term.is_in(joined))
+        let folded = LazyCell::new(|| fold(joined));
+        let has_all = |terms: &[LooseTerm]| terms.iter().all(|term| term.is_in(joined, &folded));
+        (has_all(&self.terms) && (has_all(&self.emojis) || !joined.contains(is_emoji)))
             || self.earlier.as_ref().is_some_and(is_in_earlier_format)
     }
 }
@@ -324,8 +340,11 @@ mod tests {
 
     #[test]
     fn the_words_of_earlier_versions_are_found() {
-        for (typed, stored) in [("Vie\u{323}\u{302}t", "t vie"), ("за\u{301}мок", "за мок")]
-        {
+        for (typed, stored) in [
+            ("Vie\u{323}\u{302}t", "t vie"),
+            ("за\u{301}мок", "за мок"),
+            ("Happy birthday 🎂", "birthday happy"),
+        ] {
             assert!(LooseTerms::new(typed).unwrap().are_in(stored), "{typed}");
         }
     }

@@ -27,17 +27,20 @@ pub fn file_ids(text: &str) -> impl Iterator<Item = &str> {
 /// by which the server finds out whether the file is still in use.
 pub fn indexed_text(stanza: &Stanza) -> Option<String> {
     let mut parts = Parts::of(stanza)?;
-    for url in parts.urls.iter().take(REMOVED_URLS_MAX) {
-        parts.body = parts.body.replace(url, " ");
-    }
-
+    // The ids come first, because only the first words of a long text are indexed.
+    let mut text = String::new();
     for url in &parts.urls {
+        text.extend(file_ids(&decoded(url)).flat_map(|id| [id, " "]));
         let path = url.split(['?', '#']).next().unwrap_or_default();
         let name = decoded(path.rsplit('/').next().unwrap_or_default());
         parts.names.push(name);
-        let url = decoded(url);
-        parts.names.extend(file_ids(&url).map(str::to_owned));
     }
+
+    for url in parts.urls.iter().take(REMOVED_URLS_MAX) {
+        parts.body = parts.body.replace(url, " ");
+    }
+    text.extend(file_ids(&parts.body).flat_map(|id| [id, " "]));
+    parts.body.insert_str(0, &text);
     joined(parts.body, parts.names)
 }
 
@@ -112,18 +115,18 @@ mod tests {
         let url = format!("https://olsen.example/files/{ID}/K%C3%BCche.pdf?size=2");
         let attached =
             format!("<body>Look {url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>");
-        assert_eq!(indexed_words(&attached), ["Look", "Küche.pdf", ID]);
+        assert_eq!(indexed_words(&attached), [ID, "Look", "Küche.pdf"]);
 
         let shared = format!(
             "<file-sharing xmlns='urn:xmpp:sfs:0'><file xmlns='urn:xmpp:file:metadata:0'><name>Plan</name></file>\
              <sources><url-data xmlns='http://jabber.org/protocol/url-data' target='{url}'/></sources></file-sharing>"
         );
-        assert_eq!(indexed_words(&shared), ["Plan", "Küche.pdf", ID]);
+        assert_eq!(indexed_words(&shared), [ID, "Plan", "Küche.pdf"]);
     }
 
     #[test]
     fn a_link_in_the_text_is_indexed_whole() {
         let url = format!("https://olsen.example/files/{ID}/a.pdf");
-        assert_eq!(indexed_words(&format!("<body>{url}</body>")), [url]);
+        assert_eq!(indexed_words(&format!("<body>{url}</body>")), [ID, &url]);
     }
 }

@@ -37,6 +37,11 @@ export const LETTER = characterClass(
     '0-9A-Za-z\xc0-\u1fff\u3040-\ud7ff\u{20000}-\u{3ffff}',
 );
 const EMOJI = characterClass('\\p{Extended_Pictographic}', '\u2600-\u27bf\u{1f300}-\u{1faff}');
+const MARK = characterClass('\\p{M}', '\u0300-\u036f');
+/** Normalising sorts a run of marks, in quadratic time. No real text has more than 30 (UAX #15). */
+const MANY_MARKS = new RegExp(`(${MARK}{30})${MARK}+`, 'gu');
+/** Arabic ligatures that would each become a whole phrase. */
+const PHRASES = /[\ufdfa\ufdfb]/g;
 const FLAG = '[\u{1f1e6}-\u{1f1ff}]{2}';
 const WORD = new RegExp(`${LETTER}+|${FLAG}|${EMOJI}`, 'gu');
 
@@ -49,6 +54,8 @@ const PREFIXED = /[\u0590-\u06ff]/;
 /** Removes what people do not type alike: case, accents, width, and the variants of a letter. @param {string} text */
 export const simplify = (text) =>
     text
+        .replace(PHRASES, '')
+        .replace(MANY_MARKS, '$1')
         .normalize('NFKD')
         .toLowerCase()
         .replace(IGNORED, '')
