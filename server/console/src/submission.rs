@@ -29,14 +29,14 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::cell::{Action, Prose};
 use crate::view::{Notice, Page};
 use crate::visit::{Pairs, Visit};
-use crate::{form, layout};
+use crate::{form, layout, wording};
 
 /// The name of the hidden field.
 const FIELD: &str = "submission";
 /// The most keys per administrator. The oldest are forgotten first.
 const KEYS_PER_CALLER: u32 = 200;
-/// The largest page that is stored.
-const PAGE_BYTES_MAX: usize = 128 * 1024;
+/// The largest page that is stored. It has about 200 QR codes.
+const PAGE_BYTES_MAX: usize = 1 << 20;
 /// How long a form waits for each access to its key. It then runs without the key, because closing a session, for example, must
 /// work while the database is down.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -227,7 +227,13 @@ fn session(visit: &Visit) -> &str {
 
 async fn replay(visit: &Visit, stored: Stored) -> Response {
     match stored {
-        Stored::Redirect(url) => Redirect::to(&url).into_response(),
+        Stored::Redirect(url) => match url.rsplit_once("done=") {
+            // Its effect may have been undone since, so the message must not claim it.
+            Some((page, _)) => {
+                Redirect::to(&format!("{page}done={}", wording::REPEAT)).into_response()
+            }
+            None => Redirect::to(&url).into_response(),
+        },
         Stored::Page { session: own, html } if own == session(visit) => layout::repeat(&html),
         _ => {
             let summary = "This form has been carried out, and was not run again. Its result cannot be shown again.";
@@ -280,6 +286,17 @@ impl Claim {
         let text = earlier.and_then(|earlier| key.text_of(&earlier));
         let is_held = text.as_deref() == Some(Self::HELD);
         Ok(Self { key, is_held })
+    }
+
+    /// Begins work on a subject. Also returns when the first attempt began that has not [ended](Claim::end).
+    pub async fn begin(visit: &Visit, subject: &[&str]) -> Result<(Self, Timestamp), Failure> {
+        let mut key = Key::new(visit, subject.iter().copied());
+        let earlier = key.reserve(visit).await?;
+        let began = earlier.and_then(|earlier| key.text_of(&earlier)?.parse().ok());
+        let is_held = began.is_some();
+        let began = began.map_or_else(clock::timestamp, Timestamp);
+        key.store(visit, &began.0.to_string()).await?;
+        Ok((Self { key, is_held }, began))
     }
 
     /// Runs the request that creates the subject, unless an earlier attempt has. If it `exists` otherwise, the request refuses.

@@ -11,6 +11,7 @@ use crate::{format, visit};
 pub const USER_DISABLE: &str = "user-disable";
 const HOST_ERASE: &str = "host-erase";
 pub const REPORT_RESOLVE: &str = "report-resolve";
+pub const REPEAT: &str = "repeat";
 
 /// The key for an operation with these fixed arguments.
 pub fn key(operation: &'static str, query: &Pairs) -> &'static str {
@@ -35,6 +36,10 @@ pub fn of(key: &str) -> Wording {
         },
         REPORT_RESOLVE => Wording {
             success: "The selected actions were carried out.",
+            ..Wording::NONE
+        },
+        REPEAT => Wording {
+            success: "This form had already been sent, and was not run again. To repeat the action, open the form again.",
             ..Wording::NONE
         },
         _ => visit::entry(key).map_or(Wording::NONE, |entry| entry.declaration.wording),

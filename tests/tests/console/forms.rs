@@ -204,8 +204,9 @@ async fn repeat_forms(first: &Browser<'_>, second: &Browser<'_>) -> Result<()> {
 
     let rename = Form::open(first, "do/edit-group?group=Family@localhost").await?;
     let rename = rename.with(&[("name", "Bergs")]);
-    for browser in [first, second] {
+    for (browser, is_repeat) in [(first, false), (second, true)] {
         let answer = rename.send(browser, 303).await?;
+        ensure!(answer.header("location").ends_with("done=repeat") == is_repeat);
         ensure!(answer.header("location").contains("group=Bergs"));
     }
 
@@ -295,5 +296,37 @@ async fn an_interrupted_form_says_so_and_is_finished_by_sending_it_again() -> Re
     form.send(&admin, 303).await?;
     let family = json_of(&server, "group show Family@localhost").await?;
     ensure!(family["members"] == json!(["anna@localhost"]), "{family}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn interrupted_qr_codes_are_all_printed_by_sending_the_form_again() -> Result<()> {
+    let database = Postgres::start(&["fsync=off"])?;
+    let url = database.database("eider")?;
+    let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{url}'");
+    let server = Server::start(Kind::Eider, &storage)?;
+    for name in ["anna", "bert"] {
+        run(&server, &format!("user add {name}@localhost"), PASSWORD).await?;
+    }
+    let admin = Browser::log_in(&server, "").await?;
+    database.sql(
+        "eider",
+        "CREATE FUNCTION interrupt() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''broken''; END';
+         CREATE TRIGGER interrupt BEFORE INSERT ON invitation FOR EACH ROW WHEN (NEW.localpart = 'bert')
+         EXECUTE FUNCTION interrupt()",
+    )?;
+    let form = Form::open(&admin, "do/print-codes").await?;
+    let form = form.with(&[("ungrouped", "on")]);
+    form.send(&admin, 503).await?;
+    ensure!(count(&server, "invite")? == 1);
+
+    database.sql("eider", "DROP FUNCTION interrupt CASCADE")?;
+    let page = form.send(&admin, 200).await?.body;
+    ensure!(
+        page.contains("anna@localhost") && page.contains("bert@localhost"),
+        "{page}"
+    );
+    // Once the cards have been shown, they are kept.
+    form.with(&[("language", "de")]).send(&admin, 400).await?;
     Ok(())
 }

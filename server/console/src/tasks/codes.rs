@@ -7,7 +7,7 @@ use eider_admin::operations::invitations::InvitationReset;
 use eider_admin::operations::users::UserList;
 use eider_admin::protocol::{AccountInfo, Failure};
 use eider_base::clock;
-use eider_storage::InvitationKind;
+use eider_storage::{InvitationKind, Timestamp};
 
 use super::{Outcome, SubmittedForm, TaskForm, groups, validity};
 use crate::cell::{Action, Text};
@@ -15,6 +15,7 @@ use crate::field::Field;
 use crate::form::back;
 use crate::format::localpart;
 use crate::qr::Qr;
+use crate::submission::Claim;
 use crate::view::{Page, Section};
 use crate::visit::Visit;
 
@@ -133,17 +134,19 @@ async fn sheets(
     Ok(sheets)
 }
 
-/// Removes the people who have a valid code, which a new one would cancel. Returns their number.
+/// Removes the people who have a valid code, which a new one would cancel. Returns their number. Nobody has seen the codes
+/// that an interrupted attempt has created since `began`.
 async fn remove_holders(
     visit: &Visit,
     sheets: &mut Vec<(String, Vec<AccountInfo>)>,
+    began: Timestamp,
 ) -> Result<usize, Failure> {
     let (host, storage) = (visit.host(), &visit.commands.storage);
     let links = storage.invitation_list(Some(&host), None, clock::timestamp(), u32::MAX);
     let resets = links
         .await?
         .into_iter()
-        .filter(|one| one.kind == InvitationKind::Reset);
+        .filter(|one| one.kind == InvitationKind::Reset && one.created_at < began);
     let holders = HashSet::<String>::from_iter(resets.filter_map(|one| one.localpart));
     let mut count = 0;
     for (_, people) in sheets.iter_mut() {
@@ -161,9 +164,10 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         .find(|one| one.tag == entered.text("language"));
     let language = chosen.unwrap_or(&LANGUAGES[0]);
     let mut sheets = sheets(visit, entered).await?;
+    let (claim, began) = Claim::begin(visit, &["codes"]).await?;
     let mut holders = 0;
     if !entered.is_on("replace") {
-        holders = remove_holders(visit, &mut sheets).await?;
+        holders = remove_holders(visit, &mut sheets, began).await?;
     }
     let count: usize = sheets.iter().map(|(_, people)| people.len()).sum();
     if count == 0 && holders > 0 {
@@ -199,6 +203,7 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         }
         page = page.section(Section::new(&title, Sheet { language, cards }).class("card sheet"));
     }
+    claim.end(visit).await?;
     Ok(Outcome::Show(Box::new(page)))
 }
 
