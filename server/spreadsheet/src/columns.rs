@@ -432,7 +432,7 @@ fn candidates(
     Ok((all, ignored))
 }
 
-/// Removes the columns of user names that give way to the others, if any other identifies the people.
+/// Removes the columns of names and user names that give way to the others, if any other identifies the people.
 fn remove_last_resorts(header: &Row, candidates: &mut Vec<MappedColumn>) {
     let gives_way = |one: &MappedColumn| {
         !one.is_assigned() && vocabulary::is_last_resort(header.cell(one.index))
@@ -440,6 +440,17 @@ fn remove_last_resorts(header: &Row, candidates: &mut Vec<MappedColumn>) {
     let mut others = candidates.iter().filter(|one| !gives_way(one));
     if others.any(|one| one.column.identifies()) {
         candidates.retain(|one| one.column != Column::User || !gives_way(one));
+    }
+
+    // Beside `Name`, the headings `ADI` and `SOYADI` have been left unused, and would now lead to other accounts.
+    let is_turkish_capitals = |one: &MappedColumn| {
+        gives_way(one) && vocabulary::heading(header.cell(one.index)).is_some()
+    };
+    if candidates
+        .iter()
+        .any(|one| one.column == Column::Name && !is_turkish_capitals(one))
+    {
+        candidates.retain(|one| !(one.column.is_part_of_name() && is_turkish_capitals(one)));
     }
 }
 

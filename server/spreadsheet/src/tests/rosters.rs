@@ -121,6 +121,7 @@ fn lists_that_were_imported_by_name_keep_their_accounts() {
         assert!(sheet(&text).warnings[0].contains("may have the user names"));
         assert_eq!(with_options(&text, "1=user"), "ac/Ali Can/");
     }
+    assert_eq!(people(&sheet("Name,SOYADI\nAli,Kaya")), "ali/Ali/");
 }
 
 #[test]
