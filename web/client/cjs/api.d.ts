@@ -13,6 +13,18 @@ export function register(options: Registration): Promise<void>;
 export function indexedDbStore(name?: string): Store;
 /** Keeps nothing beyond the page or the process. */
 export function memoryStore(): Store;
+/** Finds the links in a message's text, also those without a scheme, such as `www.example.org`. */
+export function findLinks(text: string): Link[];
+
+/** `text.slice(start, end)` is the link as it was typed. */
+export interface Link {
+    start: number;
+    end: number;
+    /** Its scheme is `https:`, `http:`, `mailto:` or `xmpp:`. */
+    url: string;
+    /** The text has a `geo:` URI, and `url` shows that place in OpenStreetMap. */
+    isPlace?: boolean;
+}
 
 export interface Options {
     /** For example `wss://example.org:5443/ws`. `ws:` is only for loopback addresses, and Android's `10.0.2.2`. */
@@ -24,7 +36,7 @@ export interface Options {
     token?: { device: string; secret: string };
     /** The default is `memoryStore()`. */
     store?: Store;
-    /** From `omemo()` in `eider-client/omemo`. With a promise, the stored list shows while that code is loading. */
+    /** From `omemo()` in `eider-client/omemo`, and needs `store`. With a promise, the stored list shows during the loading. */
     encryption?: Encryption | Promise<Encryption | undefined>;
     /**
      * From `calls()` in `eider-client/calls`. A function is called only when somebody calls, or by `chat.calls()`, so it can
@@ -105,7 +117,7 @@ export interface Chat {
     readonly isListCurrent: Live<boolean>;
     /** The sum of their `unread`, without the muted ones. It is the number for the app's badge. */
     readonly unread: Live<number>;
-    /** The messages and changes in this device's outbox, including failed ones. */
+    /** The messages and changes in this device's outbox, including failed ones, and deletions of files that are being retried. */
     readonly unsent: Live<
         readonly { conversation: string; state: Message['state']; error?: Reason }[]
     >;
@@ -116,12 +128,15 @@ export interface Chat {
      * around a reconnection, unlike a timeline. Those that have waited for the client have `isDelayed`.
      */
     onMessage(listener: (message: Message) => void): () => void;
+    /** Reports an edit of one of the last 100 messages of `onMessage`, so that the app can correct its notification. */
+    onEdit(listener: (message: Message, previous: Message) => void): () => void;
     /** Reports the conversation in which a retraction arrives, so that the app can close its notifications. */
     onRetraction(listener: (conversation: string) => void): () => void;
     /**
-     * The newest 50 messages with these words or their beginnings, whatever their accents, and without their quotations. A remote
-     * group is searched only if it is named. It is then searched on the device, so the server does not get the words. So is a named
-     * conversation that is or was encrypted, and any with `onDevice`. That covers the newest 1,000 rows of its archive.
+     * The newest 50 messages whose current text or file names have these words or their beginnings, whatever their accents. They
+     * come without their quotations. A remote group is searched only if it is named. It is then searched on the device, so the
+     * server does not get the words. So is a named conversation that is or was encrypted, and any with `onDevice`. That covers the
+     * newest 1,000 rows of its archive.
      */
     search(words: string, options?: SearchOptions): Promise<Message[]>;
     /** The same search, which can be continued to the start of the archive. */
@@ -295,7 +310,8 @@ export interface Conversation {
     /**
      * Sends the text and files of a message from any conversation. A file on the user's server is uploaded again, so that it
      * outlasts the original. Of any other, the URL is sent. An encrypted message needs `mayBeUnencrypted` for a conversation
-     * that is not encrypted. Its file is then downloaded from any site, because its URL has the key.
+     * that is not encrypted. Its file is then downloaded from any site, because its URL has the key. The copy of a photo or a video
+     * loses its location, unless `keepsMetadata` is set.
      */
     forward(
         message: Message,
@@ -342,8 +358,10 @@ export interface Conversation {
     delete(): Promise<void>;
 
     readonly draft: Live<string>;
-    /** Changes `draft` at once, and resolves when the store has it. */
-    setDraft(text: string): Promise<void>;
+    /** The people whom the user has chosen to mention in `draft`. */
+    readonly draftMentions: Live<readonly Mention[]>;
+    /** Changes `draft` at once, and resolves when the store has it. Without `mentions`, they remain as in `edit`. */
+    setDraft(text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
     /** The address of the contact who is typing, or nicknames in a group. */
     readonly typing: Live<readonly string[]>;
     /** The same people, with their addresses. */
@@ -470,10 +488,11 @@ export interface CallSummary {
     isVideo: boolean;
     /**
      * With `busy`, the callee was in another call, and has missed this one. A `failed` call was answered, but never connected.
-     * A call without an outcome rings for a minute, and is missed after that. A preview and `onMessage` never have one.
+     * A call without an outcome rings for a minute, and is missed after that. `onMessage` never has one. A conversation's
+     * `latest` has `answered` instead of `failed`, and no outcome with Eider 0.6.
      */
     outcome?: 'missed' | 'busy' | 'declined' | 'answered' | 'failed';
-    /** The time from the answer to the end, if one of the two apps has reported the end. */
+    /** For how long the two were connected, if one of their apps has reported the end. A conversation's `latest` lacks it. */
     seconds?: number;
 }
 
@@ -589,6 +608,8 @@ export interface GroupRights {
     isChannel?: boolean;
     /** Whether an administrator has made all accounts of the host members. `members` leaves out those who are absent. */
     isForEverybody?: boolean;
+    /** Whether it is public and shows addresses only to admins. Others may then get only the admins from `members`. */
+    isAnonymous?: boolean;
     /** False for a muted user, and for the readers of a channel. */
     mayWrite?: boolean;
     mayInvite: boolean;
@@ -617,7 +638,11 @@ export interface Groups {
     delete(group: string): Promise<void>;
     invite(group: string, address: string): Promise<void>;
     setProfile(group: string, changes: Profile): Promise<void>;
-    /** Decides, as an owner, whether people can join without an invitation. They read only what is written from then on. */
+    /**
+     * Decides, as an owner, whether people can join without an invitation. They read only what is written from then on. A public
+     * group shows addresses and the presence of ordinary members only to admins, and cannot be encrypted. When it becomes private
+     * again, its members see each other as before.
+     */
     setPublic(group: string, isPublic: boolean): Promise<void>;
     /** Decides, as an owner of a group on Eider, whether only admins and owners write. */
     setChannel(group: string, isChannel: boolean): Promise<void>;

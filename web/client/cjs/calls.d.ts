@@ -74,6 +74,11 @@ export interface Call {
         | 'ended';
     /** Whether one of the callee's devices has said that it rings. Dino never does. */
     isPeerRinging: boolean;
+    /**
+     * Whether an outgoing call probably does not ring, because the callee is neither a contact nor in one of the user's private
+     * groups. Tell the user to send a contact request. It is false again once a device rings or answers.
+     */
+    isStranger?: boolean;
     /** When it first became active, by `Date.now()`. */
     since?: number;
     ending?: Ending;
@@ -101,7 +106,7 @@ export type Ending =
     /** The user has hung up, cancelled or declined. */
     | 'hung-up'
     | 'peer-hung-up'
-    /** Another of the user's devices has answered or declined. */
+    /** Another of the user's devices has answered or declined, or she has blocked the caller. */
     | 'elsewhere'
     | 'missed'
     | 'unanswered'

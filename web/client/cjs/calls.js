@@ -21,9 +21,72 @@ __export(calls_exports, {
   calls: () => calls
 });
 module.exports = __toCommonJS(calls_exports);
-var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
-var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_ZROR3XJK = require("./chunk-ZROR3XJK.js");
+var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
+var GROUPS_MAX = 200;
+var MEMBERS_CACHE_MS = 3e4;
+var Callers = class {
+  #parts;
+  #tools;
+  /** @type {Map<Group, {time: number, addresses: Promise<(string | undefined)[]>}>} */
+  #members = /* @__PURE__ */ new Map();
+  /** @param {Parts} parts @param {Tools} tools */
+  constructor(parts, tools) {
+    this.#parts = parts;
+    this.#tools = tools;
+    parts.groups.membersChanged.on(
+      (address) => this.#members.delete(parts.groups.get(address))
+    );
+  }
+  /** Whether somebody may ring, as far as is known without a request. @param {string} address */
+  isKnown(address) {
+    const isPresent = ({ info, isPublic, occupants }) => info && !isPublic && [...occupants.values()].some((one) => one.address === address);
+    return this.#parts.contacts.has(address) || this.#groups().some(isPresent);
+  }
+  /** @param {string} address That of a person, or of a device. */
+  isBlocked(address) {
+    const entries = [address, (0, import_chunk_RFGHASBJ.bare)(address), (0, import_chunk_RFGHASBJ.domainOf)(address)];
+    return this.#parts.contacts.blocked.get().some((one) => entries.includes(one));
+  }
+  /** Whether the user is known to be allowed to ring at somebody's devices. @param {string} address */
+  async ringsAt(address) {
+    const { contacts } = this.#parts;
+    const isContact = contacts.hasAccepted(address) || contacts.seesPresence(address);
+    return isContact || this.isMember(address);
+  }
+  /** Whether somebody is a member of one of the groups. It does not wait for the slower ones. @param {string} address */
+  async isMember(address) {
+    const { connection } = this.#parts.session;
+    if (!connection) return false;
+    const searches = this.#groups().slice(0, GROUPS_MAX).map(
+      async (group) => (await this.#membersOf(connection, group)).includes(address) || Promise.reject()
+    );
+    return Promise.any(searches).catch(() => false);
+  }
+  /** The groups that the user has accepted, or was assigned to. */
+  #groups() {
+    const { groups, session } = this.#parts;
+    return groups.all().filter((group) => {
+      if (!group.takesPart) return false;
+      if (group.bookmark) return group.isLocal || group.wantsJoin;
+      if (group.isSubscribed) return group.isListed && !group.isAddedByUser;
+      return session.options.autoJoin !== "anybody" || !group.isAddedByUser;
+    });
+  }
+  /** @param {Connection} connection @param {Group} group */
+  #membersOf(connection, group) {
+    const known = this.#members.get(group);
+    if (known && performance.now() - known.time < MEMBERS_CACHE_MS) return known.addresses;
+    const addresses = group.ready(connection).then(async () => {
+      const members = group.isPublic ? [] : await this.#tools.readMembers(connection, group);
+      return members.map(({ address }) => address);
+    });
+    addresses.catch(() => this.#members.delete(group));
+    this.#members.set(group, { time: performance.now(), addresses });
+    return addresses;
+  }
+};
 var FACINGS = ["user", "environment"];
 var BLACK_FRAMES_MS = 200;
 var CAUSES = {
@@ -188,78 +251,28 @@ var Capture = class {
     delete this.tracks[role];
   }
 };
-var GROUPS_MAX = 200;
-var MEMBERS_CACHE_MS = 3e4;
-var Callers = class {
-  #parts;
-  #tools;
-  /** @type {Map<Group, {time: number, addresses: Promise<(string | undefined)[]>}>} */
-  #members = /* @__PURE__ */ new Map();
-  /** @param {Parts} parts @param {Tools} tools */
-  constructor(parts, tools) {
-    this.#parts = parts;
-    this.#tools = tools;
-    parts.groups.membersChanged.on(
-      (address) => this.#members.delete(parts.groups.get(address))
-    );
-  }
-  /** Whether somebody may ring, as far as is known without a request. @param {string} address */
-  isKnown(address) {
-    const isPresent = ({ info, isPublic, occupants }) => info && !isPublic && [...occupants.values()].some((one) => one.address === address);
-    return this.#parts.contacts.has(address) || this.#groups().some(isPresent);
-  }
-  /** Whether somebody is a member of one of the groups. It does not wait for the slower ones. @param {string} address */
-  async isMember(address) {
-    const { connection } = this.#parts.session;
-    if (!connection) return false;
-    const searches = this.#groups().slice(0, GROUPS_MAX).map(
-      async (group) => (await this.#membersOf(connection, group)).includes(address) || Promise.reject()
-    );
-    return Promise.any(searches).catch(() => false);
-  }
-  /** The groups that the user has accepted, or was assigned to. */
-  #groups() {
-    const { groups, session } = this.#parts;
-    return groups.all().filter((group) => {
-      if (!group.takesPart) return false;
-      if (group.bookmark) return group.isLocal || group.wantsJoin;
-      if (group.isSubscribed) return group.isListed && !group.isAddedByUser;
-      return session.options.autoJoin !== "anybody" || !group.isAddedByUser;
-    });
-  }
-  /** @param {Connection} connection @param {Group} group */
-  #membersOf(connection, group) {
-    const known = this.#members.get(group);
-    if (known && performance.now() - known.time < MEMBERS_CACHE_MS) return known.addresses;
-    const addresses = group.ready(connection).then(async () => {
-      const members = group.isPublic ? [] : await this.#tools.readMembers(connection, group);
-      return members.map(({ address }) => address);
-    });
-    addresses.catch(() => this.#members.delete(group));
-    this.#members.set(group, { time: performance.now(), addresses });
-    return addresses;
-  }
-};
 var LIFETIME_MS = 12e4;
 var UNCONFIRMED_MAX = 50;
 var proposalId = (id) => `jm-propose-${id}`;
-function compose({ send, id, to, reason, isVideo, isTieBreak, isAutomatic, migratedTo }) {
+function compose(outgoing) {
+  const { send, id, to, reason, isVideo, isTieBreak, isAutomatic, migratedTo, seconds } = outgoing;
   const media = send === "propose" ? ["audio", ...isVideo ? ["video"] : []] : [];
-  const messageId = send === "propose" ? proposalId(id) : (0, import_chunk_PPWE7WTQ.randomId)();
-  return (0, import_chunk_PPWE7WTQ.export_xml)(
+  const messageId = send === "propose" ? proposalId(id) : (0, import_chunk_RFGHASBJ.randomId)();
+  return (0, import_chunk_RFGHASBJ.export_xml)(
     "message",
     { type: "chat", to, id: messageId },
-    (0, import_chunk_PPWE7WTQ.export_xml)(
+    (0, import_chunk_RFGHASBJ.export_xml)(
       send,
       { xmlns: import_chunk_WYRSUOJD.CALLS, id },
-      media.map((one) => (0, import_chunk_PPWE7WTQ.export_xml)("description", { xmlns: import_chunk_WYRSUOJD.RTP, media: one })),
-      reason && (0, import_chunk_PPWE7WTQ.export_xml)("reason", { xmlns: import_chunk_WYRSUOJD.JINGLE }, (0, import_chunk_PPWE7WTQ.export_xml)(reason)),
-      isTieBreak && (0, import_chunk_PPWE7WTQ.export_xml)("tie-break"),
-      migratedTo && (0, import_chunk_PPWE7WTQ.export_xml)("migrated", { to: migratedTo })
+      media.map((one) => (0, import_chunk_RFGHASBJ.export_xml)("description", { xmlns: import_chunk_WYRSUOJD.RTP, media: one })),
+      reason && (0, import_chunk_RFGHASBJ.export_xml)("reason", { xmlns: import_chunk_WYRSUOJD.JINGLE }, (0, import_chunk_RFGHASBJ.export_xml)(reason)),
+      isTieBreak && (0, import_chunk_RFGHASBJ.export_xml)("tie-break"),
+      migratedTo && (0, import_chunk_RFGHASBJ.export_xml)("migrated", { to: migratedTo }),
+      send === "finish" && (0, import_chunk_RFGHASBJ.export_xml)("seconds", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, `${seconds}`)
     ),
-    isAutomatic && (0, import_chunk_PPWE7WTQ.export_xml)("automatic", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS }),
-    (0, import_chunk_PPWE7WTQ.export_xml)("origin-id", { xmlns: import_chunk_WYRSUOJD.STANZA_ID, id: messageId }),
-    (0, import_chunk_PPWE7WTQ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS })
+    isAutomatic && (0, import_chunk_RFGHASBJ.export_xml)("automatic", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS }),
+    (0, import_chunk_RFGHASBJ.export_xml)("origin-id", { xmlns: import_chunk_WYRSUOJD.STANZA_ID, id: messageId }),
+    (0, import_chunk_RFGHASBJ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS })
   );
 }
 var Messages = class {
@@ -294,8 +307,8 @@ var Messages = class {
   sendReceipt(proposal) {
     const { from, id } = proposal.attrs;
     if (!proposal.getChild("request", import_chunk_WYRSUOJD.RECEIPTS)) return;
-    const receipt = (0, import_chunk_PPWE7WTQ.export_xml)("received", { xmlns: import_chunk_WYRSUOJD.RECEIPTS, id });
-    this.connection?.send((0, import_chunk_PPWE7WTQ.export_xml)("message", { type: "chat", to: from, id: (0, import_chunk_PPWE7WTQ.randomId)() }, receipt));
+    const receipt = (0, import_chunk_RFGHASBJ.export_xml)("received", { xmlns: import_chunk_WYRSUOJD.RECEIPTS, id });
+    this.connection?.send((0, import_chunk_RFGHASBJ.export_xml)("message", { type: "chat", to: from, id: (0, import_chunk_RFGHASBJ.randomId)() }, receipt));
   }
   /** @param {Element} stanza */
   #transmit(stanza) {
@@ -321,10 +334,10 @@ var Inbox = class {
   #undecided = /* @__PURE__ */ new Map();
   /** The server's time of the current call's proposal. */
   #proposedAt = Infinity;
-  /** @param {Parts} parts @param {Tools} tools @param {Listener} listener */
-  constructor(parts, tools, listener) {
+  /** @param {Parts} parts @param {Callers} callers @param {Listener} listener */
+  constructor(parts, callers, listener) {
     this.#session = parts.session;
-    this.#callers = new Callers(parts, tools);
+    this.#callers = callers;
     this.#listener = listener;
     for (const { on } of [parts.groups.changed, parts.groups.listed])
       on(() => this.#undecided.forEach((proposal) => this.#search(proposal)));
@@ -345,8 +358,8 @@ var Inbox = class {
       if (!call) this.#receiveStep(message2);
       else if (from === this.#session.connection?.fullAddress && call.id === this.#listener.call()?.id)
         this.#proposedAt = record.time;
-      else if ((0, import_chunk_PPWE7WTQ.bare)(from) === record.conversation && from !== record.conversation && call.id.length <= ID_LENGTH_MAX) {
-        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_G4KOXLFT.RING_MS;
+      else if ((0, import_chunk_RFGHASBJ.bare)(from) === record.conversation && from !== record.conversation && call.id.length <= ID_LENGTH_MAX) {
+        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_ZROR3XJK.RING_MS;
         this.#receiveProposal({ ...call, from, endsAt, stanza });
       }
     }
@@ -356,7 +369,7 @@ var Inbox = class {
     const { from = "" } = stanza.attrs;
     const call = this.#listener.call();
     if (call?.peer !== record.conversation || record.kind === "error") return;
-    const isOwn = (0, import_chunk_PPWE7WTQ.bare)(from) === this.#session.account;
+    const isOwn = (0, import_chunk_RFGHASBJ.bare)(from) === this.#session.account;
     if (!isOwn && stanza.getChild("ringing", import_chunk_WYRSUOJD.CALLS)?.attrs.id === call.id)
       return this.#listener.apply({ type: "ringing", from });
     if (record.kind !== "call" || record.target !== call.id) return;
@@ -365,7 +378,7 @@ var Inbox = class {
       /** @type {'proceed' | 'reject' | 'retract' | 'finish'} */
       step
     );
-    const isUnanswered = (0, import_chunk_PPWE7WTQ.hasRungOut)(record, this.#proposedAt);
+    const isUnanswered = (0, import_chunk_RFGHASBJ.hasRungOut)(record, this.#proposedAt);
     if (!isOwn)
       return this.#listener.apply({
         type,
@@ -384,7 +397,7 @@ var Inbox = class {
   }
   /** @param {Arrived} proposal */
   #receiveProposal(proposal) {
-    const peer = (0, import_chunk_PPWE7WTQ.bare)(proposal.from);
+    const peer = (0, import_chunk_RFGHASBJ.bare)(proposal.from);
     const key = keyOf(peer, proposal.id);
     if (peer === this.#session.account || this.#settled.has(key) || this.#undecided.has(key))
       return;
@@ -397,16 +410,17 @@ var Inbox = class {
   }
   /** @param {Arrived} proposal */
   async #search(proposal) {
-    const peer = (0, import_chunk_PPWE7WTQ.bare)(proposal.from);
+    const peer = (0, import_chunk_RFGHASBJ.bare)(proposal.from);
     const key = keyOf(peer, proposal.id);
     if (proposal.endsAt <= this.#session.clock.now()) return this.#settle(key);
     if (await this.#callers.isMember(peer) && this.#undecided.has(key)) this.#ring(proposal);
   }
   /** @param {Arrived} proposal */
   #ring(proposal) {
-    this.#settle(keyOf((0, import_chunk_PPWE7WTQ.bare)(proposal.from), proposal.id));
+    this.#settle(keyOf((0, import_chunk_RFGHASBJ.bare)(proposal.from), proposal.id));
+    if (this.#callers.isBlocked(proposal.from)) return;
     if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
-    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_G4KOXLFT.RING_MS;
+    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_ZROR3XJK.RING_MS;
   }
   /** @param {string} key */
   #settle(key) {
@@ -430,14 +444,14 @@ var CONDITIONS = {
   "unsupported-info": "feature-not-implemented"
 };
 function answer({ attrs: { id, from } }, refusal) {
-  if (!refusal) return (0, import_chunk_PPWE7WTQ.export_xml)("iq", { type: "result", id, to: from });
-  const error = (0, import_chunk_PPWE7WTQ.export_xml)(
+  if (!refusal) return (0, import_chunk_RFGHASBJ.export_xml)("iq", { type: "result", id, to: from });
+  const error = (0, import_chunk_RFGHASBJ.export_xml)(
     "error",
     { type: "cancel" },
-    (0, import_chunk_PPWE7WTQ.export_xml)(CONDITIONS[refusal] ?? refusal, { xmlns: import_chunk_WYRSUOJD.STANZA_ERRORS }),
-    refusal in CONDITIONS && (0, import_chunk_PPWE7WTQ.export_xml)(refusal, { xmlns: JINGLE_ERRORS })
+    (0, import_chunk_RFGHASBJ.export_xml)(CONDITIONS[refusal] ?? refusal, { xmlns: import_chunk_WYRSUOJD.STANZA_ERRORS }),
+    refusal in CONDITIONS && (0, import_chunk_RFGHASBJ.export_xml)(refusal, { xmlns: JINGLE_ERRORS })
   );
-  return (0, import_chunk_PPWE7WTQ.export_xml)("iq", { type: "error", id, to: from }, error);
+  return (0, import_chunk_RFGHASBJ.export_xml)("iq", { type: "error", id, to: from }, error);
 }
 var Requests = class {
   #session;
@@ -463,7 +477,7 @@ var Requests = class {
       session.stanzas.on((stanza) => {
         const { from, type } = stanza.attrs;
         if (!stanza.is("presence") || from !== device) return;
-        const isLibrary = stanza.getChild("c", import_chunk_WYRSUOJD.CAPS)?.attrs.node === (0, import_chunk_G4KOXLFT.capabilities)().attrs.node;
+        const isLibrary = stanza.getChild("c", import_chunk_WYRSUOJD.CAPS)?.attrs.node === (0, import_chunk_ZROR3XJK.capabilities)().attrs.node;
         if (!type && (hasLeft || isLibrary)) this.#wake();
         hasLeft = type === "unavailable";
       })
@@ -471,7 +485,7 @@ var Requests = class {
   }
   /** @param {string} action @param {Child} children @param {Record<string, string | undefined>} [attributes] */
   compose(action, children, attributes) {
-    return (0, import_chunk_PPWE7WTQ.export_xml)("jingle", { xmlns: import_chunk_WYRSUOJD.JINGLE, action, sid: this.#id, ...attributes }, children);
+    return (0, import_chunk_RFGHASBJ.export_xml)("jingle", { xmlns: import_chunk_WYRSUOJD.JINGLE, action, sid: this.#id, ...attributes }, children);
   }
   /**
    * The next request waits while this one cannot be delivered, and then briefly for its answer.
@@ -1097,38 +1111,38 @@ function readCandidates(content) {
   });
 }
 var hasBundle = (jingle) => jingle.getChildren("group", GROUPING).some(({ attrs }) => attrs.semantics === "BUNDLE");
-var writeBundle = (contents) => (0, import_chunk_PPWE7WTQ.export_xml)(
+var writeBundle = (contents) => (0, import_chunk_RFGHASBJ.export_xml)(
   "group",
   { xmlns: GROUPING, semantics: "BUNDLE" },
-  contents.map(({ name }) => (0, import_chunk_PPWE7WTQ.export_xml)("content", { name }))
+  contents.map(({ name }) => (0, import_chunk_RFGHASBJ.export_xml)("content", { name }))
 );
 function writeContent({ name, media, senders, rtp, sources, sourceGroups, allowsMixedExtensions, transport }, creator) {
   const ssrcs = [...new Set(sources.map(({ ssrc }) => ssrc))];
-  const parametersOf = (ssrc) => sources.filter((one) => one.ssrc === ssrc && one.value).map(({ name: name2, value }) => (0, import_chunk_PPWE7WTQ.export_xml)("parameter", { name: name2, value }));
-  const description = (0, import_chunk_PPWE7WTQ.export_xml)(
+  const parametersOf = (ssrc) => sources.filter((one) => one.ssrc === ssrc && one.value).map(({ name: name2, value }) => (0, import_chunk_RFGHASBJ.export_xml)("parameter", { name: name2, value }));
+  const description = (0, import_chunk_RFGHASBJ.export_xml)(
     "description",
     { xmlns: import_chunk_WYRSUOJD.RTP, media },
     rtp.codecs.map(writeCodec),
     rtp.headerExtensions.map(
-      ({ id, uri }) => (0, import_chunk_PPWE7WTQ.export_xml)("rtp-hdrext", { xmlns: import_chunk_WYRSUOJD.RTP_EXTENSIONS, id, uri })
+      ({ id, uri }) => (0, import_chunk_RFGHASBJ.export_xml)("rtp-hdrext", { xmlns: import_chunk_WYRSUOJD.RTP_EXTENSIONS, id, uri })
     ),
-    allowsMixedExtensions && (0, import_chunk_PPWE7WTQ.export_xml)(MIXED, { xmlns: import_chunk_WYRSUOJD.RTP_EXTENSIONS }),
+    allowsMixedExtensions && (0, import_chunk_RFGHASBJ.export_xml)(MIXED, { xmlns: import_chunk_WYRSUOJD.RTP_EXTENSIONS }),
     sourceGroups.map(
-      (group) => (0, import_chunk_PPWE7WTQ.export_xml)(
+      (group) => (0, import_chunk_RFGHASBJ.export_xml)(
         "ssrc-group",
         { xmlns: SOURCES, semantics: group.semantics },
-        group.ssrcs.map((ssrc) => (0, import_chunk_PPWE7WTQ.export_xml)("source", { ssrc }))
+        group.ssrcs.map((ssrc) => (0, import_chunk_RFGHASBJ.export_xml)("source", { ssrc }))
       )
     ),
-    ssrcs.map((ssrc) => (0, import_chunk_PPWE7WTQ.export_xml)("source", { xmlns: SOURCES, ssrc }, parametersOf(ssrc))),
-    (0, import_chunk_PPWE7WTQ.export_xml)("rtcp-mux")
+    ssrcs.map((ssrc) => (0, import_chunk_RFGHASBJ.export_xml)("source", { xmlns: SOURCES, ssrc }, parametersOf(ssrc))),
+    (0, import_chunk_RFGHASBJ.export_xml)("rtcp-mux")
   );
   const { hash, setup, fingerprint } = transport;
-  const dtls = (0, import_chunk_PPWE7WTQ.export_xml)("fingerprint", { xmlns: import_chunk_WYRSUOJD.DTLS, hash, setup }, fingerprint);
-  return (0, import_chunk_PPWE7WTQ.export_xml)("content", { creator, name, senders }, description, writeTransport(transport, dtls));
+  const dtls = (0, import_chunk_RFGHASBJ.export_xml)("fingerprint", { xmlns: import_chunk_WYRSUOJD.DTLS, hash, setup }, fingerprint);
+  return (0, import_chunk_RFGHASBJ.export_xml)("content", { creator, name, senders }, description, writeTransport(transport, dtls));
 }
 function writeCodec({ payloadType, name, clockRate, channels, parameters, rtcpFeedback }) {
-  return (0, import_chunk_PPWE7WTQ.export_xml)(
+  return (0, import_chunk_RFGHASBJ.export_xml)(
     "payload-type",
     {
       id: payloadType,
@@ -1136,13 +1150,13 @@ function writeCodec({ payloadType, name, clockRate, channels, parameters, rtcpFe
       clockrate: clockRate,
       channels: channels > 1 ? channels : void 0
     },
-    Object.entries(parameters).map(([name2, value]) => (0, import_chunk_PPWE7WTQ.export_xml)("parameter", { name: name2, value })),
+    Object.entries(parameters).map(([name2, value]) => (0, import_chunk_RFGHASBJ.export_xml)("parameter", { name: name2, value })),
     rtcpFeedback.map(
-      ({ type, parameter }) => (0, import_chunk_PPWE7WTQ.export_xml)("rtcp-fb", { xmlns: import_chunk_WYRSUOJD.RTP_FEEDBACK, type, subtype: parameter || void 0 })
+      ({ type, parameter }) => (0, import_chunk_RFGHASBJ.export_xml)("rtcp-fb", { xmlns: import_chunk_WYRSUOJD.RTP_FEEDBACK, type, subtype: parameter || void 0 })
     )
   );
 }
-var writeTransport = ({ ufrag, pwd }, children) => (0, import_chunk_PPWE7WTQ.export_xml)("transport", { xmlns: import_chunk_WYRSUOJD.ICE, ufrag, pwd }, children);
+var writeTransport = ({ ufrag, pwd }, children) => (0, import_chunk_RFGHASBJ.export_xml)("transport", { xmlns: import_chunk_WYRSUOJD.ICE, ufrag, pwd }, children);
 function writeCandidate2(line, generation) {
   const {
     foundation,
@@ -1156,11 +1170,11 @@ function writeCandidate2(line, generation) {
     relatedPort
   } = parseCandidate(line);
   if (protocol !== "udp" || component !== "rtp") return void 0;
-  return (0, import_chunk_PPWE7WTQ.export_xml)("candidate", {
+  return (0, import_chunk_RFGHASBJ.export_xml)("candidate", {
     component: 1,
     foundation,
     generation,
-    id: (0, import_chunk_PPWE7WTQ.randomId)(),
+    id: (0, import_chunk_RFGHASBJ.randomId)(),
     ip: address,
     network: 0,
     port,
@@ -1302,8 +1316,8 @@ async function findRelays(connection) {
     const result = await Promise.race([
       connection.request(
         "get",
-        (0, import_chunk_PPWE7WTQ.export_xml)("services", { xmlns: SERVICES }),
-        (0, import_chunk_PPWE7WTQ.domainOf)(connection.account)
+        (0, import_chunk_RFGHASBJ.export_xml)("services", { xmlns: SERVICES }),
+        (0, import_chunk_RFGHASBJ.domainOf)(connection.account)
       ),
       connection.next(() => false, TIMEOUT_MS)
     ]);
@@ -1467,7 +1481,7 @@ var Transport = class {
     const restart = { isAcknowledged: false };
     this.restart = restart;
     const [{ name, transport }] = negotiation.local;
-    const content = (0, import_chunk_PPWE7WTQ.export_xml)("content", { creator: "initiator", name }, writeTransport(transport));
+    const content = (0, import_chunk_RFGHASBJ.export_xml)("content", { creator: "initiator", name }, writeTransport(transport));
     requests.send(
       () => this.restart === restart ? requests.compose("transport-info", content) : void 0,
       (refusal) => {
@@ -1519,7 +1533,7 @@ var Transport = class {
       const transport = own();
       if (!transport || transport.ufrag !== ufrag || this.#isBundledAway(name))
         return void 0;
-      const content = (0, import_chunk_PPWE7WTQ.export_xml)(
+      const content = (0, import_chunk_RFGHASBJ.export_xml)(
         "content",
         { creator: creatorOf(name), name },
         writeTransport(transport, [element])
@@ -1588,7 +1602,7 @@ var JingleSession = class {
     const audio = received.find(({ media }) => media === "audio");
     const video = received.filter(({ media, name }) => media === "video" && !this.#muted.other.has(name)).at(-1);
     return {
-      address: (0, import_chunk_PPWE7WTQ.bare)(this.device),
+      address: (0, import_chunk_RFGHASBJ.bare)(this.device),
       audio: this.#transceiver(audio)?.receiver.track,
       video: this.#transceiver(video)?.receiver.track,
       isMuted: this.#muted.other.has(audio?.name)
@@ -1604,7 +1618,7 @@ var JingleSession = class {
     if (jingle.attrs.action === "session-terminate") {
       reply();
       return this.#setup.report({
-        type: ORDINARY_ENDS.includes((0, import_chunk_PPWE7WTQ.reasonIn)(jingle)) ? "terminated" : "failed"
+        type: ORDINARY_ENDS.includes((0, import_chunk_RFGHASBJ.reasonIn)(jingle)) ? "terminated" : "failed"
       });
     }
     if (this.#waiting >= WAITING_MAX) return reply("resource-constraint");
@@ -1619,8 +1633,8 @@ var JingleSession = class {
   }
   /** The request that tells the other side of the end. @param {string} reason */
   termination(reason) {
-    const jingle = this.#requests.compose("session-terminate", (0, import_chunk_PPWE7WTQ.export_xml)("reason", {}, (0, import_chunk_PPWE7WTQ.export_xml)(reason)));
-    return (0, import_chunk_PPWE7WTQ.export_xml)("iq", { type: "set", to: this.device, id: (0, import_chunk_PPWE7WTQ.randomId)() }, jingle);
+    const jingle = this.#requests.compose("session-terminate", (0, import_chunk_RFGHASBJ.export_xml)("reason", {}, (0, import_chunk_RFGHASBJ.export_xml)(reason)));
+    return (0, import_chunk_RFGHASBJ.export_xml)("iq", { type: "set", to: this.device, id: (0, import_chunk_RFGHASBJ.randomId)() }, jingle);
   }
   close() {
     this.#isClosed = true;
@@ -1722,9 +1736,9 @@ var JingleSession = class {
   /** @param {Element[]} elements */
   #rejectAddition(elements) {
     const contents = elements.map(
-      ({ attrs: { creator, name } }) => (0, import_chunk_PPWE7WTQ.export_xml)("content", { creator, name })
+      ({ attrs: { creator, name } }) => (0, import_chunk_RFGHASBJ.export_xml)("content", { creator, name })
     );
-    const reason = (0, import_chunk_PPWE7WTQ.export_xml)("reason", {}, (0, import_chunk_PPWE7WTQ.export_xml)("unsupported-applications"));
+    const reason = (0, import_chunk_RFGHASBJ.export_xml)("reason", {}, (0, import_chunk_RFGHASBJ.export_xml)("unsupported-applications"));
     this.#requests.send(() => this.#requests.compose("content-reject", [contents, reason]));
   }
   /** @param {string} action @param {Element} element */
@@ -1837,7 +1851,7 @@ var JingleSession = class {
     const isSilent = isMuted || !track;
     if (isSilent === this.#muted.own.has(name)) return;
     this.#muted.own[isSilent ? "add" : "delete"](name);
-    const notice = (0, import_chunk_PPWE7WTQ.export_xml)(isSilent ? "mute" : "unmute", {
+    const notice = (0, import_chunk_RFGHASBJ.export_xml)(isSilent ? "mute" : "unmute", {
       xmlns: INFO,
       creator: this.#creatorOf(name),
       name
@@ -1850,7 +1864,7 @@ var JingleSession = class {
   /** Dino adds video in one direction only. @param {Content} content */
   async #joinVideo(content) {
     content.senders = "both";
-    const change = (0, import_chunk_PPWE7WTQ.export_xml)("content", {
+    const change = (0, import_chunk_RFGHASBJ.export_xml)("content", {
       creator: this.#creatorOf(content.name),
       name: content.name,
       senders: "both"
@@ -1919,7 +1933,7 @@ var message = (send, { id, peer, device }, more) => ({ send, id, to: device ?? p
 var missed = ({ id, peer, isVideo }) => ({ do: "report-missed", call: { id, peer, isVideo } });
 var incoming = ({ id, from, isVideo }) => ({
   id,
-  peer: (0, import_chunk_PPWE7WTQ.bare)(from),
+  peer: (0, import_chunk_RFGHASBJ.bare)(from),
   device: from,
   isIncoming: true,
   isVideo,
@@ -2089,22 +2103,22 @@ function inSession(call, event) {
       return finish(call, event.lacksRelay ? "no-relay" : "failed", "failed-transport");
   }
 }
-var TIMEOUTS_MS = { calling: import_chunk_G4KOXLFT.RING_MS, connecting: 3e4, reconnecting: 45e3 };
+var TIMEOUTS_MS = { calling: import_chunk_ZROR3XJK.RING_MS, connecting: 3e4, reconnecting: 45e3 };
 var RECONNECT_MS = 2e3;
 function calls(options = {}) {
   return new Calls(options);
 }
 var Calls = class {
-  current = new import_chunk_PPWE7WTQ.Value(
+  current = new import_chunk_RFGHASBJ.Value(
     /** @type {api.Call | undefined} */
     void 0
   );
   /** @type {Signal<Pick<api.Call, 'id' | 'peer' | 'isVideo'>>} */
-  #missed = new import_chunk_PPWE7WTQ.Signal();
+  #missed = new import_chunk_RFGHASBJ.Signal();
   onMissed = this.#missed.on;
   #platform;
   #devices;
-  /** @type {(Parts & {tools: Tools, inbox: Inbox, messages: Messages}) | undefined} */
+  /** @type {(Parts & {tools: Tools, callers: Callers, inbox: Inbox, messages: Messages}) | undefined} */
   #attached;
   #noteAttached = () => {
   };
@@ -2120,6 +2134,12 @@ var Calls = class {
   #sharesPresence = false;
   /** @type {number | undefined} */
   #since;
+  /** For how long the call has been active, without the present stretch. */
+  #talkedMs = 0;
+  /** When that stretch began, by `performance.now()`. */
+  #activeAt = 0;
+  /** The id of an outgoing call to somebody whose devices will probably stay silent. @type {string | undefined} */
+  #unheardId;
   /** The proposal that is ringing. @type {Arrived | undefined} */
   #proposal;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -2143,15 +2163,20 @@ var Calls = class {
   attach(parts, tools) {
     if (this.#attached)
       throw new tools.ChatError("invalid", "Each client needs its own calls().");
-    const { session } = parts;
-    const inbox = new Inbox(parts, tools, {
+    const { session, contacts } = parts;
+    const callers = new Callers(parts, tools);
+    const inbox = new Inbox(parts, callers, {
       call: () => this.#ongoing,
       apply: (event) => this.#apply(event),
       propose: (proposal) => this.#propose(proposal)
     });
-    this.#attached = { ...parts, tools, inbox, messages: new Messages(session) };
+    this.#attached = { ...parts, tools, callers, inbox, messages: new Messages(session) };
     session.handlers.set(import_chunk_WYRSUOJD.JINGLE, (request, connection) => this.#answer(request, connection));
     session.savers.push(async () => this.#apply({ type: "leave" }));
+    contacts.blocked.subscribe(() => {
+      const call = this.#ongoing;
+      if (call && callers.isBlocked(call.device ?? call.peer)) this.#apply({ type: "leave" });
+    });
     this.#noteAttached();
   }
   /** @param {CallMessage[]} messages */
@@ -2162,14 +2187,20 @@ var Calls = class {
   start = async (address, { video = false } = {}) => {
     if (!this.isSupported) throw new import_chunk_WYRSUOJD.ChatError("unsupported", "This platform has no WebRTC.");
     await this.#attaching;
-    const { session, groups, tools } = this.#parts;
-    const peer = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(address));
+    const { session, groups, tools, callers } = this.#parts;
+    const peer = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(address));
     if (peer === session.account || groups.find(peer))
       throw new tools.ChatError("invalid", "Only another person can be called.");
     await session.connected();
     if (this.#ongoing) throw new tools.ChatError("busy", "Another call has not ended.");
     this.#wantsCamera = video;
-    this.#apply({ type: "start", id: (0, import_chunk_PPWE7WTQ.randomId)(), peer, isVideo: video });
+    const id = (0, import_chunk_RFGHASBJ.randomId)();
+    this.#apply({ type: "start", id, peer, isVideo: video });
+    callers.ringsAt(peer).then((rings) => {
+      if (rings || this.#call?.id !== id) return;
+      this.#unheardId = id;
+      this.#publish();
+    });
   };
   /** @type {api.Calls['accept']} */
   accept = ({ video = true } = {}) => {
@@ -2211,7 +2242,7 @@ var Calls = class {
   /** @param {Arrived} proposal */
   #propose(proposal) {
     const { id, from, isVideo } = proposal;
-    if ((this.#ongoing?.peer ?? (0, import_chunk_PPWE7WTQ.bare)(from)) === (0, import_chunk_PPWE7WTQ.bare)(from)) this.#proposal = proposal;
+    if ((this.#ongoing?.peer ?? (0, import_chunk_RFGHASBJ.bare)(from)) === (0, import_chunk_RFGHASBJ.bare)(from)) this.#proposal = proposal;
     this.#apply({ type: "propose", id, from, isVideo });
   }
   /** @param {Event} event */
@@ -2223,7 +2254,11 @@ var Calls = class {
     this.#call = call;
     if (!before && this.#ongoing) this.#begin(this.#ongoing);
     if (call?.state === "active") this.#since ??= Date.now();
+    const now = performance.now();
+    if (before?.state === "active") this.#talkedMs += now - this.#activeAt;
+    this.#activeAt = now;
     if (call) for (const effect of effects) this.#carryOut(effect, call);
+    if (call?.id !== before?.id) this.#talkedMs = 0;
     if (before && !this.#ongoing) this.#end();
     if (call?.state !== before?.state || call?.id !== before?.id) this.#startTimeout();
     this.#publish();
@@ -2234,7 +2269,7 @@ var Calls = class {
     if ("send" in effect) {
       if (effect.send === "propose" || effect.send === "proceed")
         this.#sharePresence(call.peer);
-      messages.send(effect);
+      messages.send({ ...effect, seconds: Math.round(this.#talkedMs / 1e3) });
       if (effect.send === "ringing" && this.#proposal)
         messages.sendReceipt(this.#proposal.stanza);
     } else if (effect.do === "open-devices") {
@@ -2294,7 +2329,7 @@ var Calls = class {
     if (contacts.seesPresence(peer)) return;
     this.#sharesPresence = true;
     messages.connection?.send(
-      (0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_G4KOXLFT.capabilities)(session.features))
+      (0, import_chunk_RFGHASBJ.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_ZROR3XJK.capabilities)(session.features))
     );
   }
   async #openDevices() {
@@ -2359,7 +2394,7 @@ var Calls = class {
   }
   #publish() {
     if (!this.#call) return this.current.set(void 0);
-    const { id, peer, isIncoming, isVideo, state, isPeerRinging, ending } = this.#call;
+    const { id, peer, isIncoming, isVideo, state, isPeerRinging, ending, device } = this.#call;
     const capture = this.#capture;
     this.current.set({
       id,
@@ -2368,6 +2403,7 @@ var Calls = class {
       isVideo,
       state,
       isPeerRinging,
+      isStranger: id === this.#unheardId && !isPeerRinging && !device,
       ending,
       since: this.#since,
       problem: capture?.problem,

@@ -19,30 +19,80 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_WYRSUOJD.ChatError,
-  createChat: () => import_chunk_D5PO3YG7.createChat,
+  createChat: () => import_chunk_IJLIXDEQ.createChat,
+  findLinks: () => findLinks,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_D5PO3YG7.memoryStore,
+  memoryStore: () => import_chunk_IJLIXDEQ.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_D5PO3YG7 = require("./chunk-D5PO3YG7.js");
-var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
-var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
-var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_IJLIXDEQ = require("./chunk-IJLIXDEQ.js");
+var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+var import_chunk_ZROR3XJK = require("./chunk-ZROR3XJK.js");
+var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
+var INVISIBLE = String.raw`\xad\u061c\u180e\u200b-\u200f\u202a-\u202e\u2060-\u206f`;
+var STOP = String.raw`[\s<>"“”„«»‹›${INVISIBLE}\u3000-\u303f\uff00-\uff20]`;
+var UNBROKEN = `(?:(?!${STOP}).)`;
+var REST = `(?:[/=#_:+-](?=${import_chunk_RFGHASBJ.UNSPACED.source})${UNBROKEN}+|(?!${import_chunk_RFGHASBJ.UNSPACED.source})${UNBROKEN})`;
+var LETTER = String.raw`[\w\xc0-\xd6\xd8-\xf6\xf8-\u024f\u1e00-\u1eff-]`;
+var DOMAIN = String.raw`(?:${LETTER}{1,63}\.){1,6}([a-z]{2,24})(?!${LETTER}|://)`;
+var CANDIDATE = new RegExp(
+  [
+    String.raw`(https?:(?=//)|xmpp:|mailto:)(?:(?://www\.)?${import_chunk_RFGHASBJ.UNSPACED.source}${UNBROKEN}*|${REST}+)`,
+    String.raw`geo:(-?[\d.]+),(-?[\d.]+)${REST}*`,
+    String.raw`((?:${LETTER}|[.+]){1,64}@)?${DOMAIN}(?::\d+)?((?=/)${REST}+)?`,
+    // This skips the rest of a word, in which no link can begin.
+    `${LETTER}+`
+  ].join("|"),
+  "giu"
+);
+var COMMON_ENDING = /^(com|org|net|edu|gov|info|io|app|dev|eu|at|au|be|br|ca|ch|cn|de|dk|es|fr|it|jp|mx|nl|se|tv|tw|uk)$/;
+var OPENING = { ")": "(", "]": "[", "}": "{" };
+function trimmed(candidate) {
+  const count = (character) => candidate.split(character).length;
+  const surplus = Object.fromEntries(
+    Object.keys(OPENING).map((one) => [one, count(one) - count(OPENING[one] ?? "")])
+  );
+  let end = candidate.length;
+  while (".,;:!?'’…،؛؟".includes(candidate[end - 1]) || surplus[candidate[end - 1]]-- > 0) end--;
+  return candidate.slice(0, end);
+}
+function findLinks(text) {
+  const links = [];
+  for (const match of text.matchAll(CANDIDATE)) {
+    const [candidate, scheme, latitude, longitude, user, ending, path] = match;
+    const start = match.index;
+    if (!scheme && !latitude && !ending) continue;
+    const typed = trimmed(candidate);
+    const end = start + typed.length;
+    const add = (url) => links.push({ start, end, url, isPlace: Boolean(latitude) });
+    if (scheme) {
+      const rest = typed.slice(scheme.length);
+      if (/[^/]/.test(rest)) add(scheme.toLowerCase() + rest);
+    } else if (latitude) {
+      add(`https://www.openstreetmap.org/?mlat=${latitude}&mlon=${longitude}&zoom=16`);
+    } else if (!/[/@\\.]/.test(text.charAt(start - 1)) || text.endsWith("..", start)) {
+      if (user) add(`mailto:${typed}`);
+      else if (/^www\./i.test(typed) || (path ? /^[a-z]+$/ : COMMON_ENDING).test(ending))
+        add(`https://${typed}`);
+    }
+  }
+  return links;
+}
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_D5PO3YG7.Connection((0, import_chunk_D5PO3YG7.checkOptions)(options));
-  const host = (0, import_chunk_PPWE7WTQ.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, content), host);
+  const connection = new import_chunk_IJLIXDEQ.Connection((0, import_chunk_IJLIXDEQ.checkOptions)(options));
+  const host = (0, import_chunk_RFGHASBJ.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_PPWE7WTQ.form)({
+      (0, import_chunk_RFGHASBJ.form)({
         FORM_TYPE: import_chunk_WYRSUOJD.REGISTER,
-        username: (0, import_chunk_PPWE7WTQ.userOf)(connection.account),
+        username: (0, import_chunk_RFGHASBJ.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -52,7 +102,7 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_PPWE7WTQ.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_RFGHASBJ.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
     throw new import_chunk_WYRSUOJD.ChatError(
@@ -60,11 +110,11 @@ async function answerCaptcha(connection, offer, solve) {
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), (0, import_chunk_PPWE7WTQ.domainOf)(connection.account)).catch(import_chunk_WYRSUOJD.logUnexpected);
+    connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), (0, import_chunk_RFGHASBJ.domainOf)(connection.account)).catch(import_chunk_WYRSUOJD.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_PPWE7WTQ.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_RFGHASBJ.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };

@@ -8,6 +8,11 @@ export function omemo(options?: OmemoOptions): Omemo;
 export interface OmemoOptions {
     /** Removes this device's keys from the server, and encrypts nothing. Earlier messages remain readable. */
     isOff?: boolean;
+    /**
+     * For an app that asks its user about devices. A message then fails with `missing-keys` while one of its readers has a
+     * waiting device, instead of leaving that out. And a history waits until she has chosen to trust its sender.
+     */
+    asksUser?: boolean;
 }
 
 export interface Omemo extends Encryption {
@@ -21,6 +26,10 @@ export interface Omemo extends Encryption {
     readonly problem: Live<Reason | undefined>;
     /** The last history that another of the user's devices has sent since the start. */
     readonly incomingHistory: Live<HistoryTransfer | undefined>;
+    /** The sender of a history that is loaded only once `setTrust` has accepted that device. */
+    readonly waitingHistory: Live<Pick<Device, 'id' | 'fingerprint'> | undefined>;
+    /** The state of the backup on the server. It is unknown until the server has answered. */
+    readonly backup: Live<BackupState | undefined>;
 
     /**
      * The user's choice for new messages on this device. Queued ones remain encrypted. The next encrypted message from another
@@ -34,16 +43,26 @@ export interface Omemo extends Encryption {
     withoutKeys(conversation: string): Promise<string[]>;
     /** The same people. One who `isUnreachable` may have keys, but her server does not answer. */
     missingKeys(conversation: string): Promise<{ address: string; isUnreachable: boolean }[]>;
+    /** The same, and the devices of all readers that are waiting, including the user's own. */
+    checkKeys(conversation: string): Promise<{
+        missing: { address: string; isUnreachable: boolean }[];
+        waiting: (Device & { person: string })[];
+    }>;
+    /** Servers report the device lists of the user, her contacts and some members of her groups. It returns a way to stop. */
+    onDevicesChanged(listener: (person: string) => void): () => void;
     /** The user's consent to send to a group although these people have no keys. It replaces the previous one. */
     leaveOut(group: string, people: readonly string[]): Promise<void>;
 
     /** The devices that a person has published. For the user's own address, this device is the first. */
     devices(person: string): Promise<Device[]>;
-    /** It rejects with `invalid` if the device has another fingerprint by now. Open timelines keep their `problem`. */
+    /**
+     * It rejects with `invalid` if the device has another fingerprint by now. Open timelines keep their `problem`,
+     * unless a waiting device is accepted.
+     */
     setTrust(
         person: string,
         device: Pick<Device, 'id' | 'fingerprint'>,
-        trust: Exclude<Trust, 'changed'>,
+        trust: Choice,
     ): Promise<void>;
     /** Removes the notices about a person. */
     dismiss(person: string): Promise<void>;
@@ -58,12 +77,43 @@ export interface Omemo extends Encryption {
     /** Returns the number of new keys. It rejects with `invalid` for a damaged file, or for that of another account. */
     importHistory(file: Blob): Promise<number>;
 
+    /** A random code, which nothing stores. Show it to the user, and call `activate` once she has saved it. */
+    newRecoveryCode(): Promise<RecoveryCode>;
+    /**
+     * Loads the backup's keys and decisions about devices, and keeps the backup current from now on. With `isDamaged`, parts of
+     * it could not be read. It rejects with `wrong-code` or `no-backup`.
+     */
+    restoreBackup(code: string): Promise<{ isDamaged: boolean }>;
+    /** Updates the backup and its state now, instead of within 20 seconds. It rejects with `backup-full`. */
+    saveBackup(): Promise<void>;
+    /** It needs no code. Each device keeps the keys that it has. */
+    deleteBackup(): Promise<void>;
+
     /**
      * Downloads and decrypts a file of up to 200 MB whose `url` starts with `aesgcm:`. The type is a picture, sound or video
      * type that is safe to show, or `application/octet-stream`. It rejects with `download-failed`.
      */
     download(url: string, options?: DownloadOptions): Promise<Blob>;
 }
+
+export interface RecoveryCode {
+    /** Eight groups of four hexadecimal digits. */
+    code: string;
+    /**
+     * Creates a backup under this code. An earlier one is deleted only when the new one has all its keys. It rejects with
+     * `backup-locked` if this device lacks that one's code, with `backup-full`, or with `unsupported`.
+     */
+    activate(): Promise<void>;
+}
+
+/**
+ * - `none`: there is no backup.
+ * - `on`: this device keeps it current.
+ * - `locked`: there is one whose code this device lacks, also after another device has replaced the code.
+ * - `full`, `failed`: it keeps what it has, but new keys are not saved. Each connection and message tries again.
+ * - `gone`: there was one, and this device has not deleted it. `deleteBackup` changes that to `none`.
+ */
+export type BackupState = 'none' | 'on' | 'locked' | 'full' | 'failed' | 'gone';
 
 export interface DownloadOptions {
     signal?: AbortSignal;
@@ -82,14 +132,19 @@ export interface EncryptedConversation {
     leftOut: readonly string[];
 }
 
-/** A new device is `trusted`. `verified` records that the user has compared its fingerprint. The other two get no messages. */
-export type Trust = 'trusted' | 'verified' | 'distrusted' | 'changed';
+/** `verified` records that the user has compared the fingerprint. */
+export type Choice = 'trusted' | 'verified' | 'distrusted';
+
+/** A new device is `trusted`, unless it `isWaiting`. Only `trusted` and `verified` devices get messages. */
+export type Trust = Choice | 'changed';
 
 export interface Device {
     id: number;
     /** Eight groups of eight hexadecimal digits, as apps show it. For `changed`, it is that of the new key. */
     fingerprint: string;
     trust: Trust;
+    /** It is new or has returned, and the user has verified a device of that person before. It is `distrusted` until she has chosen. */
+    isWaiting?: boolean;
     isThisDevice: boolean;
     /** Only for the user's own devices: the option `device`, or the name of an app that has written in a direct chat. */
     name?: string;

@@ -21,13 +21,13 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
-var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
-var toBase64 = (bytes) => btoa((0, import_chunk_PPWE7WTQ.binary)(bytes));
+var toBase64 = (bytes) => btoa((0, import_chunk_RFGHASBJ.binary)(bytes));
 function fromBase64(text) {
   try {
-    return (0, import_chunk_PPWE7WTQ.fromBinary)(atob(text ?? ""));
+    return (0, import_chunk_RFGHASBJ.fromBinary)(atob(text ?? ""));
   } catch {
     return new Uint8Array();
   }
@@ -61,41 +61,42 @@ function readEnvelope(element, recipient) {
     payload: payload && fromBase64(payload.text()),
     keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
       device: Number(recipient),
-      isExchange: (0, import_chunk_PPWE7WTQ.isTrue)(key.attrs.prekey),
+      isExchange: (0, import_chunk_RFGHASBJ.isTrue)(key.attrs.prekey),
       bytes: fromBase64(key.text())
     }))
   };
 }
 function writeEnvelope({ device, iv, payload, keys }) {
   const written = keys.map(
-    (key) => (0, import_chunk_PPWE7WTQ.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
+    (key) => (0, import_chunk_RFGHASBJ.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
   );
-  const header = (0, import_chunk_PPWE7WTQ.export_xml)("header", { sid: device }, written, (0, import_chunk_PPWE7WTQ.export_xml)("iv", {}, toBase64(iv)));
-  return (0, import_chunk_PPWE7WTQ.export_xml)(
+  const header = (0, import_chunk_RFGHASBJ.export_xml)("header", { sid: device }, written, (0, import_chunk_RFGHASBJ.export_xml)("iv", {}, toBase64(iv)));
+  return (0, import_chunk_RFGHASBJ.export_xml)(
     "encrypted",
     { xmlns: OMEMO },
     header,
-    payload && (0, import_chunk_PPWE7WTQ.export_xml)("payload", {}, toBase64(payload))
+    payload && (0, import_chunk_RFGHASBJ.export_xml)("payload", {}, toBase64(payload))
   );
 }
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
-  const context = (0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
+  const context = (0, import_chunk_RFGHASBJ.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_VNMAU4XW.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_JGKO7X5Y.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
   );
 }
-async function gcm(action, key, iv, input) {
+async function gcm(action, key, iv, input, additionalData) {
   const imported = await crypto.subtle.importKey("raw", key, "AES-GCM", false, [action]);
-  return new Uint8Array(await crypto.subtle[action]({ name: "AES-GCM", iv }, imported, input));
+  const algorithm = { name: "AES-GCM", iv, ...additionalData && { additionalData } };
+  return new Uint8Array(await crypto.subtle[action](algorithm, imported, input));
 }
 var emptyContent = () => ({ key: randomBytes(KEY_BYTES), iv: randomBytes(IV_BYTES) });
 async function encryptText(text) {
   const key = randomBytes(KEY_BYTES);
   const iv = randomBytes(IV_BYTES);
-  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_PPWE7WTQ.utf8)(text));
+  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_RFGHASBJ.utf8)(text));
   return {
     key: concat(key, encrypted.subarray(-TAG_BYTES)),
     iv,
@@ -108,94 +109,8 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     key.slice(0, KEY_BYTES),
     iv,
     concat(payload, key.subarray(KEY_BYTES))
-  ).then(import_chunk_PPWE7WTQ.fromUtf8, () => void 0);
+  ).then(import_chunk_RFGHASBJ.fromUtf8, () => void 0);
 }
-var CONVERSATIONS_MAX = 5e3;
-var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
-var Conversations = class {
-  #base;
-  /**
-   * The conversations whose archive was searched on a connection. Later messages arrive live.
-   * @type {Map<string, Connection>}
-   */
-  #searched = /* @__PURE__ */ new Map();
-  /** By group. @type {Map<string, Promise<void>>} */
-  #describing = /* @__PURE__ */ new Map();
-  /** @param {import('./cipher.js').Base} base */
-  constructor(base) {
-    this.#base = base;
-  }
-  /** @param {string} address */
-  get(address) {
-    return this.#base.vault.conversations.get().find((one) => one.address === address);
-  }
-  /** @param {string} address */
-  isEncrypted(address) {
-    return !this.#base.isOff && Boolean(this.get(address)?.isEncrypted);
-  }
-  /**
-   * The same, after a look at the newest messages, which this device need not have seen.
-   * @param {Connection} connection
-   * @param {string} address
-   */
-  async isEncryptedByNow(connection, address) {
-    const { tools, groups, vault, isOff } = this.#base;
-    if (isOff) return false;
-    await vault.conversations.load().catch(tools.logUnexpected);
-    if (this.isEncrypted(address) || this.#searched.get(address) === connection)
-      return this.isEncrypted(address);
-    const group = groups.find(address);
-    await group?.ready(connection);
-    if ((0, import_chunk_PPWE7WTQ.resourceOf)(address) || group && !canEncrypt(group)) return false;
-    const page = await new tools.Archive(connection, groups, address).rawPage({ before: "" }).catch(tools.ignoreRefusal);
-    const includesOwn = !this.get(address);
-    for (const { record, stanza } of page?.rows ?? []) {
-      if (record && stanza) await this.note(record, stanza, { includesOwn });
-    }
-    this.#searched.set(address, connection);
-    return this.isEncrypted(address);
-  }
-  /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
-  async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
-    const { groups, vault, isOff } = this.#base;
-    const encrypted = stanza.getChild("encrypted", OMEMO);
-    const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
-    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_PPWE7WTQ.resourceOf)(conversation))
-      return;
-    const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
-    if (!isNews(this.get(conversation))) return;
-    const group = groups.find(conversation);
-    if (group && !group.info) await this.#describe(group);
-    if (group && !canEncrypt(group)) return;
-    await this.change(conversation, (known) => isNews(known) ? { isEncrypted: true } : {});
-  }
-  /** @param {string} address @param {(known: StoredConversation) => Partial<StoredConversation>} changes */
-  async change(address, changes) {
-    const { vault } = this.#base;
-    function apply(all) {
-      const known = all.find((one) => one.address === address) ?? {
-        address,
-        isEncrypted: false,
-        leftOut: []
-      };
-      const others = all.filter((one) => one !== known);
-      return [...others, { ...known, ...changes(known) }].slice(-CONVERSATIONS_MAX);
-    }
-    await vault.unlessCleared(() => vault.conversations.update(apply));
-  }
-  /** @param {Group} group */
-  #describe(group) {
-    const { session, tools } = this.#base;
-    if (session.connection && !this.#describing.has(group.address)) {
-      const request = group.describe(session.connection).catch(tools.logUnexpected);
-      this.#describing.set(
-        group.address,
-        request.finally(() => this.#describing.delete(group.address))
-      );
-    }
-    return this.#describing.get(group.address);
-  }
-};
 var VERSION = 51;
 var MAC_BYTES = 8;
 var MESSAGE_BYTES_MAX = 256;
@@ -273,15 +188,15 @@ function readBundle(element) {
 }
 function writeBundle({ identity, signature, signedPreKey, preKeys }) {
   const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_PPWE7WTQ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+    ({ id, key }) => (0, import_chunk_RFGHASBJ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
   );
-  return (0, import_chunk_PPWE7WTQ.export_xml)(
+  return (0, import_chunk_RFGHASBJ.export_xml)(
     "bundle",
     { xmlns: OMEMO },
-    (0, import_chunk_PPWE7WTQ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_PPWE7WTQ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_PPWE7WTQ.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_PPWE7WTQ.export_xml)("prekeys", {}, listed)
+    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_RFGHASBJ.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_RFGHASBJ.export_xml)("prekeys", {}, listed)
   );
 }
 var Directory = class {
@@ -303,8 +218,8 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number[]} ids */
   setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_PPWE7WTQ.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_PPWE7WTQ.export_xml)("list", { xmlns: OMEMO }, devices));
+    const devices = ids.map((id) => (0, import_chunk_RFGHASBJ.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_RFGHASBJ.export_xml)("list", { xmlns: OMEMO }, devices));
   }
   /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
   setBundle(connection, id, bundle) {
@@ -323,12 +238,12 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number} id */
   async deleteBundle(connection, id) {
-    await connection.request("set", asOwner((0, import_chunk_PPWE7WTQ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+    await connection.request("set", asOwner((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
   }
   /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
   async #read(connection, address, node, name) {
     const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node, max_items: 1 }));
+    const request = (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node, max_items: 1 }));
     const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
     return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
   }
@@ -339,186 +254,25 @@ var Directory = class {
    * @param {Element} payload
    */
   async #publish(connection, node, payload) {
-    const open = (type) => (0, import_chunk_PPWE7WTQ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`, "pubsub#access_model": "open" });
-    const publication = (0, import_chunk_PPWE7WTQ.export_xml)("publish", { node }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id: "current" }, payload));
-    const request = (0, import_chunk_VNMAU4XW.pubsub)(publication, (0, import_chunk_PPWE7WTQ.export_xml)("publish-options", {}, open("publish-options")));
+    const open = (type) => (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`, "pubsub#access_model": "open" });
+    const publication = (0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: "current" }, payload));
+    const request = (0, import_chunk_JGKO7X5Y.pubsub)(publication, (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, open("publish-options")));
     await connection.request("set", request).catch(async (error) => {
       if (error.code !== "conflict") throw error;
       await connection.request(
         "set",
-        asOwner((0, import_chunk_PPWE7WTQ.export_xml)("configure", { node }, open("node_config")))
+        asOwner((0, import_chunk_RFGHASBJ.export_xml)("configure", { node }, open("node_config")))
       );
       await connection.request("set", request);
     });
   }
 };
-var asOwner = (action) => (0, import_chunk_PPWE7WTQ.export_xml)("pubsub", { xmlns: `${import_chunk_WYRSUOJD.PUBSUB}#owner` }, action);
-var AFFILIATIONS = ["owner", "admin", "member"];
-async function audienceOf({ groups, tools }, connection, address) {
-  const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
-  if ((0, import_chunk_PPWE7WTQ.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
-  const group = groups.find(address);
-  if (!group) return [.../* @__PURE__ */ new Set([connection.account, address])];
-  await group.ready(connection);
-  if (!canEncrypt(group))
-    throw refusal("Only a private group that shows its members' addresses can be encrypted.");
-  const lists = AFFILIATIONS.map(
-    (affiliation) => connection.request("get", (0, import_chunk_PPWE7WTQ.adminQuery)({ affiliation }), address)
-  );
-  const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
-  if (!results) throw refusal("The group does not show its members to this user.");
-  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_PPWE7WTQ.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
-  return [.../* @__PURE__ */ new Set([connection.account, ...members])];
-}
-var PAGE_ROWS = 250;
-var OVERLAP_MS = 6e4;
-var LIST_WAIT_MS = 3e4;
-var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
-var byName = (positions) => new Map(positions.map((position) => [position[0], position]));
-var CatchUp = class {
-  /** No archive has a message left. @type {Signal<void>} */
-  completed = new import_chunk_PPWE7WTQ.Signal();
-  #base;
-  #handle;
-  /** Whether this connection has compared the list, and read what differs. */
-  #isListRead = new import_chunk_PPWE7WTQ.Value(false);
-  /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
-  #run;
-  /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
-  constructor(base, handle) {
-    const { session, entries, tools, vault } = base;
-    this.#base = base;
-    this.#handle = handle;
-    session.loaders.push(async () => this.#isListRead.set(false));
-    entries.settled.on(() => this.#isListRead.set(entries.isCurrent));
-    const job = new tools.Job(session, async (connection) => {
-      const error = await this.attempted(connection);
-      if (!error) return;
-      this.#run = void 0;
-      throw error;
-    });
-    for (const on of [session.online.on, vault.conversations.subscribe])
-      on(() => job.schedule());
-  }
-  /**
-   * Resolves when each archive has been read on this connection, or with the error of one that is down.
-   * @param {Connection} connection
-   */
-  attempted(connection) {
-    const { vault, groups } = this.#base;
-    const addresses = vault.conversations.get().flatMap(({ address }) => groups.find(address) ? address : []);
-    const key = addresses.sort().join(" ");
-    if (this.#run?.connection !== connection || this.#run.groups !== key) {
-      const earlier = this.#run?.done.catch(() => {
-      });
-      const done = Promise.resolve(earlier).then(() => this.#readAll(connection, addresses));
-      done.catch(() => this.#run?.done === done && (this.#run = void 0));
-      this.#run = { connection, groups: key, done };
-    }
-    return this.#run.done;
-  }
-  /** @param {Connection} connection @param {string[]} addresses */
-  async #readAll(connection, addresses) {
-    const { vault, groups, entries, tools, session, picomemo } = this.#base;
-    if (addresses.length > 0) {
-      const isOver = () => this.#isListRead.get() || !session.connection;
-      await (0, import_chunk_PPWE7WTQ.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
-    }
-    const keys = await vault.keys.load().catch(() => null);
-    if (!keys || !picomemo.isLoaded) return void 0;
-    const positions = byName(await vault.positions.load().catch(() => []));
-    const cursors = [void 0, ...addresses].flatMap((address) => {
-      const name = address ?? session.account;
-      const [, time = keys.createdAt, readVersion] = positions.get(name) ?? [];
-      const version = address && entries.archiveVersion(address);
-      if (version && version === readVersion) return [];
-      const archive = new tools.Archive(connection, groups, address);
-      const since = time - OVERLAP_MS;
-      return { name, archive, time, since, version, rows: [], isComplete: false };
-    });
-    for (; ; ) {
-      await Promise.all(cursors.map((cursor2) => this.#fill(connection, cursor2)));
-      if (connection.error) throw connection.error;
-      const waiting = cursors.filter(({ rows }) => rows.length > 0);
-      if (waiting.length === 0) break;
-      const cursor = waiting.reduce(
-        (oldest, other) => nextTime(other) < nextTime(oldest) ? other : oldest
-      );
-      const time = Math.min(nextTime(cursor), session.clock.now());
-      await this.#handle(
-        /** @type {RawRow} */
-        cursor.rows.shift()
-      ).catch((error2) => {
-        if (error2 instanceof tools.ChatError) throw error2;
-        tools.logUnexpected(error2);
-        cursor.hasFault = true;
-      });
-      cursor.time = Math.max(cursor.time, time);
-      const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name)?.[1];
-      if (cursor.rows.length === 0 && hasMoved)
-        await this.#save([[cursor.name, cursor.time]]).catch(tools.skipFailure(connection));
-    }
-    const read = cursors.filter(
-      ({ version, error: error2, hasFault }) => version && !error2 && !hasFault
-    );
-    if (read.length > 0) {
-      const saved = this.#save(read.map(({ name, time, version }) => [name, time, version]));
-      await saved.catch(tools.skipFailure(connection));
-    }
-    const error = cursors.find((cursor) => cursor.error)?.error;
-    if (!error && !cursors.some(({ hasFault }) => hasFault)) this.completed.emit();
-    return error;
-  }
-  /** A silent server must not hold up the other archives. @param {Connection} connection @param {string} address */
-  async #assertReachable(connection, address) {
-    const { groups, remoteServers, tools } = this.#base;
-    if (groups.find(address)?.isLocal !== false) return;
-    const ping = connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), address).catch(tools.ignoreRefusal);
-    if (!await remoteServers.ask(connection, address, ping, { isRefresh: false }))
-      throw new tools.ChatError(
-        "remote-server-timeout",
-        "The group's server does not answer.",
-        true
-      );
-  }
-  /** @param {Connection} connection @param {Cursor} cursor */
-  async #fill(connection, cursor) {
-    const { archive, since, after, rows, isComplete } = cursor;
-    if (rows.length > 0 || isComplete) return;
-    try {
-      if (!after) await this.#assertReachable(connection, cursor.name);
-      const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
-      if (!page) cursor.version = void 0;
-      cursor.after = page?.rows.at(-1)?.id;
-      cursor.rows = page?.rows ?? [];
-      cursor.isComplete = !page || page.isComplete || cursor.after === after;
-    } catch (error) {
-      Object.assign(cursor, { error, isComplete: true });
-    }
-  }
-  /** @param {Position[]} changed */
-  #save(changed) {
-    const { vault } = this.#base;
-    return vault.locked(
-      () => vault.positions.update((all) => [...byName([...all, ...changed]).values()])
-    );
-  }
-};
-var CLAIMS_PER_PRE_KEY = 20;
-var rivalOf = ({ usedPreKeys }, { baseKey, person }) => usedPreKeys.flatMap(({ claims = [] }) => claims).find((one) => one.baseKey === baseKey && one.person !== person);
-function withClaim(claims = [], claim) {
-  if (claims.some(({ baseKey, person }) => baseKey === claim.baseKey && person === claim.person))
-    return claims;
-  return [...claims.filter(({ baseKey }) => baseKey !== claim.baseKey), claim].slice(
-    0,
-    CLAIMS_PER_PRE_KEY
-  );
-}
+var asOwner = (action) => (0, import_chunk_RFGHASBJ.export_xml)("pubsub", { xmlns: `${import_chunk_WYRSUOJD.PUBSUB}#owner` }, action);
 var KEY_BYTES2 = 32;
 var DETAILS_BYTES = 256;
 var DETAILS = (
   /** @type {const} */
-  ["name", ...import_chunk_PPWE7WTQ.NUMBERS]
+  ["name", ...import_chunk_RFGHASBJ.NUMBERS]
 );
 var BYTES_MAX = 2e8;
 var LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
@@ -545,7 +299,7 @@ var TYPES = new Map([
 ]);
 var extensionOf = (name) => /\.([a-z\d]{1,8})$/i.exec(name)?.[1].toLowerCase();
 function describe(link) {
-  const file = (0, import_chunk_PPWE7WTQ.fileOf)(void 0, link);
+  const file = (0, import_chunk_RFGHASBJ.fileOf)(void 0, link);
   const type = TYPES.get(extensionOf(file.name) ?? "");
   return { ...file, ...type && { type } };
 }
@@ -558,11 +312,11 @@ function splitLink(body) {
 async function writeDetails(link, file) {
   const key = LINK.exec(link)?.[2];
   if (!key) return void 0;
-  const json = (0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify(file, [...DETAILS]));
-  const padded = concat(json, (0, import_chunk_PPWE7WTQ.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
+  const json = (0, import_chunk_RFGHASBJ.utf8)(JSON.stringify(file, [...DETAILS]));
+  const padded = concat(json, (0, import_chunk_RFGHASBJ.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
   const iv = randomBytes(IV_BYTES);
   const encrypted = await gcm("encrypt", fromHex(key), iv, padded);
-  return (0, import_chunk_PPWE7WTQ.export_xml)("file-details", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
+  return (0, import_chunk_RFGHASBJ.export_xml)("file-details", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
 }
 async function withDetails(file, stanza) {
   const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_WYRSUOJD.EIDER_CLIENT));
@@ -570,9 +324,9 @@ async function withDetails(file, stanza) {
   try {
     const key = fromHex(LINK.exec(file.url ?? "")?.[2] ?? "");
     const json = await gcm("decrypt", key, bytes.slice(0, IV_BYTES), bytes.slice(IV_BYTES));
-    const details = JSON.parse((0, import_chunk_PPWE7WTQ.fromUtf8)(json));
-    const fields = DETAILS.map((name) => (0, import_chunk_PPWE7WTQ.export_xml)(name, {}, `${details[name] ?? ""}`));
-    return { ...file, ...(0, import_chunk_PPWE7WTQ.fileOf)((0, import_chunk_PPWE7WTQ.export_xml)("file", {}, fields), file.url) };
+    const details = JSON.parse((0, import_chunk_RFGHASBJ.fromUtf8)(json));
+    const fields = DETAILS.map((name) => (0, import_chunk_RFGHASBJ.export_xml)(name, {}, `${details[name] ?? ""}`));
+    return { ...file, ...(0, import_chunk_RFGHASBJ.fileOf)((0, import_chunk_RFGHASBJ.export_xml)("file", {}, fields), file.url) };
   } catch {
     return file;
   }
@@ -592,7 +346,7 @@ function decryptFile(link, encrypted) {
 }
 async function download(link, { rewrite, signal, onProgress }) {
   if (!LINK.test(link)) throw new Error("It is not the link of an encrypted file.");
-  const url = (0, import_chunk_PPWE7WTQ.webUrlOf)(link);
+  const url = (0, import_chunk_RFGHASBJ.webUrlOf)(link);
   const response = await fetch(rewrite?.(url) ?? url, {
     credentials: "omit",
     referrerPolicy: "no-referrer",
@@ -743,11 +497,16 @@ var SkippedKeys = class {
   }
 };
 var DEVICES_MAX = 100;
+var WAITING = (
+  /** @type {const} */
+  { choice: "distrusted", isUndecided: true }
+);
 var fingerprintOf = (identity) => toHex(fromBase64(identity).subarray(1)).replace(/.{8}(?!$)/g, "$& ");
 var deviceOf = (person, id) => person.devices.find((device) => device.id === id);
 var mayReceive = ({ identity, published, choice }) => published === identity && choice !== "distrusted";
+var isWaiting = ({ choice, isUndecided }) => choice === "distrusted" && Boolean(isUndecided);
+var isAccepted = (device, identity) => device?.identity === identity && (device.choice === "trusted" || device.choice === "verified");
 function isTrusted(device, identity) {
-  if (!device) return true;
   return identity === device.identity ? device.choice !== "distrusted" : Boolean(device.former?.includes(identity));
 }
 var untrustedIdentities = ({ devices }) => devices.flatMap(
@@ -755,45 +514,73 @@ var untrustedIdentities = ({ devices }) => devices.flatMap(
     (identity) => !isTrusted(device, identity)
   )
 );
-function meet(person, id, identity) {
+var labelOf = ({ id, identity }) => `${id} ${identity}`;
+var verificationAt = (devices, time) => ({
+  time,
+  known: devices.filter(({ choice }) => !choice).map(labelOf)
+});
+var verificationOf = (person) => person.verification ?? (person.devices.some(({ choice }) => choice === "verified") ? verificationAt(person.devices, 0) : void 0);
+function noteReturn({ verification }, device) {
+  if (device.choice || !verification?.time || verification.known.includes(labelOf(device)))
+    return void 0;
+  Object.assign(device, WAITING);
+  return { type: "new-device", device: device.id };
+}
+function addDevice(person, device) {
+  if (person.devices.length >= DEVICES_MAX) {
+    const unused = person.devices.find(
+      (one) => (!one.choice || isWaiting(one)) && !one.changed && !person.listed?.includes(one.id)
+    );
+    if (!unused) return false;
+    if (isWaiting(unused)) person.hasForgotten = true;
+    person.devices = person.devices.filter((one) => one !== unused);
+  }
+  person.devices.push(device);
+  return true;
+}
+function meet(person, id, identity, now) {
   const known = deviceOf(person, id);
   if (known) {
+    const change = noteReturn(person, known);
     if (identity === known.identity || identity === known.changed || known.former?.includes(identity))
-      return { device: known };
+      return { device: known, change };
     Object.assign(known, { changed: identity, published: void 0 });
     return { device: known, change: { type: "changed-key", device: id } };
   }
-  if (person.devices.length >= DEVICES_MAX) {
-    const unused = person.devices.find(
-      (one) => !one.choice && !one.changed && !person.listed?.includes(one.id)
-    );
-    if (!unused) return {};
-    person.devices = person.devices.filter((one) => one !== unused);
-  }
   const isNews = person.initial ? !person.initial.includes(id) : person.devices.length > 0;
-  const device = { id, identity, sessions: [] };
-  person.devices.push(device);
-  return { device, change: isNews ? { type: "new-device", device: id } : void 0 };
+  person.verification = verificationOf(person);
+  const waits = person.verification && !person.verification.known.includes(labelOf({ id, identity }));
+  const device = { id, identity, sessions: [], metAt: now, ...waits && WAITING };
+  if (!addDevice(person, device)) return {};
+  return { device, change: isNews || waits ? { type: "new-device", device: id } : void 0 };
 }
-function choose(device, fingerprint, choice) {
+function choose(person, device, { fingerprint, choice, now }) {
   const identity = [device.identity, device.published, device.changed].find(
     (one) => one && fingerprintOf(one) === fingerprint
   );
   if (!identity) return false;
+  const listed = person.devices.filter(({ id }) => person.listed?.includes(id));
+  person.verification = verificationOf(person) ?? (choice === "verified" ? verificationAt(listed, now) : void 0);
   if (identity !== device.identity) {
     if (device.choice !== "distrusted")
       device.former = [...device.former ?? [], device.identity];
     Object.assign(device, { identity, changed: void 0 });
   }
-  device.choice = choice;
+  setChoice(device, choice, now);
   return true;
 }
-function describeDevice({ id, identity, published, changed, choice = "trusted" }) {
+function setChoice(device, choice, now) {
+  const chosenAt = Math.max(now, (device.chosenAt ?? 0) + 1);
+  Object.assign(device, { choice, chosenAt, isUndecided: void 0 });
+}
+function describeDevice(device) {
+  const { id, identity, published, changed, choice = "trusted" } = device;
   const current = published ?? changed ?? identity;
   return {
     id,
     fingerprint: fingerprintOf(current),
     trust: current === identity ? choice : "changed",
+    ...current === identity && isWaiting(device) && { isWaiting: true },
     isThisDevice: false
   };
 }
@@ -807,6 +594,1123 @@ function limitSkippedKeys(person, active) {
     room -= session.skipped.length;
   }
 }
+var FORMAT = "eider-message-keys-1";
+var FILE_BYTES_MAX = 2e8;
+var BASE64 = /^[\w+/=]{1,64}$/;
+var TRANSFERS_MAX = 20;
+var DOWNLOAD_ATTEMPTS = 5;
+var UPLOAD_LIFETIME_MS = 30 * 864e5;
+var isShortBase64 = (text) => typeof text === "string" && BASE64.test(text);
+var isWellFormed = ([name, found]) => [name, found?.key, found?.identity ?? name].every(isShortBase64);
+var writeHistory = (account, { keys, decisions }) => (0, import_chunk_RFGHASBJ.utf8)(
+  JSON.stringify({
+    format: FORMAT,
+    account,
+    keys: Object.fromEntries(keys),
+    ...decisions.length > 0 && { decisions }
+  })
+);
+function readHistory(text, account) {
+  try {
+    const file = JSON.parse(text);
+    if (file.format !== FORMAT || file.account !== account) return void 0;
+    const entries = Object.entries(file.keys);
+    const keys = entries.filter(isWellFormed).map(([name, { key, identity, isUntrusted }]) => [
+      name,
+      { key, identity, isUntrusted: isUntrusted ? true : void 0 }
+    ]);
+    if (entries.length > 0 && keys.length === 0) return void 0;
+    return { keys, decisions: file.decisions ?? [] };
+  } catch {
+    return void 0;
+  }
+}
+var History = class {
+  incoming = new import_chunk_RFGHASBJ.Value(
+    /** @type {HistoryTransfer | undefined} */
+    void 0
+  );
+  waiting = new import_chunk_RFGHASBJ.Value(
+    /** @type {{id: number, fingerprint: string} | undefined} */
+    void 0
+  );
+  #base;
+  #job;
+  #failures = 0;
+  /** @param {import('./cipher.js').Base} base */
+  constructor(base) {
+    const { session, tools } = base;
+    this.#base = base;
+    this.#job = new tools.Job(
+      session,
+      (connection) => session.storage.lock("omemo-history", () => this.#fetchAll(connection))
+    );
+    session.online.on(() => this.#job.schedule());
+    base.vault.choices.subscribe(() => this.#job.schedule());
+  }
+  /**
+   * The message keys as another device gets them.
+   * @param {string[]} [names] Without them, all.
+   * @returns {Promise<Content['keys']>}
+   */
+  async entries(names) {
+    const { vault } = this.#base;
+    const people = await vault.people.entries();
+    const untrusted = new Set(people.flatMap(([, person]) => untrustedIdentities(person)));
+    const stored = await vault.messageKeys.entries(names);
+    return stored.filter(isWellFormed).map(([name, { key, identity, isUntrusted }]) => [
+      name,
+      {
+        key,
+        identity,
+        isUntrusted: isUntrusted || untrusted.has(identity ?? "") || void 0
+      }
+    ]);
+  }
+  async export() {
+    const file = writeHistory(this.#base.session.account, {
+      keys: await this.entries(),
+      decisions: []
+    });
+    return new Blob([file], { type: "application/json" });
+  }
+  /** Returns the number of keys that were new. @param {Blob} file */
+  async import(file) {
+    const { vault, session, tools } = this.#base;
+    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_RFGHASBJ.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
+    const content = readHistory(text, session.account);
+    if (!content)
+      throw new tools.ChatError(
+        "invalid",
+        `This is not a file with the message keys of ${session.account}.`
+      );
+    const count = await vault.locked(async () => {
+      await vault.queueForBackup();
+      return vault.importMessageKeys(content.keys);
+    });
+    await vault.revision.update((revision) => revision + 1);
+    return count;
+  }
+  /**
+   * The link travels beside an empty message, because the user's apps would show a payload as a message that they cannot read.
+   * @param {Connection} connection
+   * @param {import('./empty-messages.js').EmptyMessages} emptyMessages
+   * @param {{id: number, fingerprint: string}} recipient
+   */
+  async send(connection, emptyMessages, { id, fingerprint }) {
+    const { session, tools, vault } = this.#base;
+    const isDue = (device2) => device2.id === id && device2.choice === "verified" && fingerprintOf(device2.identity) === fingerprint;
+    const device = deviceOf(await vault.people.get(session.account) ?? { devices: [] }, id);
+    if (!device || !isDue(device))
+      throw new tools.ChatError(
+        "invalid",
+        "Only one of the user's own devices that she has verified gets her history."
+      );
+    const file = await encryptFile(await this.export());
+    const expiresAt = session.clock.now() + UPLOAD_LIFETIME_MS;
+    const link = file.link(await tools.putFile(session, connection, { ...file, expiresAt }));
+    const { key, iv, payload } = await encryptText(link);
+    const element = (0, import_chunk_RFGHASBJ.export_xml)("history", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(payload));
+    if (await emptyMessages.send(connection, session.account, {
+      isDue,
+      content: { key, iv, element }
+    }))
+      return connection.acknowledged();
+    await tools.deleteFiles(session, connection, [link]);
+    throw new tools.ChatError("missing-keys", "The device no longer has these keys.");
+  }
+  /**
+   * Stores the link in an empty message from one of the user's devices, if it has one.
+   * @param {Element} stanza
+   * @param {{name: string, key: Bytes, iv: Bytes, from: Source}} message
+   */
+  async receive(stanza, { name, key, iv, from }) {
+    const { transfers } = this.#base.vault;
+    const payload = fromBase64(stanza.getChildText("history", import_chunk_WYRSUOJD.EIDER_CLIENT));
+    const link = payload.length > 0 && await decryptText(key, { iv, payload });
+    if (!link) return;
+    await transfers.update(
+      (all) => all.some((one) => one.name === name) ? all : [...all, { name, link, from }].slice(-TRANSFERS_MAX)
+    );
+    this.#job.schedule();
+  }
+  /**
+   * A history can hold forged keys, under anybody's identity.
+   * @param {Source | undefined} source
+   * @returns {Promise<'take' | 'ask' | 'refuse'>}
+   */
+  async #judge(source) {
+    const { vault, session, asksUser } = this.#base;
+    if (!source) return "take";
+    const own = await vault.people.get(session.account);
+    const device = own && deviceOf(own, source.id);
+    if (isAccepted(device, source.identity)) return "take";
+    if (device?.identity !== source.identity) return "refuse";
+    if (!isTrusted(device, source.identity)) return isWaiting(device) ? "ask" : "refuse";
+    return asksUser ? "ask" : "take";
+  }
+  /** @param {Connection} connection */
+  async #fetchAll(connection) {
+    const { vault, session, tools } = this.#base;
+    let waiting;
+    for (const { name, link, from } of await vault.transfers.load()) {
+      if (!link) continue;
+      const verdict = await this.#judge(from);
+      if (verdict === "ask") waiting = from;
+      if (verdict !== "take") continue;
+      if (this.waiting.get()?.id === from?.id) this.waiting.set(void 0);
+      this.incoming.set({ state: "receiving" });
+      const outcome = await this.#fetch(connection, link);
+      await tools.deleteFiles(session, connection, [link]);
+      if (connection.error) throw connection.error;
+      await vault.locked(
+        () => vault.transfers.update(
+          (all) => all.map((one) => one.name === name ? { name } : one)
+        )
+      );
+      this.#failures = 0;
+      this.incoming.set(outcome);
+    }
+    this.waiting.set(
+      waiting && { id: waiting.id, fingerprint: fingerprintOf(waiting.identity) }
+    );
+  }
+  /**
+   * It rejects if another attempt should follow.
+   * @param {Connection} connection
+   * @param {string} link
+   * @returns {Promise<HistoryTransfer>}
+   */
+  async #fetch(connection, link) {
+    const { session, tools } = this.#base;
+    try {
+      await this.import(await download(link, { rewrite: session.options.rewriteUploadUrl }));
+      return { state: "received" };
+    } catch (error) {
+      if (connection.error) throw connection.error;
+      if (++this.#failures < DOWNLOAD_ATTEMPTS)
+        throw new tools.ChatError("download-failed", `${error}`, true);
+      return { state: "failed" };
+    }
+  }
+};
+var BACKUP = "urn:eider:omemo-backup:0";
+var SLOTS = ["a", "b"];
+var HEAD = "head";
+var LOOSE = "loose-";
+var CODE_BYTES = 16;
+var KEY_BYTES3 = 32;
+var BATCH_BYTES = 48e3;
+var EMPTY = { keys: [], decisions: [] };
+var SETTINGS = {
+  "pubsub#access_model": "whitelist",
+  "pubsub#persist_items": "true",
+  "pubsub#max_items": "max",
+  "pubsub#item_expire": "max",
+  "pubsub#publish_node_full": "reject",
+  "pubsub#send_last_published_item": "never"
+};
+var nodeOf = (slot) => `${BACKUP}:${slot}`;
+var claimOf = (role, { slot, serial: serial2 }) => (0, import_chunk_RFGHASBJ.utf8)(`${role} ${nodeOf(slot)} ${serial2}`);
+var settings = (type) => (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`, ...SETTINGS });
+function ignoreMissing(error) {
+  if (error?.code !== "item-not-found") throw error;
+}
+var randomCode = () => toHex(randomBytes(CODE_BYTES)).toUpperCase().replace(/.{4}(?!$)/g, "$&-");
+function keyOf(code, account) {
+  const digits = code.normalize("NFKC").toLowerCase().replace(/[\s\p{Pd}]/gu, "").replace(/o/g, "0").replace(/[il]/g, "1");
+  if (!/^[\da-f]+$/.test(digits) || digits.length !== 2 * CODE_BYTES) return void 0;
+  return toBase64((0, import_chunk_JGKO7X5Y.hkdf)(import_chunk_JGKO7X5Y.sha256, fromHex(digits), (0, import_chunk_RFGHASBJ.utf8)(account), (0, import_chunk_RFGHASBJ.utf8)(BACKUP), KEY_BYTES3));
+}
+async function readHeads(connection) {
+  const reads = SLOTS.map(async (slot) => {
+    const request = (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: nodeOf(slot) }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: HEAD })));
+    const result = await connection.request("get", request).catch(ignoreMissing);
+    const element = result?.getChild("items")?.getChild("item")?.getChild("batch", BACKUP);
+    return element ? [{ slot, serial: Number(element.attrs.serial) || 0, element }] : [];
+  });
+  return (await Promise.all(reads)).flat().sort((one, other) => other.serial - one.serial);
+}
+async function deleteSlot(connection, slot) {
+  await connection.request("set", asOwner((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: nodeOf(slot) }))).catch(ignoreMissing);
+}
+async function findBackup(connection, tools, heads, key) {
+  if (!key) return { serial: 0 };
+  for (const head of heads) {
+    const node = new BackupNode(connection, tools, head.slot, key);
+    if (await node.isReplacedBy(head)) return { serial: head.serial };
+    if (await node.opens(head)) return { serial: head.serial, head, node };
+  }
+  return { serial: 0 };
+}
+function split({ keys, decisions }, bytesMax) {
+  const parts = [];
+  let room = 0;
+  function partFor(entry) {
+    const bytes = JSON.stringify(entry).length;
+    if (bytes > room) {
+      parts.push({ keys: [], decisions: [] });
+      room = bytesMax;
+    }
+    room -= bytes;
+    return parts[parts.length - 1];
+  }
+  for (const decision of decisions) partFor(decision).decisions.push(decision);
+  for (const entry of keys) partFor(entry).keys.push(entry);
+  return parts;
+}
+var BackupNode = class {
+  #connection;
+  #tools;
+  #slot;
+  #node;
+  #key;
+  /** @param {Connection} connection @param {Tools} tools @param {string} slot @param {string} key */
+  constructor(connection, tools, slot, key) {
+    this.#connection = connection;
+    this.#tools = tools;
+    this.#slot = slot;
+    this.#node = nodeOf(slot);
+    this.#key = fromBase64(key);
+  }
+  /** Another server may ignore the settings, and drop the oldest items without a word. */
+  async create() {
+    const node = this.#node;
+    const configuration = (0, import_chunk_RFGHASBJ.export_xml)("configure", {}, settings("node_config"));
+    await this.#connection.request("set", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("create", { node }), configuration));
+    const result = await this.#connection.request("get", asOwner((0, import_chunk_RFGHASBJ.export_xml)("configure", { node })));
+    const fields = result?.getChild("configure")?.getChild("x")?.getChildren("field");
+    const whenFull = fields?.find(({ attrs }) => attrs.var === "pubsub#publish_node_full");
+    if (whenFull?.getChildText("value") !== "reject")
+      throw new this.#tools.ChatError("unsupported", "This server cannot keep a backup.");
+  }
+  /** Whether this is the head's key. @param {Head} head */
+  async opens(head) {
+    return Boolean(await this.#decrypt(head.element.text(), claimOf("head", head)));
+  }
+  /** Whether a device with this key has written the head of another. @param {Head} head */
+  async isReplacedBy(head) {
+    return Boolean(await this.#decrypt(head.element.attrs.replaces, claimOf("replaces", head)));
+  }
+  async hasHead() {
+    const head = (await readHeads(this.#connection)).find(({ slot }) => slot === this.#slot);
+    return Boolean(head && await this.opens(head));
+  }
+  /** @param {number} serial @param {BackupNode} [old] The backup that it replaces. */
+  async writeHead(serial2, old) {
+    const head = { slot: this.#slot, serial: serial2 };
+    const replaces2 = old && await old.#encrypt(EMPTY, claimOf("replaces", head));
+    const text = await this.#encrypt(EMPTY, claimOf("head", head));
+    await this.#publish(HEAD, text, { serial: serial2, replaces: replaces2 });
+  }
+  /**
+   * Each batch has a new id, so it replaces no other.
+   * @param {Content} content
+   * @param {{isLoose?: boolean, repeated?: Decision[]}} options `repeated` goes into every batch, as far as it fits.
+   */
+  async append(content, { isLoose, repeated = [] } = {}) {
+    const bytesMax = Math.min(BATCH_BYTES, this.#connection.stanzaBytesMax / 3);
+    const [fitting = EMPTY] = split({ keys: [], decisions: repeated }, bytesMax);
+    for (const { keys, decisions } of split(content, bytesMax)) {
+      const id = `${isLoose ? LOOSE : ""}${toHex(randomBytes(12))}`;
+      const batch = { keys, decisions: [...decisions, ...fitting.decisions] };
+      await this.#publish(id, await this.#encrypt(batch));
+    }
+  }
+  /** @param {string[]} ids */
+  async remove(ids) {
+    const items = ids.map((id) => (0, import_chunk_RFGHASBJ.export_xml)("item", { id }));
+    await this.#connection.request("set", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: this.#node }, items))).catch(ignoreMissing);
+  }
+  /**
+   * The batches after this one, or all, oldest first. Nothing if the server no longer has the place.
+   * @param {string} [after]
+   * @returns {Promise<Batch[] | undefined>}
+   */
+  async read(after) {
+    const batches = [];
+    for (let bytes = 0; bytes <= FILE_BYTES_MAX; ) {
+      const set = (0, import_chunk_RFGHASBJ.export_xml)("set", { xmlns: import_chunk_WYRSUOJD.RSM }, after && (0, import_chunk_RFGHASBJ.export_xml)("after", {}, after));
+      const page = await this.#connection.request("get", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: this.#node }), set)).catch(ignoreMissing);
+      if (!page) return void 0;
+      const items = page.getChild("items")?.getChildren("item") ?? [];
+      for (const item of items) {
+        const { id = "" } = item.attrs;
+        bytes += `${item}`.length;
+        after = id;
+        if (id === HEAD) continue;
+        const content = await this.#decrypt(item.getChild("batch", BACKUP)?.text());
+        batches.push({ id, isLoose: id.startsWith(LOOSE), content });
+      }
+      const place = page.getChild("set", import_chunk_WYRSUOJD.RSM);
+      const end = Number(place?.getChild("first")?.attrs.index) + items.length;
+      if (items.length === 0 || end >= Number(place?.getChildText("count"))) return batches;
+    }
+    throw new this.#tools.ChatError("too-large", "The backup is too large to be read.");
+  }
+  /** @param {Content} content @param {Bytes} [claim] */
+  async #encrypt(content, claim) {
+    const iv = randomBytes(IV_BYTES);
+    const json = writeHistory(this.#connection.account, content);
+    return toBase64(concat(iv, await gcm("encrypt", this.#key, iv, json, claim)));
+  }
+  /** @param {string | undefined} text @param {Bytes} [claim] @returns {Promise<Content | undefined>} */
+  async #decrypt(text, claim) {
+    const bytes = fromBase64(text);
+    return gcm(
+      "decrypt",
+      this.#key,
+      bytes.slice(0, IV_BYTES),
+      bytes.slice(IV_BYTES),
+      claim
+    ).then(
+      (json) => readHistory((0, import_chunk_RFGHASBJ.fromUtf8)(json), this.#connection.account),
+      () => void 0
+    );
+  }
+  /** @param {string} id @param {string} text @param {{serial?: number, replaces?: string}} attributes */
+  async #publish(id, text, attributes = {}) {
+    const connection = this.#connection;
+    const node = this.#node;
+    const batch = (0, import_chunk_RFGHASBJ.export_xml)("batch", { xmlns: BACKUP, ...attributes }, text);
+    const request = (0, import_chunk_JGKO7X5Y.pubsub)(
+      (0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }, batch)),
+      (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, settings("publish-options"))
+    );
+    const isStored = () => connection.request("set", request).then(
+      () => true,
+      (error) => error.code === "conflict" ? false : Promise.reject(error)
+    );
+    if (await isStored()) return;
+    await connection.request(
+      "set",
+      asOwner((0, import_chunk_RFGHASBJ.export_xml)("configure", { node }, settings("node_config")))
+    );
+    if (!await isStored())
+      throw new this.#tools.ChatError("backup-full", "The backup is full.");
+  }
+};
+var PRECEDENCE = ["verified", "trusted", "distrusted"];
+var digestOf = (decision) => toBase64((0, import_chunk_JGKO7X5Y.sha256)((0, import_chunk_RFGHASBJ.utf8)(JSON.stringify(decision))).subarray(0, 12));
+function decisionsOf(address, person) {
+  const verification = verificationOf(person);
+  const choices = person.devices.flatMap((device) => {
+    const { id, identity, choice, chosenAt: time = 0, former } = device;
+    if (!choice || isWaiting(device)) return [];
+    return { person: address, device: { id, identity, choice, time, former } };
+  });
+  return [...verification ? [{ person: address, verification }] : [], ...choices];
+}
+function merge(person, decisions) {
+  person.verification = verificationOf(person);
+  for (const { verification } of decisions)
+    if (verification) mergeVerification(person, verification);
+  for (const { device } of decisions) {
+    if (!device) continue;
+    mergeChoice(person, device);
+    if (device.choice === "verified" && !person.verification)
+      mergeVerification(person, { time: device.time, known: [] });
+  }
+}
+function mergeVerification(person, offered) {
+  if (person.verification && person.verification.time <= offered.time) return;
+  person.verification = offered;
+  for (const device of person.devices) {
+    const isLater = Number(device.metAt) > offered.time;
+    if (!device.choice && isLater && !offered.known.includes(labelOf(device)))
+      Object.assign(device, WAITING);
+  }
+}
+function replaces({ time, choice }, device) {
+  if (!device.choice || isWaiting(device)) return true;
+  const lead = time - (device.chosenAt ?? 0);
+  return (lead || PRECEDENCE.indexOf(choice) - PRECEDENCE.indexOf(device.choice)) > 0;
+}
+function mergeChoice(person, offered) {
+  const { id, identity, choice, time, former } = offered;
+  const known = deviceOf(person, id);
+  const device = known ?? { id, identity, sessions: [] };
+  if (known ? !replaces(offered, known) : !addDevice(person, device)) return;
+  if (device.identity !== identity)
+    device.changed = former?.includes(device.identity) ? void 0 : device.identity;
+  Object.assign(device, { identity, choice, chosenAt: time, former, isUndecided: void 0 });
+}
+var LOOSE_BATCHES_MAX = 100;
+var LOOSE_NAMES_MAX = 1e3;
+var REPEATED_MAX = 20;
+var START = { looseCount: 0, loose: [], decisions: [] };
+function contentOf(batches) {
+  const keys = new Map(batches.flatMap(({ content }) => content?.keys ?? []));
+  const decisions = batches.flatMap(({ content }) => content?.decisions ?? []);
+  const distinct = new Map(decisions.map((decision) => [digestOf(decision), decision]));
+  return { keys: [...keys], decisions: [...distinct.values()] };
+}
+var namesOf = ({ keys, decisions }) => [
+  ...keys.map(([name]) => name),
+  ...decisions.map(digestOf)
+];
+var without = ({ keys, decisions }, names) => ({
+  keys: keys.filter(([name]) => !names.has(name)),
+  decisions: decisions.filter((decision) => !names.has(digestOf(decision)))
+});
+function repeatedOf(decisions) {
+  const timeOf = ({ device, verification }) => Number((device ?? verification)?.time);
+  const newest = [...decisions].sort((one, other) => timeOf(other) - timeOf(one));
+  return [
+    newest.filter(({ device }) => device?.choice === "distrusted"),
+    newest.filter(({ verification }) => verification),
+    newest.filter(({ device }) => device?.choice === "verified")
+  ].flatMap((kind) => kind.slice(0, REPEATED_MAX));
+}
+function advance(place, batches) {
+  const start = batches.map(({ isLoose }) => isLoose).lastIndexOf(false) + 1;
+  const before = start > 0 ? { ...START, anchor: batches[start - 1].id } : place;
+  const loose = batches.slice(start);
+  return {
+    ...place,
+    last: batches.at(-1)?.id ?? place.last,
+    anchor: before.anchor,
+    looseCount: before.looseCount + loose.length,
+    loose: [.../* @__PURE__ */ new Set([...before.loose, ...namesOf(contentOf(loose))])]
+  };
+}
+var BackupSync = class {
+  /** The batches that could not be decrypted. */
+  damaged = 0;
+  #base;
+  #history;
+  #node;
+  /** @param {import('./cipher.js').Base} base @param {import('./history.js').History} history @param {BackupNode} node */
+  constructor(base, history, node) {
+    this.#base = base;
+    this.#history = history;
+    this.#node = node;
+  }
+  async update() {
+    const { vault } = this.#base;
+    const { comparisons } = await vault.backupQueue.load();
+    const stored = await vault.backupPlace.load();
+    let place = stored && await this.#readOn(stored);
+    if (place && await this.#appendQueued(place)) place = await this.#readOn(place);
+    if (place?.comparisons !== comparisons) place = await this.#compare(comparisons);
+    if (!place) throw this.#changed();
+    if (place.looseCount >= LOOSE_BATCHES_MAX || place.loose.length >= LOOSE_NAMES_MAX) {
+      await this.#mergeLoose(place);
+      if (!await this.#readOn(place)) throw this.#changed();
+    }
+  }
+  /** Takes the whole backup into the store. */
+  async load() {
+    const batches = await this.#node.read();
+    if (!batches) throw this.#changed();
+    this.damaged = batches.filter(({ content: content2 }) => !content2).length;
+    const content = contentOf(batches);
+    await this.#take(content);
+    return { batches, content };
+  }
+  /**
+   * Writes this device's whole store to a new backup, and checks that the server has it.
+   * @param {() => Promise<unknown>} refresh Adds what other devices have saved meanwhile to the store.
+   */
+  async fill(refresh) {
+    const written = new Set(await this.#appendMissing(/* @__PURE__ */ new Set()));
+    await refresh();
+    for (const name of await this.#appendMissing(written)) written.add(name);
+    const found = new Set(namesOf(contentOf(await this.#node.read() ?? [])));
+    if (![...written].every((name) => found.has(name))) throw this.#changed();
+  }
+  #changed() {
+    return new this.#base.tools.ChatError(
+      "conflict",
+      "The backup has changed meanwhile.",
+      true
+    );
+  }
+  async #ownDecisions() {
+    const people = await this.#base.vault.people.entries();
+    return people.flatMap(([address, person]) => decisionsOf(address, person));
+  }
+  /** @param {Content} content @param {{isLoose?: boolean}} options */
+  async #append(content, { isLoose } = {}) {
+    const repeated = repeatedOf(await this.#ownDecisions());
+    await this.#node.append(content, { isLoose, repeated });
+  }
+  /** Publishing creates a node again that another device has just deleted. No key may stay there under the old code. */
+  async #checkHead() {
+    if (await this.#node.hasHead()) return;
+    const own = (await this.#node.read())?.filter(({ content }) => content) ?? [];
+    if (own.length > 0) await this.#node.remove(own.map(({ id }) => id));
+    throw this.#changed();
+  }
+  /** Returns the names that it has appended. @param {Set<string>} saved */
+  async #appendMissing(saved) {
+    const missing = await this.#missing(saved);
+    await this.#append(missing);
+    return namesOf(missing);
+  }
+  /** @param {Set<string>} saved */
+  #missing(saved) {
+    return this.#base.vault.locked(
+      async () => without(
+        { keys: await this.#history.entries(), decisions: await this.#ownDecisions() },
+        saved
+      )
+    );
+  }
+  /** Returns whether there was anything. @param {Place} place */
+  async #appendQueued(place) {
+    const { vault } = this.#base;
+    const content = await vault.locked(async () => {
+      const { names } = await vault.backupQueue.load();
+      const keys = await this.#history.entries(names);
+      await vault.backupQueue.update((queue) => ({
+        ...queue,
+        names: keys.map(([name]) => name)
+      }));
+      return without(
+        { keys, decisions: await this.#ownDecisions() },
+        new Set(place.decisions)
+      );
+    });
+    if (namesOf(content).length === 0) return false;
+    await this.#append(content, { isLoose: true });
+    await this.#checkHead();
+    return true;
+  }
+  /** @param {number} comparisons */
+  async #compare(comparisons) {
+    const { vault } = this.#base;
+    const { batches, content } = await this.load();
+    await this.#checkHead();
+    const place = await this.#settle(advance(START, batches), content);
+    const missing = await this.#missing(new Set(namesOf(content)));
+    const names = missing.keys.slice(-LOOSE_NAMES_MAX).map(([name]) => name);
+    await vault.locked(
+      () => vault.backupQueue.update(
+        (queue) => queue.names.length > 0 ? queue : { ...queue, names }
+      )
+    );
+    await this.#append(missing);
+    await this.#checkHead();
+    return this.#readOn({ ...place, comparisons });
+  }
+  /** Nothing if the server has lost something. @param {Place} place @returns {Promise<Place | undefined>} */
+  async #readOn(place) {
+    const following = await this.#node.read(place.last);
+    const batches = following ?? await this.#node.read(place.anchor);
+    const content = contentOf(batches ?? []);
+    const names = new Set(namesOf(content));
+    if (!batches || !(following || place.loose.every((name) => names.has(name)))) {
+      const { vault } = this.#base;
+      await vault.locked(() => vault.backupPlace.clear());
+      return void 0;
+    }
+    await this.#take(content);
+    const from = following ? place : { ...place, last: place.anchor, looseCount: 0, loose: [] };
+    return this.#settle(advance(from, batches), content);
+  }
+  /** @param {Content} content */
+  async #take({ keys, decisions }) {
+    const { vault } = this.#base;
+    if (keys.length + decisions.length === 0) return;
+    await vault.locked(async () => {
+      let hasDecided = false;
+      for (const address of new Set(decisions.map(({ person }) => person))) {
+        const person = await vault.people.get(address) ?? { devices: [] };
+        const before = JSON.stringify(person);
+        merge(
+          person,
+          decisions.filter((decision) => decision.person === address)
+        );
+        if (JSON.stringify(person) === before) continue;
+        await vault.people.set(address, person);
+        hasDecided = true;
+      }
+      if (hasDecided) await vault.choices.update((count2) => count2 + 1);
+      const count = await vault.importMessageKeys(keys);
+      if (hasDecided || count > 0) await vault.revision.update((revision) => revision + 1);
+    });
+  }
+  /** Records that the backup has this content. @param {Place} read @param {Content} content */
+  #settle(read, content) {
+    const { vault } = this.#base;
+    const saved = /* @__PURE__ */ new Set([...read.decisions, ...namesOf(content)]);
+    return vault.locked(async () => {
+      const own = (await this.#ownDecisions()).map(digestOf);
+      const place = { ...read, decisions: own.filter((digest) => saved.has(digest)) };
+      await vault.backupPlace.update(() => place);
+      await vault.backupQueue.update((queue) => ({
+        ...queue,
+        names: queue.names.filter((name) => !saved.has(name))
+      }));
+      return place;
+    });
+  }
+  /** @param {Place} place */
+  async #mergeLoose({ anchor }) {
+    const batches = await this.#node.read(anchor) ?? [];
+    const loose = batches.filter(({ isLoose, content }) => isLoose && content);
+    if (loose.length === 0) return;
+    await this.#append(contentOf(loose));
+    await this.#checkHead();
+    await this.#node.remove(loose.map(({ id }) => id));
+  }
+};
+var DELAY_MS = 1e3;
+var INTERVAL_MS = 15e3;
+var Backup = class {
+  state = new import_chunk_RFGHASBJ.Value(
+    /** @type {BackupState | undefined} */
+    void 0
+  );
+  #base;
+  #history;
+  #own;
+  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
+  #hasAsked = false;
+  #savedAt = -Infinity;
+  /**
+   * @param {import('./cipher.js').Base} base
+   * @param {import('./cipher.js').Shared} shared
+   * @param {import('./catch-up.js').CatchUp} catchUp
+   */
+  constructor(base, { history, own }, catchUp) {
+    const { session, tools, vault } = base;
+    this.#base = base;
+    this.#history = history;
+    this.#own = own;
+    const job = new tools.Job(session, async (connection) => {
+      if (vault.backup.get()?.key) await catchUp.attempted(connection);
+      await this.save(connection);
+    });
+    session.online.on(() => job.schedule());
+    vault.choices.subscribe(() => vault.backup.get()?.key && job.schedule());
+    vault.queued.on(() => {
+      const pauseMs = Math.max(0, this.#savedAt + INTERVAL_MS - performance.now());
+      job.schedule(pauseMs + DELAY_MS * (1 + Math.random()));
+    });
+    vault.backup.subscribe(() => this.#publish());
+    this.#publish();
+  }
+  /** @param {Connection} connection */
+  save(connection) {
+    return this.#exclusively(connection, async () => {
+      const { node } = await this.#open(connection);
+      if (node) await this.#update(node);
+    });
+  }
+  /** For a logout, which must not fail because of the backup. */
+  async finish() {
+    const { session, tools, vault } = this.#base;
+    if (vault.backup.get()?.key)
+      await session.connected().then((connection) => this.save(connection)).catch(tools.logUnexpected);
+  }
+  /** @param {Connection} connection @param {string} code */
+  restore(connection, code) {
+    const { session, tools } = this.#base;
+    return this.#exclusively(connection, async () => {
+      const { heads } = await this.#open(connection);
+      if (heads.length === 0)
+        throw new tools.ChatError("no-backup", "The server has no backup.");
+      const key = keyOf(`${code}`, session.account);
+      const { node, serial: serial2 } = await findBackup(connection, tools, heads, key);
+      if (!key || !node || serial2 < await this.#highestSerial())
+        throw new tools.ChatError("wrong-code", "This is not the code of the backup.");
+      await this.#adopt(key, serial2);
+      const sync = new BackupSync(this.#base, this.#history, node);
+      await this.#update(node, sync).catch((error) => {
+        if (error.code !== "backup-full") throw error;
+      });
+      return { isDamaged: sync.damaged > 0 };
+    });
+  }
+  newCode() {
+    const { session } = this.#base;
+    const code = randomCode();
+    const key = (
+      /** @type {string} */
+      keyOf(code, session.account)
+    );
+    const activate = async () => {
+      const connection = await session.connected();
+      await this.#exclusively(connection, () => this.#create(connection, key));
+    };
+    return { code, activate };
+  }
+  /** @param {Connection} connection */
+  delete(connection) {
+    return this.#exclusively(connection, async () => {
+      const [head] = await readHeads(connection);
+      for (const slot of SLOTS) if (slot !== head?.slot) await deleteSlot(connection, slot);
+      if (head) await deleteSlot(connection, head.slot);
+      await this.#store({ state: "none" });
+    });
+  }
+  /** @param {Connection} connection @param {string} key */
+  async #create(connection, key) {
+    const { tools } = this.#base;
+    const opened = await this.#open(connection);
+    const written = await findBackup(connection, tools, opened.heads, key);
+    const isWritten = written.node && written.serial >= await this.#highestSerial();
+    if (!isWritten && opened.heads.length > 0 && !opened.node)
+      throw new tools.ChatError(
+        "backup-locked",
+        "A backup exists, and this device lacks its code."
+      );
+    const serial2 = isWritten ? written.serial : await this.#write(connection, key, opened);
+    await this.#adopt(key, serial2);
+    const { node } = await this.#open(connection);
+    if (!node) throw this.#changedElsewhere();
+    await this.#update(node).catch(() => this.#base.vault.queued.emit());
+  }
+  /** Returns the new serial. @param {Connection} connection @param {string} key @param {Opened} opened */
+  async #write(connection, key, { heads, head, node: old }) {
+    const { session, tools } = this.#base;
+    const slot = (
+      /** @type {string} */
+      SLOTS.find((one) => one !== head?.slot)
+    );
+    const node = new BackupNode(connection, tools, slot, key);
+    const loadOld = async () => old && new BackupSync(this.#base, this.#history, old).load();
+    const before = heads.map(({ element }) => `${element}`);
+    async function isUnchanged() {
+      const now = (await readHeads(connection)).map(({ element }) => `${element}`);
+      return now.every((one) => before.includes(one)) && (!head || now.includes(`${head.element}`));
+    }
+    if (!await isUnchanged()) throw this.#changedElsewhere();
+    await deleteSlot(connection, slot);
+    await node.create();
+    try {
+      await new BackupSync(this.#base, this.#history, node).fill(loadOld);
+      if (!await isUnchanged()) throw this.#changedElsewhere();
+    } catch (error) {
+      if (!connection.error && await isUnchanged()) await deleteSlot(connection, slot);
+      throw error;
+    }
+    const serial2 = Math.max(Math.floor(session.clock.now()), await this.#highestSerial() + 1);
+    await node.writeHead(serial2, old);
+    return serial2;
+  }
+  #changedElsewhere() {
+    return new this.#base.tools.ChatError(
+      "backup-locked",
+      "Another device has changed the backup."
+    );
+  }
+  /**
+   * Compares the server's backup with the stored key.
+   * @param {Connection} connection
+   * @returns {Promise<Opened>}
+   */
+  async #open(connection) {
+    const { tools, vault } = this.#base;
+    const heads = await readHeads(connection);
+    const known = await vault.backup.load();
+    const { head, node, serial: serial2 } = await findBackup(connection, tools, heads, known?.key);
+    if (node) {
+      const outdated = heads.find((one) => one.serial < serial2);
+      if (outdated) await deleteSlot(connection, outdated.slot);
+      return { heads, head, node };
+    }
+    const absence = known && known.state !== "none" ? "gone" : "none";
+    await this.#store({ state: heads.length > 0 ? "locked" : absence, serial: serial2 });
+    return { heads };
+  }
+  /** @param {BackupNode} node */
+  async #update(node, sync = new BackupSync(this.#base, this.#history, node)) {
+    const { tools, vault } = this.#base;
+    const { key } = await vault.backup.load() ?? {};
+    this.#savedAt = performance.now();
+    try {
+      await sync.update();
+      await this.#store({ state: "on", key });
+    } catch (error) {
+      const known = error instanceof tools.ChatError ? error : void 0;
+      if (!known?.isTemporary)
+        await this.#store({
+          state: known?.code === "backup-full" ? "full" : "failed",
+          key
+        });
+      throw error;
+    }
+  }
+  /** Without a place, the next update compares everything. @param {string} key @param {number} serial */
+  async #adopt(key, serial2) {
+    const { vault } = this.#base;
+    await vault.locked(() => vault.backupPlace.erase());
+    await this.#store({ state: "on", key, serial: serial2 });
+  }
+  async #highestSerial() {
+    return (await this.#base.vault.backup.load())?.serial ?? 0;
+  }
+  /** @param {StoredBackup} next */
+  async #store(next) {
+    const { vault } = this.#base;
+    const serial2 = Math.max(next.serial ?? 0, await this.#highestSerial());
+    const backup = next.state === "none" && serial2 === 0 ? null : { ...next, serial: serial2 };
+    if (!(0, import_chunk_RFGHASBJ.isEqual)(backup, await vault.backup.load()))
+      await vault.locked(() => vault.backup.update(() => backup));
+    this.#hasAsked = true;
+    this.#publish();
+  }
+  #publish() {
+    const stored = this.#base.vault.backup.get();
+    this.state.set(stored?.state ?? (this.#hasAsked ? "none" : void 0));
+  }
+  /** @template T @param {Connection} connection @param {() => Promise<T>} work */
+  async #exclusively(connection, work) {
+    const { session, vault } = this.#base;
+    if (!vault.keys.get()) await this.#own.ready(connection);
+    return this.#inTurn(() => session.storage.lock("omemo-backup", work));
+  }
+};
+var CONVERSATIONS_MAX = 5e3;
+var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
+var Conversations = class {
+  #base;
+  /**
+   * The conversations whose archive was searched on a connection. Later messages arrive live.
+   * @type {Map<string, Connection>}
+   */
+  #searched = /* @__PURE__ */ new Map();
+  /** By group. @type {Map<string, Promise<void>>} */
+  #describing = /* @__PURE__ */ new Map();
+  /** @param {import('./cipher.js').Base} base */
+  constructor(base) {
+    this.#base = base;
+  }
+  /** @param {string} address */
+  get(address) {
+    return this.#base.vault.conversations.get().find((one) => one.address === address);
+  }
+  /** @param {string} address */
+  isEncrypted(address) {
+    return !this.#base.isOff && Boolean(this.get(address)?.isEncrypted);
+  }
+  /**
+   * The same, after a look at the newest messages, which this device need not have seen.
+   * @param {Connection} connection
+   * @param {string} address
+   */
+  async isEncryptedByNow(connection, address) {
+    const { tools, groups, vault, isOff } = this.#base;
+    if (isOff) return false;
+    await vault.conversations.load().catch(tools.logUnexpected);
+    if (this.isEncrypted(address) || this.#searched.get(address) === connection)
+      return this.isEncrypted(address);
+    const group = groups.find(address);
+    await group?.ready(connection);
+    if ((0, import_chunk_RFGHASBJ.resourceOf)(address) || group && !canEncrypt(group)) return false;
+    const page = await new tools.Archive(connection, groups, address).lastWrittenPage().catch(tools.ignoreRefusal);
+    const includesOwn = !this.get(address);
+    for (const { record, stanza } of page?.rows ?? []) {
+      if (record && stanza) await this.note(record, stanza, { includesOwn });
+    }
+    this.#searched.set(address, connection);
+    return this.isEncrypted(address);
+  }
+  /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
+  async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
+    const { groups, vault, isOff } = this.#base;
+    const encrypted = stanza.getChild("encrypted", OMEMO);
+    const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
+    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_RFGHASBJ.resourceOf)(conversation))
+      return;
+    const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
+    if (!isNews(this.get(conversation))) return;
+    const group = groups.find(conversation);
+    if (group && !group.info) await this.#describe(group);
+    if (group && !canEncrypt(group)) return;
+    await this.change(conversation, (known) => isNews(known) ? { isEncrypted: true } : {});
+  }
+  /** @param {string} address @param {(known: StoredConversation) => Partial<StoredConversation>} changes */
+  async change(address, changes) {
+    const { vault } = this.#base;
+    function apply(all) {
+      const known = all.find((one) => one.address === address) ?? {
+        address,
+        isEncrypted: false,
+        leftOut: []
+      };
+      const others = all.filter((one) => one !== known);
+      return [...others, { ...known, ...changes(known) }].slice(-CONVERSATIONS_MAX);
+    }
+    await vault.unlessCleared(() => vault.conversations.update(apply));
+  }
+  /** @param {Group} group */
+  #describe(group) {
+    const { session, tools } = this.#base;
+    if (session.connection && !this.#describing.has(group.address)) {
+      const request = group.describe(session.connection).catch(tools.logUnexpected);
+      this.#describing.set(
+        group.address,
+        request.finally(() => this.#describing.delete(group.address))
+      );
+    }
+    return this.#describing.get(group.address);
+  }
+};
+var AFFILIATIONS = ["owner", "admin", "member"];
+async function audienceOf({ groups, tools }, connection, address) {
+  const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
+  if ((0, import_chunk_RFGHASBJ.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
+  const group = groups.find(address);
+  if (!group) return [.../* @__PURE__ */ new Set([connection.account, address])];
+  await group.ready(connection);
+  if (!canEncrypt(group))
+    throw refusal("Only a private group that shows its members' addresses can be encrypted.");
+  const lists = AFFILIATIONS.map(
+    (affiliation) => connection.request("get", (0, import_chunk_RFGHASBJ.adminQuery)({ affiliation }), address)
+  );
+  const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
+  if (!results) throw refusal("The group does not show its members to this user.");
+  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_RFGHASBJ.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
+  return [.../* @__PURE__ */ new Set([connection.account, ...members])];
+}
+var PAGE_ROWS = 250;
+var OVERLAP_MS = 6e4;
+var LIST_WAIT_MS = 3e4;
+var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
+var byName = (positions) => new Map(positions.map((position) => [position[0], position]));
+var CatchUp = class {
+  /** No archive has a message left. @type {Signal<void>} */
+  completed = new import_chunk_RFGHASBJ.Signal();
+  #base;
+  #handle;
+  /** Whether this connection has compared the list, and read what differs. */
+  #isListRead = new import_chunk_RFGHASBJ.Value(false);
+  /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
+  #run;
+  /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
+  constructor(base, handle) {
+    const { session, entries, tools, vault } = base;
+    this.#base = base;
+    this.#handle = handle;
+    session.loaders.push(async () => this.#isListRead.set(false));
+    entries.settled.on(() => this.#isListRead.set(entries.isCurrent));
+    const job = new tools.Job(session, async (connection) => {
+      const error = await this.attempted(connection);
+      if (!error) return;
+      this.#run = void 0;
+      throw error;
+    });
+    for (const on of [session.online.on, vault.conversations.subscribe])
+      on(() => job.schedule());
+  }
+  /**
+   * Resolves when each archive has been read on this connection, or with the error of one that is down.
+   * @param {Connection} connection
+   */
+  attempted(connection) {
+    const { vault, groups } = this.#base;
+    const addresses = vault.conversations.get().flatMap(({ address }) => groups.find(address) ? address : []);
+    const key = addresses.sort().join(" ");
+    if (this.#run?.connection !== connection || this.#run.groups !== key) {
+      const earlier = this.#run?.done.catch(() => {
+      });
+      const done = Promise.resolve(earlier).then(() => this.#readAll(connection, addresses));
+      done.catch(() => this.#run?.done === done && (this.#run = void 0));
+      this.#run = { connection, groups: key, done };
+    }
+    return this.#run.done;
+  }
+  /** @param {Connection} connection @param {string[]} addresses */
+  async #readAll(connection, addresses) {
+    const { vault, groups, entries, tools, session, picomemo } = this.#base;
+    if (addresses.length > 0) {
+      const isOver = () => this.#isListRead.get() || !session.connection;
+      await (0, import_chunk_RFGHASBJ.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
+    }
+    const keys = await vault.keys.load().catch(() => null);
+    if (!keys || !picomemo.isLoaded) return void 0;
+    const positions = byName(await vault.positions.load().catch(() => []));
+    const cursors = [void 0, ...addresses].flatMap((address) => {
+      const name = address ?? session.account;
+      const [, time = keys.createdAt, readVersion] = positions.get(name) ?? [];
+      const version = address && entries.archiveVersion(address);
+      if (version && version === readVersion) return [];
+      const archive = new tools.Archive(connection, groups, address);
+      const since = time - OVERLAP_MS;
+      return { name, archive, time, since, version, rows: [], isComplete: false };
+    });
+    for (; ; ) {
+      await Promise.all(cursors.map((cursor2) => this.#fill(connection, cursor2)));
+      if (connection.error) throw connection.error;
+      const waiting = cursors.filter(({ rows }) => rows.length > 0);
+      if (waiting.length === 0) break;
+      const cursor = waiting.reduce(
+        (oldest, other) => nextTime(other) < nextTime(oldest) ? other : oldest
+      );
+      const time = Math.min(nextTime(cursor), session.clock.now());
+      await this.#handle(
+        /** @type {RawRow} */
+        cursor.rows.shift()
+      ).catch((error2) => {
+        if (error2 instanceof tools.ChatError) throw error2;
+        tools.logUnexpected(error2);
+        cursor.hasFault = true;
+      });
+      cursor.time = Math.max(cursor.time, time);
+      const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name)?.[1];
+      if (cursor.rows.length === 0 && hasMoved)
+        await this.#save([[cursor.name, cursor.time]]).catch(tools.skipFailure(connection));
+    }
+    const read = cursors.filter(
+      ({ version, error: error2, hasFault }) => version && !error2 && !hasFault
+    );
+    if (read.length > 0) {
+      const saved = this.#save(read.map(({ name, time, version }) => [name, time, version]));
+      await saved.catch(tools.skipFailure(connection));
+    }
+    const error = cursors.find((cursor) => cursor.error)?.error;
+    if (!error && !cursors.some(({ hasFault }) => hasFault)) this.completed.emit();
+    return error;
+  }
+  /** A silent server must not hold up the other archives. @param {Connection} connection @param {string} address */
+  async #assertReachable(connection, address) {
+    const { groups, remoteServers, tools } = this.#base;
+    if (groups.find(address)?.isLocal !== false) return;
+    const ping = connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), address).catch(tools.ignoreRefusal);
+    if (!await remoteServers.ask(connection, address, ping, { isRefresh: false }))
+      throw new tools.ChatError(
+        "remote-server-timeout",
+        "The group's server does not answer.",
+        true
+      );
+  }
+  /** @param {Connection} connection @param {Cursor} cursor */
+  async #fill(connection, cursor) {
+    const { archive, since, after, rows, isComplete } = cursor;
+    if (rows.length > 0 || isComplete) return;
+    try {
+      if (!after) await this.#assertReachable(connection, cursor.name);
+      const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
+      if (!page) cursor.version = void 0;
+      cursor.after = page?.rows.at(-1)?.id;
+      cursor.rows = page?.rows ?? [];
+      cursor.isComplete = !page || page.isComplete || cursor.after === after;
+    } catch (error) {
+      Object.assign(cursor, { error, isComplete: true });
+    }
+  }
+  /** @param {Position[]} changed */
+  #save(changed) {
+    const { vault } = this.#base;
+    return vault.locked(
+      () => vault.positions.update((all) => [...byName([...all, ...changed]).values()])
+    );
+  }
+};
+var CLAIMS_PER_PRE_KEY = 20;
+var rivalOf = ({ usedPreKeys }, { baseKey, person }) => usedPreKeys.flatMap(({ claims = [] }) => claims).find((one) => one.baseKey === baseKey && one.person !== person);
+function withClaim(claims = [], claim) {
+  if (claims.some(({ baseKey, person }) => baseKey === claim.baseKey && person === claim.person))
+    return claims;
+  return [...claims.filter(({ baseKey }) => baseKey !== claim.baseKey), claim].slice(
+    0,
+    CLAIMS_PER_PRE_KEY
+  );
+}
 var SKIPS_BEFORE_CATCH_UP = 200;
 var UNANSWERED_MAX = 53;
 var RECENT_ROWS = 20;
@@ -819,9 +1723,9 @@ function describesText(element) {
 }
 var Receiver = class {
   /** @type {Signal<import('./empty-messages.js').Request>} */
-  needsEmptyMessage = new import_chunk_PPWE7WTQ.Signal();
+  needsEmptyMessage = new import_chunk_RFGHASBJ.Signal();
   /** The address of a conversation with a message that has no key for this device. @type {Signal<string>} */
-  leftOut = new import_chunk_PPWE7WTQ.Signal();
+  leftOut = new import_chunk_RFGHASBJ.Signal();
   catchUp;
   #history;
   #connectedAt = 0;
@@ -902,9 +1806,10 @@ var Receiver = class {
   /** @param {Incoming} incoming @param {MessageKey} found */
   async #isTrusted({ sender, envelope }, { identity, isUntrusted }) {
     if (!identity) return true;
-    const device = deviceOf(await this.#people.get(sender), envelope.device);
-    const isVerified = device?.identity === identity && device.choice === "verified";
-    return isVerified || !isUntrusted && isTrusted(device, identity);
+    const person = await this.#people.get(sender);
+    const device = deviceOf(person, envelope.device);
+    if (isAccepted(device, identity)) return true;
+    return !isUntrusted && (device ? isTrusted(device, identity) : !person.hasForgotten);
   }
   /** @param {Incoming} incoming @param {Element} stanza @param {MessageKey | 'too-far' | undefined} found */
   async #noteOutcome(incoming, stanza, found) {
@@ -912,13 +1817,14 @@ var Receiver = class {
     const { name, conversation, sender, time, envelope } = incoming;
     const keys = vault.keys.get();
     const isOwn = sender === session.account;
-    if (typeof found === "object") {
-      const mayBeHistory = isOwn && found.identity && !envelope.payload && envelope.keys.length > 0;
-      if (mayBeHistory && await this.#isTrusted(incoming, found))
+    if (typeof found === "object" && !found.isImported) {
+      const { identity } = found;
+      if (isOwn && identity && !envelope.payload && envelope.keys.length > 0)
         await this.#history.receive(stanza, {
           name,
           key: fromBase64(found.key),
-          iv: envelope.iv
+          iv: envelope.iv,
+          from: { id: envelope.device, identity }
         });
       return;
     }
@@ -956,7 +1862,7 @@ var Receiver = class {
       keys?.id
     );
     const time = Math.min(stated, session.clock.now());
-    const resource = sender === session.account && !isGroup && (0, import_chunk_PPWE7WTQ.resourceOf)(stanza.attrs.from ?? "");
+    const resource = sender === session.account && !isGroup && (0, import_chunk_RFGHASBJ.resourceOf)(stanza.attrs.from ?? "");
     return {
       name: nameOf(conversation, sender, envelope),
       conversation,
@@ -997,13 +1903,15 @@ var Receiver = class {
   }
   /** @param {Incoming} incoming @param {number} skipsMax @returns {Promise<MessageKey | 'too-far' | undefined>} */
   async #findKey(incoming, skipsMax) {
-    const { vault } = this.#base;
+    const { vault, picomemo } = this.#base;
     const { name, envelope } = incoming;
+    const isFinal = (known) => known && !(known.isImported && picomemo.isLoaded);
     const stored = await vault.messageKeys.get(name);
-    if (stored || envelope.keys.length === 0 || !envelope.device) return stored;
-    return vault.locked(
-      async (keys) => await vault.messageKeys.get(name) ?? this.#advance(keys, incoming, skipsMax)
-    );
+    if (isFinal(stored) || envelope.keys.length === 0 || !envelope.device) return stored;
+    return vault.locked(async (keys) => {
+      const known = await vault.messageKeys.get(name);
+      return isFinal(known) ? known : await this.#advance(keys, incoming, skipsMax) ?? known;
+    });
   }
   /** Needs the lock. @param {OwnKeys} keys @param {Incoming} incoming @param {number} skipsMax */
   async #advance(keys, incoming, skipsMax) {
@@ -1043,11 +1951,12 @@ var Receiver = class {
   }
   /** Needs the lock. For a copy that was read before its original. @param {import('./exchanges.js').Claim} claim */
   async #distrust({ person: address, device: id }) {
-    const { vault } = this.#base;
+    const { vault, session } = this.#base;
     const person = await this.#people.get(address);
     const device = deviceOf(person, id);
     if (!device) return;
-    device.choice = "distrusted";
+    person.verification = verificationOf(person);
+    setChoice(device, "distrusted", session.clock.now());
     await vault.people.set(address, person);
     await vault.revision.update((revision) => revision + 1);
   }
@@ -1059,7 +1968,8 @@ var Receiver = class {
   async #store(incoming, person, { key, session, sessions }) {
     const { name, sender, envelope, time, app } = incoming;
     const { vault } = this.#base;
-    const { device, change } = meet(person, envelope.device, session.identity);
+    const now = this.#base.session.clock.now();
+    const { device, change } = meet(person, envelope.device, session.identity, now);
     if (!device) return void 0;
     device.sessions = sessions;
     device.heardAt = Math.max(device.heardAt ?? 0, time);
@@ -1067,6 +1977,7 @@ var Receiver = class {
     if (!person.listed?.includes(device.id)) this.#people.forgetList(sender);
     limitSkippedKeys(person, session);
     await this.#people.announce(sender, change ? [change] : []);
+    if (envelope.payload) await vault.queueForBackup(name);
     const found = { key: toBase64(key), identity: session.identity };
     const writes = [
       () => vault.messageKeys.set(name, found),
@@ -1080,17 +1991,17 @@ var Receiver = class {
 };
 var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
 async function withText(record, stanza, body, encryption) {
-  const { text } = (0, import_chunk_PPWE7WTQ.splitReply)(stanza, body);
+  const { text } = (0, import_chunk_RFGHASBJ.splitReply)(stanza, body);
   const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
   const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
-  const payload = (0, import_chunk_PPWE7WTQ.readPayload)((0, import_chunk_PPWE7WTQ.export_xml)("message", {}, (0, import_chunk_PPWE7WTQ.export_xml)("body", {}, body), elements));
+  const payload = (0, import_chunk_RFGHASBJ.readPayload)((0, import_chunk_RFGHASBJ.export_xml)("message", {}, (0, import_chunk_RFGHASBJ.export_xml)("body", {}, body), elements));
   if (payload.kind !== "message") return record;
-  const split = splitLink(payload.content.text);
-  const file = split.file && await withDetails(split.file, stanza);
+  const split2 = splitLink(payload.content.text);
+  const file = split2.file && await withDetails(split2.file, stanza);
   return {
     ...record,
     ...payload,
-    content: { ...payload.content, text: split.text, file, encryption }
+    content: { ...payload.content, text: split2.text, file, encryption }
   };
 }
 var REPAIR_INTERVAL_MS = {
@@ -1187,9 +2098,9 @@ var EmptyMessages = class {
     const children = [
       writeEnvelope(envelope),
       content.element,
-      (0, import_chunk_PPWE7WTQ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS })
+      (0, import_chunk_RFGHASBJ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS })
     ];
-    connection.send((0, import_chunk_PPWE7WTQ.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_PPWE7WTQ.randomId)() }, children));
+    connection.send((0, import_chunk_RFGHASBJ.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_RFGHASBJ.randomId)() }, children));
     return true;
   }
   /** @param {Connection} connection */
@@ -1208,7 +2119,7 @@ var EmptyMessages = class {
       const isRested = clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS[reason];
       return time >= (current?.time ?? 0) && isRested;
     };
-    if ((0, import_chunk_PPWE7WTQ.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
+    if ((0, import_chunk_RFGHASBJ.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
     if (reason === "left-out" && !await this.#isAccepted(connection, conversation)) return;
     await this.send(connection, person, {
       isDue: (device) => device.id === id && isDue(device),
@@ -1229,8 +2140,8 @@ var EmptyMessages = class {
   }
   /** @param {Connection} connection @param {string} address */
   async #introduce(connection, address) {
-    const isAccepted = await this.#isAccepted(connection, address);
-    const audience = isAccepted ? await audienceOf(this.#base, connection, address) : [connection.account];
+    const isAccepted2 = await this.#isAccepted(connection, address);
+    const audience = isAccepted2 ? await audienceOf(this.#base, connection, address) : [connection.account];
     if (audience.length > INTRODUCED_MAX) return;
     const uninformed = audience.filter((person) => !this.#isToldByServer(address, person));
     const isDue = ({ sessions }) => sessions.length === 0;
@@ -1248,8 +2159,8 @@ var EmptyMessages = class {
     const { contacts, groups, session } = this.#base;
     if (person === session.account) return false;
     const group = groups.find(conversation);
-    const isLocal = group?.isLocal && (0, import_chunk_PPWE7WTQ.domainOf)(person) === (0, import_chunk_PPWE7WTQ.domainOf)(session.account);
-    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_PPWE7WTQ.isTrue)(group.bookmark?.attrs.autojoin));
+    const isLocal = group?.isLocal && (0, import_chunk_RFGHASBJ.domainOf)(person) === (0, import_chunk_RFGHASBJ.domainOf)(session.account);
+    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_RFGHASBJ.isTrue)(group.bookmark?.attrs.autojoin));
   }
   /**
    * An empty message shows that the user is online, which neither a stranger nor a stranger's group may learn.
@@ -1269,153 +2180,6 @@ var EmptyMessages = class {
     );
   }
 };
-var FORMAT = "eider-message-keys-1";
-var FILE_BYTES_MAX = 2e8;
-var BASE64 = /^[\w+/=]{1,64}$/;
-var TRANSFERS_MAX = 20;
-var DOWNLOAD_ATTEMPTS = 5;
-var UPLOAD_LIFETIME_MS = 30 * 864e5;
-var isShortBase64 = (text) => typeof text === "string" && BASE64.test(text);
-function readKeys(text, account) {
-  try {
-    const file = JSON.parse(text);
-    if (file.format !== FORMAT || file.account !== account) return void 0;
-    return Object.entries(file.keys).map(([name, { key, identity, isUntrusted }]) => {
-      if (![name, key, identity ?? key].every(isShortBase64))
-        throw new Error("A key is malformed.");
-      return [name, { key, identity, isUntrusted: isUntrusted ? true : void 0 }];
-    });
-  } catch {
-    return void 0;
-  }
-}
-var History = class {
-  incoming = new import_chunk_PPWE7WTQ.Value(
-    /** @type {HistoryTransfer | undefined} */
-    void 0
-  );
-  #base;
-  #job;
-  #failures = 0;
-  /** @param {import('./cipher.js').Base} base */
-  constructor(base) {
-    const { session, tools } = base;
-    this.#base = base;
-    this.#job = new tools.Job(
-      session,
-      (connection) => session.storage.lock("omemo-history", () => this.#fetchAll(connection))
-    );
-    session.online.on(() => this.#job.schedule());
-  }
-  async export() {
-    const { vault, session } = this.#base;
-    const people = await vault.people.entries();
-    const untrusted = new Set(people.flatMap(([, person]) => untrustedIdentities(person)));
-    const entries = (await vault.messageKeys.entries()).map(([name, found]) => [
-      name,
-      found.identity && untrusted.has(found.identity) ? { ...found, isUntrusted: true } : found
-    ]);
-    const file = {
-      format: FORMAT,
-      account: session.account,
-      keys: Object.fromEntries(entries)
-    };
-    return new Blob([(0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify(file))], { type: "application/json" });
-  }
-  /** Returns the number of keys that were new. @param {Blob} file */
-  async import(file) {
-    const { vault, session, tools } = this.#base;
-    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_PPWE7WTQ.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
-    const entries = readKeys(text, session.account);
-    if (!entries)
-      throw new tools.ChatError(
-        "invalid",
-        `This is not a file with the message keys of ${session.account}.`
-      );
-    const count = await vault.locked(() => vault.messageKeys.addMissing(entries));
-    await vault.revision.update((revision) => revision + 1);
-    return count;
-  }
-  /**
-   * The link travels beside an empty message, because the user's apps would show a payload as a message that they cannot read.
-   * @param {Connection} connection
-   * @param {import('./empty-messages.js').EmptyMessages} emptyMessages
-   * @param {{id: number, fingerprint: string}} recipient
-   */
-  async send(connection, emptyMessages, { id, fingerprint }) {
-    const { session, tools, vault } = this.#base;
-    const isDue = (device2) => device2.id === id && device2.choice === "verified" && fingerprintOf(device2.identity) === fingerprint;
-    const device = deviceOf(await vault.people.get(session.account) ?? { devices: [] }, id);
-    if (!device || !isDue(device))
-      throw new tools.ChatError(
-        "invalid",
-        "Only one of the user's own devices that she has verified gets her history."
-      );
-    const file = await encryptFile(await this.export());
-    const expiresAt = session.clock.now() + UPLOAD_LIFETIME_MS;
-    const link = file.link(await tools.putFile(session, connection, { ...file, expiresAt }));
-    const { key, iv, payload } = await encryptText(link);
-    const element = (0, import_chunk_PPWE7WTQ.export_xml)("history", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(payload));
-    if (await emptyMessages.send(connection, session.account, {
-      isDue,
-      content: { key, iv, element }
-    }))
-      return connection.acknowledged();
-    await tools.deleteFiles(session, connection, [link]);
-    throw new tools.ChatError("missing-keys", "The device no longer has these keys.");
-  }
-  /**
-   * Stores the link in an empty message from one of the user's trusted devices, if it has one.
-   * @param {Element} stanza
-   * @param {{name: string, key: Bytes, iv: Bytes}} message
-   */
-  async receive(stanza, { name, key, iv }) {
-    const { transfers } = this.#base.vault;
-    const payload = fromBase64(stanza.getChildText("history", import_chunk_WYRSUOJD.EIDER_CLIENT));
-    const link = payload.length > 0 && await decryptText(key, { iv, payload });
-    if (!link) return;
-    await transfers.update(
-      (all) => all.some((one) => one.name === name) ? all : [...all, { name, link }].slice(-TRANSFERS_MAX)
-    );
-    this.#job.schedule();
-  }
-  /** @param {Connection} connection */
-  async #fetchAll(connection) {
-    const { vault, session, tools } = this.#base;
-    for (const { name, link } of await vault.transfers.load()) {
-      if (!link) continue;
-      this.incoming.set({ state: "receiving" });
-      const outcome = await this.#fetch(connection, link);
-      await tools.deleteFiles(session, connection, [link]);
-      if (connection.error) throw connection.error;
-      await vault.locked(
-        () => vault.transfers.update(
-          (all) => all.map((one) => one.name === name ? { name } : one)
-        )
-      );
-      this.#failures = 0;
-      this.incoming.set(outcome);
-    }
-  }
-  /**
-   * It rejects if another attempt should follow.
-   * @param {Connection} connection
-   * @param {string} link
-   * @returns {Promise<HistoryTransfer>}
-   */
-  async #fetch(connection, link) {
-    const { session, tools } = this.#base;
-    try {
-      await this.import(await download(link, { rewrite: session.options.rewriteUploadUrl }));
-      return { state: "received" };
-    } catch (error) {
-      if (connection.error) throw connection.error;
-      if (++this.#failures < DOWNLOAD_ATTEMPTS)
-        throw new tools.ChatError("download-failed", `${error}`, true);
-      return { state: "failed" };
-    }
-  }
-};
 var LISTED_MAX = 50;
 var LAST_LISTED = LISTED_MAX / 2;
 var NOTICES_MAX = 100;
@@ -1428,6 +2192,8 @@ function limitList(ids, person) {
   return [...earlier, ...ids.slice(-LAST_LISTED)].slice(-LISTED_MAX);
 }
 var People = class {
+  /** The address of a person whose server has reported a new device list. @type {Signal<string>} */
+  listChanged = new import_chunk_RFGHASBJ.Signal();
   #base;
   /** By address, the lists that were read on this connection. @type {Map<string, {ids: number[], time: number}>} */
   #lists = /* @__PURE__ */ new Map();
@@ -1437,7 +2203,10 @@ var People = class {
     this.#base = base;
     session.online.on(() => this.#lists.clear());
     session.stanzas.on((stanza) => {
-      if ((0, import_chunk_VNMAU4XW.eventOf)(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
+      if (!(0, import_chunk_JGKO7X5Y.eventOf)(stanza, DEVICE_LIST)) return;
+      const address = stanza.attrs.from ?? session.account;
+      this.forgetList(address);
+      this.listChanged.emit(address);
     });
   }
   /** The next look-up reads the list again. @param {string} address */
@@ -1513,9 +2282,9 @@ var People = class {
     const before = JSON.stringify(person);
     person.listed = listed;
     if (listed.length > 0 || address === this.#base.session.account) person.initial ??= listed;
-    const changes = [];
+    const changes = person.devices.filter(({ id }) => listed.includes(id)).flatMap((device) => noteReturn(person, device) ?? []);
     for (const [id, { identity }] of started) {
-      const { device, change } = meet(person, id, identity);
+      const { device, change } = meet(person, id, identity, this.#base.session.clock.now());
       if (device) device.published = identity;
       if (change) changes.push(change);
     }
@@ -2391,12 +3160,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_VNMAU4XW.hmac)(import_chunk_VNMAU4XW.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_JGKO7X5Y.hmac)(import_chunk_JGKO7X5Y.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_VNMAU4XW.hkdf)(
-          import_chunk_VNMAU4XW.sha256,
+        (0, import_chunk_JGKO7X5Y.hkdf)(
+          import_chunk_JGKO7X5Y.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -2425,7 +3194,7 @@ var PROBE_AFTER_MS = 30 * DAY_MS;
 var ABANDONED_MS = 90 * DAY_MS;
 var NAME_CHARACTERS = 100;
 async function readUsage(connection) {
-  const items = await (0, import_chunk_VNMAU4XW.itemsOf)(connection.request("get", (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node: NODE }))));
+  const items = await (0, import_chunk_JGKO7X5Y.itemsOf)(connection.request("get", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: NODE }))));
   return new Map(
     items.map((item) => {
       const { name, bundle, ...times } = item.getChild("device", NODE)?.attrs ?? {};
@@ -2439,12 +3208,12 @@ async function readUsage(connection) {
     })
   );
 }
-var writeUsage = (connection, id, record) => (0, import_chunk_VNMAU4XW.publishPrivate)(
+var writeUsage = (connection, id, record) => (0, import_chunk_JGKO7X5Y.publishPrivate)(
   connection,
   NODE,
-  (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }, (0, import_chunk_PPWE7WTQ.export_xml)("device", { xmlns: NODE, ...record }))
+  (0, import_chunk_RFGHASBJ.export_xml)("item", { id }, (0, import_chunk_RFGHASBJ.export_xml)("device", { xmlns: NODE, ...record }))
 );
-var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("retract", { node: NODE }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }))));
+var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: NODE }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }))));
 var Usage = class {
   #base;
   #people;
@@ -2513,7 +3282,7 @@ var Usage = class {
     const { directory, session } = this.#base;
     const now = session.clock.now();
     const published = await directory.bundle(connection, session.account, id);
-    const bundle = published ? toBase64((0, import_chunk_VNMAU4XW.sha256)((0, import_chunk_PPWE7WTQ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
+    const bundle = published ? toBase64((0, import_chunk_JGKO7X5Y.sha256)((0, import_chunk_RFGHASBJ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
     const { found = now, used = 0, probed } = record;
     const usedNow = Math.max(
       used,
@@ -2551,7 +3320,7 @@ function idsOf({ fullAddress }) {
   );
 }
 var OwnDevice = class {
-  published = new import_chunk_PPWE7WTQ.Value(
+  published = new import_chunk_RFGHASBJ.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
@@ -2579,7 +3348,7 @@ var OwnDevice = class {
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_VNMAU4XW.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_JGKO7X5Y.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -2610,7 +3379,7 @@ var OwnDevice = class {
     const usedPreKeys = [...keys.usedPreKeys, ...added].map(
       (used) => used.id === id ? { ...used, claims: withClaim(used.claims, claim) } : used
     ).slice(-USED_PRE_KEYS_MAX);
-    if ((0, import_chunk_PPWE7WTQ.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
+    if ((0, import_chunk_RFGHASBJ.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
     await vault.keys.update(() => ({
       ...keys,
       store: replaced?.store ?? keys.store,
@@ -2739,8 +3508,8 @@ var RemoteServers = class {
    * @returns {Promise<{value: T} | undefined>}
    */
   ask(connection, address, request, { isRefresh }) {
-    const domain = (0, import_chunk_PPWE7WTQ.domainOf)(address);
-    if (domain === (0, import_chunk_PPWE7WTQ.domainOf)(connection.account)) return request.then((value) => ({ value }));
+    const domain = (0, import_chunk_RFGHASBJ.domainOf)(address);
+    if (domain === (0, import_chunk_RFGHASBJ.domainOf)(connection.account)) return request.then((value) => ({ value }));
     const state = this.#states.get(domain);
     const startedAt = performance.now();
     return new Promise((resolve, reject) => {
@@ -2795,13 +3564,13 @@ var Sender = class {
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
     if (!await this.mustEncrypt(connection, entry)) {
-      if ((0, import_chunk_PPWE7WTQ.isEncryptedUrl)(entry.url))
+      if ((0, import_chunk_RFGHASBJ.isEncryptedUrl)(entry.url))
         throw this.#refusal("The file's link has its key, so it must be encrypted.");
       return void 0;
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_PPWE7WTQ.compose)(entry, isGroup);
+    const plain = (0, import_chunk_RFGHASBJ.compose)(entry, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
     const envelope = await vault.locked(async (own) => {
@@ -2812,6 +3581,12 @@ var Sender = class {
         throw new tools.ChatError(
           "missing-keys",
           `There are no trusted keys for ${missing.join(", ")}.`
+        );
+      const [waiting] = this.#base.asksUser ? waitingDevices(readers) : [];
+      if (waiting)
+        throw new tools.ChatError(
+          "missing-keys",
+          `The user has not decided about a new device of ${waiting.person}.`
         );
       const now = session.clock.now();
       const keys = readers.flatMap(
@@ -2824,28 +3599,29 @@ var Sender = class {
       );
       const sealed = { device: own.id, iv, payload, keys };
       const advanced = readers.filter(({ recipients }) => recipients.length > 0);
+      const name = nameOf(entry.to, session.account, sealed);
+      await vault.queueForBackup(name);
       await settled([
         ...advanced.map(({ address, person }) => vault.people.set(address, person)),
-        vault.messageKeys.set(nameOf(entry.to, session.account, sealed), {
-          key: toBase64(key)
-        })
+        vault.messageKeys.set(name, { key: toBase64(key) })
       ]);
       return sealed;
     });
-    return (0, import_chunk_PPWE7WTQ.export_xml)(
+    return (0, import_chunk_RFGHASBJ.export_xml)(
       "message",
       { ...plain.attrs },
       writeEnvelope(envelope),
       entry.url && entry.file && await writeDetails(entry.url, entry.file),
-      (0, import_chunk_PPWE7WTQ.export_xml)("encryption", { xmlns: import_chunk_WYRSUOJD.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
-      (0, import_chunk_PPWE7WTQ.export_xml)("body", {}, FALLBACK2),
+      (0, import_chunk_RFGHASBJ.export_xml)("encryption", { xmlns: import_chunk_WYRSUOJD.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
+      (0, import_chunk_RFGHASBJ.export_xml)("body", {}, FALLBACK2),
       plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? ""))
     );
   }
   /** @param {Connection} connection @param {string} address */
-  async withoutKeys(connection, address) {
+  async checkKeys(connection, address) {
     const published = await this.#lookUp(connection, address);
-    return this.#lacking(await this.#base.vault.locked(() => this.#learn(published)));
+    const readers = await this.#base.vault.locked(() => this.#learn(published));
+    return { missing: this.#lacking(readers), waiting: waitingDevices(readers) };
   }
   /** @param {string} reason */
   #refusal(reason) {
@@ -2872,11 +3648,15 @@ var Sender = class {
     );
   }
 };
+var waitingDevices = (readers) => readers.flatMap(
+  ({ address, started, person }) => person.devices.filter(({ id }) => started.has(id)).map((device) => ({ ...describeDevice(device), person: address })).filter(({ isWaiting: isWaiting2 }) => isWaiting2)
+);
 async function settled(work) {
   await Promise.allSettled(work);
   return Promise.all(work);
 }
 var MESSAGE_KEYS_PER_PART = 4e3;
+var BACKUP_QUEUE_MAX = 1e3;
 async function erase(value) {
   const stored = await value.load().catch(() => true);
   if (stored && stored.length !== 0) await value.erase();
@@ -2904,8 +3684,13 @@ var Table = class {
       (entries) => [...entries.filter(([one]) => one !== key), entry].slice(-this.#entriesMax)
     );
   }
-  async entries() {
-    return (await Promise.all(this.#allParts().map((part) => part.load()))).flat();
+  /** @param {string[]} [keys] Without them, all. */
+  async entries(keys) {
+    const numbers = keys && [...new Set(keys.map((key) => this.#numberOf(key)))];
+    const parts = numbers?.map((number) => this.#part(number)) ?? this.#allParts();
+    const all = (await Promise.all(parts.map((part) => part.load()))).flat();
+    const wanted = new Set(keys);
+    return keys ? all.filter(([key]) => wanted.has(key)) : all;
   }
   /** Returns how many it has added. They count as older than the others, and replace none. @param {[string, T][]} entries */
   async addMissing(entries) {
@@ -2933,7 +3718,7 @@ var Table = class {
   }
   /** @param {string} key */
   #numberOf(key) {
-    return (0, import_chunk_VNMAU4XW.sha256)((0, import_chunk_PPWE7WTQ.utf8)(key))[0] % this.#parts;
+    return (0, import_chunk_JGKO7X5Y.sha256)((0, import_chunk_RFGHASBJ.utf8)(key))[0] % this.#parts;
   }
   /** @param {string} key */
   #partOf(key) {
@@ -2961,7 +3746,7 @@ async function openVault(session, { ChatError }, onFailure) {
       return value;
     }
   }
-  const [keys, conversations, notices, revision] = await Promise.all([
+  const [keys, conversations, notices, revision, choices, backup] = await Promise.all([
     follow(
       "omemo/keys",
       /** @type {OwnKeys | null} */
@@ -2983,11 +3768,21 @@ async function openVault(session, { ChatError }, onFailure) {
       { isReplaceable: true }
     ),
     // It changes when messages that were read before would now read differently.
-    follow("omemo/revision", 0, { isReplaceable: true })
+    follow("omemo/revision", 0, { isReplaceable: true }),
+    // It changes with each of the user's choices about a device.
+    follow("omemo/choices", 0, { isReplaceable: true }),
+    follow(
+      "omemo/backup",
+      /** @type {import('./backup.js').StoredBackup | null} */
+      null,
+      {
+        isReplaceable: true
+      }
+    )
   ]);
   const transfers = storage.value(
     "omemo/transfers",
-    /** @type {{name: string, link?: string}[]} */
+    /** @type {import('./history.js').Transfer[]} */
     []
   );
   const positions = storage.value(
@@ -2995,6 +3790,22 @@ async function openVault(session, { ChatError }, onFailure) {
     /** @type {import('./catch-up.js').Position[]} */
     []
   );
+  const backupQueue = storage.value("omemo/backup-queue", {
+    names: (
+      /** @type {string[]} */
+      []
+    ),
+    comparisons: 0
+  });
+  const backupPlace = storage.value(
+    "omemo/backup-place",
+    /** @type {import('./backup-sync.js').Place | null} */
+    null
+  );
+  await Promise.all([backupQueue.load(), backupPlace.load()]).catch(
+    (error) => error instanceof SyntaxError ? backupPlace.erase().then(() => backupQueue.erase()) : void 0
+  ).catch(onFailure);
+  const queued = new import_chunk_RFGHASBJ.Signal();
   const people = new Table(storage, "omemo/people", 64);
   const messageKeys = new Table(storage, "omemo/messages", 256, MESSAGE_KEYS_PER_PART);
   const deleted = () => new ChatError("closed", "The keys of this device have been deleted.");
@@ -3007,15 +3818,37 @@ async function openVault(session, { ChatError }, onFailure) {
   async function clearSessions() {
     await Promise.all([people.clear(), erase(positions)]);
   }
+  async function clearBackup() {
+    await erase(backup);
+    await Promise.all([backupQueue.erase(), erase(backupPlace)]);
+  }
+  async function queueForBackup(name) {
+    if (!backup.get()?.key && !(await backup.load().catch(() => null))?.key) return;
+    if (name && await messageKeys.get(name)) return;
+    await backupQueue.update(
+      ({ names, comparisons }) => name && names.length < BACKUP_QUEUE_MAX ? { names: [...names, name], comparisons } : { names, comparisons: comparisons + 1 }
+    );
+    queued.emit();
+  }
   return {
     keys,
     conversations,
     notices,
     positions,
     revision,
+    choices,
     transfers,
     people,
     messageKeys,
+    backup,
+    backupQueue,
+    backupPlace,
+    queued,
+    queueForBackup,
+    /** Needs the lock. Returns how many were new. @param {[string, MessageKey][]} entries */
+    importMessageKeys: (entries) => messageKeys.addMissing(
+      entries.map(([name, found]) => [name, { ...found, isImported: true }])
+    ),
     /**
      * Each change of the keys, the people and the message keys happens in here. `work` must not wait for the network.
      * @template T
@@ -3038,18 +3871,18 @@ async function openVault(session, { ChatError }, onFailure) {
       session.assertRunning();
       const existing = await keys.load();
       if (existing) return existing;
-      await clearSessions();
+      await Promise.all([clearSessions(), clearBackup()]);
       const created = generate();
       await keys.update(() => created);
       return created;
     }),
     clear: () => exclusively(async () => {
-      await Promise.all([messageKeys.clear(), erase(transfers)]);
+      await Promise.all([messageKeys.clear(), erase(transfers), clearBackup()]);
       await erase(keys);
       hasHadKeys = false;
       await Promise.all([
         clearSessions(),
-        ...[conversations, notices, revision].map(erase)
+        ...[conversations, notices, revision, choices].map(erase)
       ]);
     })
   };
@@ -3058,11 +3891,11 @@ async function features(own) {
   const names = [...own, `${DEVICE_LIST}+notify`].sort();
   const hash = await crypto.subtle.digest(
     "SHA-1",
-    (0, import_chunk_PPWE7WTQ.utf8)(["client/web//", ...names, ""].join("<"))
+    (0, import_chunk_RFGHASBJ.utf8)(["client/web//", ...names, ""].join("<"))
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
-async function openBase({ session, groups, entries, contacts }, tools, isOff) {
+async function openBase({ session, groups, entries, contacts }, tools, options) {
   if (!globalThis.WebAssembly || !crypto.subtle) {
     throw new tools.ChatError(
       "unsupported",
@@ -3075,7 +3908,7 @@ async function openBase({ session, groups, entries, contacts }, tools, isOff) {
       "invalid",
       "With encryption, a store that has `share` needs `lock`."
     );
-  const problem = new import_chunk_PPWE7WTQ.Value(
+  const problem = new import_chunk_RFGHASBJ.Value(
     /** @type {Reason | undefined} */
     void 0
   );
@@ -3103,7 +3936,7 @@ async function openBase({ session, groups, entries, contacts }, tools, isOff) {
     vault,
     directory: new Directory(tools),
     remoteServers: new RemoteServers(),
-    isOff,
+    ...options,
     report,
     assertLoaded
   };
@@ -3117,8 +3950,8 @@ function followRevisions({ feed, entries }, { vault }) {
       if (latest?.kind === "message" && latest.content.encryption) entries.refresh(address);
   });
 }
-async function assemble(parts, tools, isOff) {
-  const base = await openBase(parts, tools, isOff);
+async function assemble(parts, tools, options) {
+  const base = await openBase(parts, tools, options);
   const shared = {
     people: new People(base),
     own: new OwnDevice(base),
@@ -3132,6 +3965,7 @@ async function assemble(parts, tools, isOff) {
   const emptyMessages = new EmptyMessages(base, shared, receiver);
   const { catchUp } = receiver;
   const usage = new Usage(base, shared, emptyMessages, catchUp);
+  const backup = new Backup(base, shared, catchUp);
   catchUp.completed.on(() => own.deleteOldKeys().catch(tools.logUnexpected));
   followRevisions(parts, base);
   const cipher = {
@@ -3144,59 +3978,74 @@ async function assemble(parts, tools, isOff) {
     decryptFile: async (link, file) => decryptFile(link, await file.arrayBuffer()).catch(() => {
       throw new tools.ChatError("upload-failed", "The file cannot be decrypted.");
     }),
-    withdraw: () => own.withdraw(),
+    withdraw: () => Promise.all([own.withdraw(), backup.finish()]).then(() => {
+    }),
     clear: base.vault.clear
   };
-  return { ...base, ...shared, sender, emptyMessages, catchUp, usage, cipher };
+  return { ...base, ...shared, sender, emptyMessages, catchUp, usage, backup, cipher };
 }
 var CHOICES = ["trusted", "verified", "distrusted"];
-function omemo({ isOff = false } = {}) {
-  return new Omemo(isOff);
+function omemo({ isOff = false, asksUser = false } = {}) {
+  return new Omemo({ isOff, asksUser });
 }
 var Omemo = class {
   protocol = OMEMO;
-  device = new import_chunk_PPWE7WTQ.Value(
+  device = new import_chunk_RFGHASBJ.Value(
     /** @type {ReturnType<api.Omemo['device']['get']>} */
     void 0
   );
-  conversations = new import_chunk_PPWE7WTQ.Value(
+  conversations = new import_chunk_RFGHASBJ.Value(
     /** @type {api.EncryptedConversation[]} */
     []
   );
-  notices = new import_chunk_PPWE7WTQ.Value(
+  notices = new import_chunk_RFGHASBJ.Value(
     /** @type {api.DeviceNotice[]} */
     []
   );
-  problem = new import_chunk_PPWE7WTQ.Value(
+  problem = new import_chunk_RFGHASBJ.Value(
     /** @type {ReturnType<api.Omemo['problem']['get']>} */
     void 0
   );
-  incomingHistory = new import_chunk_PPWE7WTQ.Value(
+  incomingHistory = new import_chunk_RFGHASBJ.Value(
     /** @type {api.HistoryTransfer | undefined} */
     void 0
   );
-  #isOff;
+  waitingHistory = new import_chunk_RFGHASBJ.Value(
+    /** @type {ReturnType<api.Omemo['waitingHistory']['get']>} */
+    void 0
+  );
+  backup = new import_chunk_RFGHASBJ.Value(
+    /** @type {api.BackupState | undefined} */
+    void 0
+  );
+  #options;
+  /** @type {Signal<string>} */
+  #devicesChanged = new import_chunk_RFGHASBJ.Signal();
+  onDevicesChanged = this.#devicesChanged.on;
   #isAttached = false;
   /** @type {(parts: Promise<Assembled>) => void} */
   #provide = () => {
   };
   /** Calls wait for the client to open its store. @type {Promise<Assembled>} */
   #parts = new Promise((resolve) => this.#provide = resolve);
-  /** @param {boolean} isOff */
-  constructor(isOff) {
-    this.#isOff = isOff;
+  /** @param {Required<api.OmemoOptions>} options */
+  constructor(options) {
+    this.#options = options;
   }
   /** @type {import('../src/cipher.js').Extension['attach']} */
   async attach(parts, tools) {
     if (this.#isAttached)
       throw new tools.ChatError("invalid", "Each client needs its own omemo().");
     this.#isAttached = true;
-    this.#provide(assemble(parts, tools, this.#isOff));
-    const { own, vault, cipher, problem, history } = await this.#parts;
+    this.#provide(assemble(parts, tools, this.#options));
+    const { own, vault, cipher, problem, history, people, backup } = await this.#parts;
+    people.listChanged.on((person) => this.#devicesChanged.emit(person));
     const publish = () => {
       this.device.set(own.published.get());
       this.problem.set(problem.get());
       this.incomingHistory.set(history.incoming.get());
+      this.waitingHistory.set(history.waiting.get());
+      this.backup.set(backup.state.get());
       this.notices.set(vault.notices.get());
       this.conversations.set(
         vault.conversations.get().map(({ address, leftOut }) => ({
@@ -3211,7 +4060,9 @@ var Omemo = class {
       vault.notices,
       vault.conversations,
       problem,
-      history.incoming
+      history.incoming,
+      history.waiting,
+      backup.state
     ])
       subscribe(publish);
     publish();
@@ -3222,9 +4073,9 @@ var Omemo = class {
     const { conversations, session, tools } = await this.#parts;
     if (typeof isEncrypted2 !== "boolean")
       throw new tools.ChatError("invalid", "isEncrypted must be true or false.");
-    if (isEncrypted2 && this.#isOff)
+    if (isEncrypted2 && this.#options.isOff)
       throw new tools.ChatError("cannot-encrypt", "Encryption is turned off.");
-    await conversations.change((0, import_chunk_PPWE7WTQ.normalise)(conversation), () => ({
+    await conversations.change((0, import_chunk_RFGHASBJ.normalise)(conversation), () => ({
       isEncrypted: isEncrypted2,
       offAt: session.clock.now()
     }));
@@ -3235,26 +4086,30 @@ var Omemo = class {
   }
   /** @param {string} conversation */
   async missingKeys(conversation) {
+    return (await this.checkKeys(conversation)).missing;
+  }
+  /** @param {string} conversation */
+  async checkKeys(conversation) {
     const { sender, session } = await this.#parts;
-    return sender.withoutKeys(await session.connected(), (0, import_chunk_PPWE7WTQ.normalise)(conversation));
+    return sender.checkKeys(await session.connected(), (0, import_chunk_RFGHASBJ.normalise)(conversation));
   }
   /** @param {string} group @param {readonly string[]} people */
   async leaveOut(group, people) {
     const { conversations } = await this.#parts;
-    const leftOut = people.map(import_chunk_PPWE7WTQ.normalise);
-    await conversations.change((0, import_chunk_PPWE7WTQ.normalise)(group), () => ({ leftOut }));
+    const leftOut = people.map(import_chunk_RFGHASBJ.normalise);
+    await conversations.change((0, import_chunk_RFGHASBJ.normalise)(group), () => ({ leftOut }));
   }
   /** @param {string} given */
   async devices(given) {
     const { own, people, session, vault } = await this.#parts;
-    const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(given));
+    const address = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(given));
     const connection = await session.connected();
     const published = await people.lookUp(connection, await own.ready(connection), address, {
       readsAll: true
     });
     const { person } = await vault.locked(() => people.learn(published));
     const others = person.devices.filter(
-      (device) => published.listed.includes(device.id) || !device.published
+      (device) => published.listed.includes(device.id) || !device.published && device.sessions.length > 0
     );
     if (address !== session.account) return others.map(describeDevice);
     const records = await readUsage(connection);
@@ -3298,28 +4153,54 @@ var Omemo = class {
     if (!vault.keys.get()) await own.ready(await session.connected());
     return history.import(file);
   }
+  async newRecoveryCode() {
+    return (await this.#parts).backup.newCode();
+  }
+  /** @param {string} code */
+  async restoreBackup(code) {
+    const { session, backup } = await this.#parts;
+    return backup.restore(await session.connected(), code);
+  }
+  async saveBackup() {
+    const { session, backup } = await this.#parts;
+    await backup.save(await session.connected());
+  }
+  async deleteBackup() {
+    const { session, backup } = await this.#parts;
+    await backup.delete(await session.connected());
+  }
   /** @type {api.Omemo['setTrust']} */
   async setTrust(given, { id, fingerprint }, trust) {
-    const { people, tools, vault } = await this.#parts;
-    const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(given));
+    const { people, session, tools, vault } = await this.#parts;
+    const address = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(given));
     if (!CHOICES.includes(trust))
       throw new tools.ChatError("invalid", `The trust must be one of ${CHOICES.join(", ")}.`);
-    await vault.locked(async () => {
+    await vault.locked(async (keys) => {
       const person = await people.get(address);
       const device = deviceOf(person, id);
-      if (!device || !choose(device, fingerprint, trust)) {
+      const hasWaited = device && isWaiting(device);
+      const isFirst = !verificationOf(person);
+      const decision = { fingerprint, choice: trust, now: session.clock.now() };
+      if (!device || !choose(person, device, decision)) {
         throw new tools.ChatError(
           "invalid",
           "The person has no device with this id and fingerprint."
         );
       }
+      if (isFirst && address === session.account)
+        person.verification?.known.push(
+          labelOf({ id: keys.id, identity: toBase64(bundleOf(keys.store).identity) })
+        );
       await vault.people.set(address, person);
+      await vault.choices.update((count) => count + 1);
+      if (hasWaited && trust !== "distrusted" && device.heardAt)
+        await vault.revision.update((revision) => revision + 1);
     });
   }
   /** @param {string} given */
   async dismiss(given) {
     const { session, vault } = await this.#parts;
-    const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(given));
+    const address = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(given));
     session.assertRunning();
     await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
   }

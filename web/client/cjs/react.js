@@ -25,10 +25,10 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_D5PO3YG7 = require("./chunk-D5PO3YG7.js");
-var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
-var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
-var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+var import_chunk_IJLIXDEQ = require("./chunk-IJLIXDEQ.js");
+var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+var import_chunk_ZROR3XJK = require("./chunk-ZROR3XJK.js");
+var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var import_react = require("react");
 var NO_VALUE = { get: () => void 0, subscribe: () => () => {
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_D5PO3YG7.createChat)(
+      chat = (0, import_chunk_IJLIXDEQ.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

@@ -16,13 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_G4KOXLFT_exports = {};
-__export(chunk_G4KOXLFT_exports, {
+var chunk_ZROR3XJK_exports = {};
+__export(chunk_ZROR3XJK_exports, {
   Archive: () => Archive,
   OWN_FEATURES: () => OWN_FEATURES,
   PAGE_ROWS: () => PAGE_ROWS,
   PAGE_ROWS_MAX: () => PAGE_ROWS_MAX,
   RING_MS: () => RING_MS,
+  STEP_PAGES_MAX: () => STEP_PAGES_MAX,
   answerTo: () => answerTo,
   assertCipher: () => assertCipher,
   capabilities: () => capabilities,
@@ -35,8 +36,8 @@ __export(chunk_G4KOXLFT_exports, {
   recordsOf: () => recordsOf,
   stanzaFor: () => stanzaFor
 });
-module.exports = __toCommonJS(chunk_G4KOXLFT_exports);
-var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+module.exports = __toCommonJS(chunk_ZROR3XJK_exports);
+var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var FEATURES = [
   import_chunk_WYRSUOJD.CAPS,
@@ -56,46 +57,46 @@ var FEATURES = [
 ].sort();
 var FEATURES_HASH = "6St0Tc0r8hZ28cB1e4Z5yc7L2TA=";
 var OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
-var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_PPWE7WTQ.export_xml)("c", { xmlns: import_chunk_WYRSUOJD.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
+var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_RFGHASBJ.export_xml)("c", { xmlns: import_chunk_WYRSUOJD.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
 function answerTo(request, account, features = OWN_FEATURES) {
   const { id, from } = request.attrs;
   const query = request.getChild("query", import_chunk_WYRSUOJD.DISCO_INFO);
   const namespace = request.getChildElements()[0]?.getNS();
   const isPush = (from ?? account) === account && (namespace === import_chunk_WYRSUOJD.ROSTER || namespace === import_chunk_WYRSUOJD.BLOCKING);
   if (!query && !isPush && namespace !== import_chunk_WYRSUOJD.PING) {
-    const condition = (0, import_chunk_PPWE7WTQ.export_xml)("service-unavailable", { xmlns: import_chunk_WYRSUOJD.STANZA_ERRORS });
-    return (0, import_chunk_PPWE7WTQ.export_xml)(
+    const condition = (0, import_chunk_RFGHASBJ.export_xml)("service-unavailable", { xmlns: import_chunk_WYRSUOJD.STANZA_ERRORS });
+    return (0, import_chunk_RFGHASBJ.export_xml)(
       "iq",
       { type: "error", id, to: from },
-      (0, import_chunk_PPWE7WTQ.export_xml)("error", { type: "cancel" }, condition)
+      (0, import_chunk_RFGHASBJ.export_xml)("error", { type: "cancel" }, condition)
     );
   }
-  const info = query && (0, import_chunk_PPWE7WTQ.export_xml)(
+  const info = query && (0, import_chunk_RFGHASBJ.export_xml)(
     "query",
     { xmlns: import_chunk_WYRSUOJD.DISCO_INFO, node: query.attrs.node },
-    (0, import_chunk_PPWE7WTQ.export_xml)("identity", { category: "client", type: "web" }),
-    features.names.map((feature) => (0, import_chunk_PPWE7WTQ.export_xml)("feature", { var: feature }))
+    (0, import_chunk_RFGHASBJ.export_xml)("identity", { category: "client", type: "web" }),
+    features.names.map((feature) => (0, import_chunk_RFGHASBJ.export_xml)("feature", { var: feature }))
   );
-  return (0, import_chunk_PPWE7WTQ.export_xml)("iq", { type: "result", id, to: from }, info);
+  return (0, import_chunk_RFGHASBJ.export_xml)("iq", { type: "result", id, to: from }, info);
 }
 async function describe(connection, address) {
-  const info = await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_INFO }), address);
+  const info = await connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_INFO }), address);
   const identities = info?.getChildren("identity") ?? [];
   return {
     address,
     name: identities[0]?.attrs.name,
     kinds: identities.map(({ attrs }) => `${attrs.category}/${attrs.type}`),
     features: info?.getChildren("feature").map(({ attrs }) => attrs.var) ?? [],
-    membersMayInvite: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
-    hidesHistory: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
-    isChannel: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
-    isForEverybody: (0, import_chunk_PPWE7WTQ.isTrue)((0, import_chunk_PPWE7WTQ.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
-    fileBytesMax: Number((0, import_chunk_PPWE7WTQ.fieldOf)(info, "max-file-size")) || void 0
+    membersMayInvite: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
+    hidesHistory: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
+    isChannel: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
+    isForEverybody: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
+    fileBytesMax: Number((0, import_chunk_RFGHASBJ.fieldOf)(info, "max-file-size")) || void 0
   };
 }
 async function findServices(connection) {
-  const host = (0, import_chunk_PPWE7WTQ.domainOf)(connection.account);
-  const items = await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_ITEMS }), host);
+  const host = (0, import_chunk_RFGHASBJ.domainOf)(connection.account);
+  const items = await connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_ITEMS }), host);
   const addresses = items?.getChildren("item").flatMap(({ attrs }) => attrs.jid?.endsWith(`.${host}`) ? attrs.jid : []) ?? [];
   const services = await Promise.all(
     addresses.map(
@@ -125,18 +126,19 @@ function decryptRows(cipher, rows, source = "archive") {
   );
 }
 function assertCipher(cipher, entry) {
-  const needsCipher = entry.isEncrypted || (0, import_chunk_PPWE7WTQ.isEncryptedUrl)(entry.url ?? entry.uri);
+  const needsCipher = entry.isEncrypted || (0, import_chunk_RFGHASBJ.isEncryptedUrl)(entry.url ?? entry.uri);
   if (needsCipher && !cipher)
     throw new import_chunk_WYRSUOJD.ChatError("cannot-encrypt", "This client was started without encryption.");
 }
 async function stanzaFor(cipher, connection, entry, isGroup) {
   assertCipher(cipher, entry);
-  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_PPWE7WTQ.compose)(entry, isGroup);
+  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_RFGHASBJ.compose)(entry, isGroup);
 }
 var PAGE_ROWS = 50;
 var PAGE_ROWS_MAX = 250;
+var STEP_PAGES_MAX = 20;
 async function collect(connection, type, to, payload) {
-  const id = (0, import_chunk_PPWE7WTQ.randomId)();
+  const id = (0, import_chunk_RFGHASBJ.randomId)();
   const results = [];
   const stop = connection.received.on((stanza) => {
     const { from = connection.account } = stanza.attrs;
@@ -154,19 +156,19 @@ function readRow(stanza, reader) {
   return {
     id,
     stanza: message,
-    record: message && (0, import_chunk_PPWE7WTQ.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
+    record: message && (0, import_chunk_RFGHASBJ.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
   };
 }
 function markerOf({ attrs }, group, reader) {
   const { id, nick = "", jid } = attrs;
-  const marker = (0, import_chunk_PPWE7WTQ.export_xml)(
+  const marker = (0, import_chunk_RFGHASBJ.export_xml)(
     "message",
     { type: "groupchat", from: `${group}/${nick}`, id: `read ${id}` },
-    (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id }),
-    (0, import_chunk_PPWE7WTQ.export_xml)("occupant-id", { xmlns: import_chunk_WYRSUOJD.OCCUPANT_ID, id: attrs["occupant-id"] }),
-    (0, import_chunk_PPWE7WTQ.export_xml)("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid }))
+    (0, import_chunk_RFGHASBJ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id }),
+    (0, import_chunk_RFGHASBJ.export_xml)("occupant-id", { xmlns: import_chunk_WYRSUOJD.OCCUPANT_ID, id: attrs["occupant-id"] }),
+    (0, import_chunk_RFGHASBJ.export_xml)("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }, (0, import_chunk_RFGHASBJ.export_xml)("item", { jid }))
   );
-  return (0, import_chunk_PPWE7WTQ.readRecord)(marker, reader, {});
+  return (0, import_chunk_RFGHASBJ.readRecord)(marker, reader, {});
 }
 var isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.["deleted-at"]);
 var Archive = class {
@@ -200,7 +202,7 @@ var Archive = class {
   async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf }) {
     const group = this.#group;
     if (before === void 0) after ??= group?.marks?.deleted;
-    const filter = (0, import_chunk_PPWE7WTQ.form)({
+    const filter = (0, import_chunk_RFGHASBJ.form)({
       FORM_TYPE: import_chunk_WYRSUOJD.MAM,
       with: group ? void 0 : this.#address,
       start: since === void 0 ? void 0 : new Date(since).toISOString(),
@@ -208,19 +210,19 @@ var Archive = class {
       "{urn:eider:mam:0}changes-of": changesOf,
       "{urn:eider:mam:0}only-files": this.#selectsFiles && !changesOf ? "true" : void 0
     });
-    const paging = (0, import_chunk_PPWE7WTQ.export_xml)(
+    const paging = (0, import_chunk_RFGHASBJ.export_xml)(
       "set",
       { xmlns: import_chunk_WYRSUOJD.RSM },
-      (0, import_chunk_PPWE7WTQ.export_xml)("max", {}, String(max)),
-      before !== void 0 && (0, import_chunk_PPWE7WTQ.export_xml)("before", {}, before),
-      after && (0, import_chunk_PPWE7WTQ.export_xml)("after", {}, after)
+      (0, import_chunk_RFGHASBJ.export_xml)("max", {}, String(max)),
+      before !== void 0 && (0, import_chunk_RFGHASBJ.export_xml)("before", {}, before),
+      after && (0, import_chunk_RFGHASBJ.export_xml)("after", {}, after)
     );
-    const option = this.#listsReaders && (0, import_chunk_PPWE7WTQ.export_xml)("readers", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM });
+    const option = this.#listsReaders && (0, import_chunk_RFGHASBJ.export_xml)("readers", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM });
     const { results, fin } = await collect(
       this.#connection,
       "set",
       group?.address ?? this.#connection.account,
-      (queryid) => (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging, option)
+      (queryid) => (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging, option)
     ).catch(import_chunk_WYRSUOJD.expectReturn);
     const { account, now } = this.#groups;
     const reader = group ? { account, now, find: (address) => address === group.address ? group : void 0 } : this.#groups;
@@ -229,7 +231,7 @@ var Archive = class {
       return { id, stanza, record: belongs ? record : void 0 };
     });
     const deleted = before === void 0 ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
-    const isLast = (0, import_chunk_PPWE7WTQ.isTrue)(fin?.attrs.complete);
+    const isLast = (0, import_chunk_RFGHASBJ.isTrue)(fin?.attrs.complete);
     const first = isLast ? void 0 : fin?.getChild("set")?.getChildText("first");
     const compared = fin?.getChild("whole-words", import_chunk_WYRSUOJD.EIDER_MAM)?.attrs.beyond;
     const readers = fin?.getChild("readers", import_chunk_WYRSUOJD.EIDER_MAM)?.getChildren("reader") ?? [];
@@ -242,6 +244,15 @@ var Archive = class {
       /** Where a search continues backwards, which it can after an empty page too. */
       olderBefore: deleted > 0 ? void 0 : compared ?? first ?? void 0
     };
+  }
+  /** The newest page that has a written message. A few calls fill a page. */
+  async lastWrittenPage() {
+    let page = await this.rawPage({ before: "" });
+    for (let pages = 1; pages < STEP_PAGES_MAX; pages++) {
+      if (page.isComplete || recordsOf(page.rows).some(import_chunk_RFGHASBJ.isWritten)) break;
+      page = await this.rawPage({ before: page.rows[0].id, max: PAGE_ROWS_MAX });
+    }
+    return page;
   }
   /**
    * Reads backwards from the end, up to and including a wanted row. Unlike a query for the rows after an id, this notices if
@@ -269,7 +280,7 @@ var Archive = class {
   /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
   async isKept(isContact) {
     if (this.#group) return this.#group.hasArchive;
-    const preferences = await this.#connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("prefs", { xmlns: import_chunk_WYRSUOJD.MAM })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    const preferences = await this.#connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("prefs", { xmlns: import_chunk_WYRSUOJD.MAM })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     const isIn = (list) => preferences?.getChild(list)?.getChildren("jid").some((jid) => jid.text() === this.#address);
     const rule = preferences?.attrs.default;
     return !isIn("never") && (isIn("always") || rule === "always" || rule === "roster" && isContact);
@@ -318,7 +329,7 @@ function followCalls(parts, source) {
       /** @type {Extension} */
       typeof source === "function" ? await source() : source
     );
-    extension.attach(parts, { ChatError: import_chunk_WYRSUOJD.ChatError, readMembers: import_chunk_PPWE7WTQ.readMembers });
+    extension.attach(parts, { ChatError: import_chunk_WYRSUOJD.ChatError, readMembers: import_chunk_RFGHASBJ.readMembers });
     return extension;
   }
   function load() {
@@ -335,7 +346,7 @@ function followCalls(parts, source) {
     ).finally(() => announcing.schedule());
     return loading;
   }
-  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_PPWE7WTQ.OWN && record.time > session.clock.now() - RING_MS;
+  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_RFGHASBJ.OWN && record.time > session.clock.now() - RING_MS;
   async function deliver() {
     if (caughtUp !== session.connection || !(loading || hasFailed || held.some(mayRing)))
       return;

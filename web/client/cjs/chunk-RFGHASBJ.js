@@ -16,13 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_PPWE7WTQ_exports = {};
-__export(chunk_PPWE7WTQ_exports, {
+var chunk_RFGHASBJ_exports = {};
+__export(chunk_RFGHASBJ_exports, {
   MemberCache: () => MemberCache,
   NUMBERS: () => NUMBERS,
   OWN: () => OWN,
   ROOM: () => ROOM,
   Signal: () => Signal,
+  UNSPACED: () => UNSPACED,
   Value: () => Value,
   adminQuery: () => adminQuery,
   bare: () => bare,
@@ -47,12 +48,16 @@ __export(chunk_PPWE7WTQ_exports, {
   isEvent: () => isEvent,
   isTrue: () => isTrue,
   isWebUrl: () => isWebUrl,
+  isWritten: () => isWritten,
   keepMentions: () => keepMentions,
+  matchesName: () => matchesName,
+  matchesText: () => matchesText,
   mentionsUser: () => mentionsUser,
   normalise: () => normalise,
   parse: () => parse,
   randomId: () => randomId,
   readData: () => readData,
+  readHiddenOccupants: () => readHiddenOccupants,
   readMembers: () => readMembers,
   readMutedOthers: () => readMutedOthers,
   readPayload: () => readPayload,
@@ -69,10 +74,11 @@ __export(chunk_PPWE7WTQ_exports, {
   userOf: () => userOf,
   utf8: () => utf8,
   webUrlOf: () => webUrlOf,
+  withListedOutcome: () => withListedOutcome,
   withOutcome: () => withOutcome,
   withSources: () => withSources
 });
-module.exports = __toCommonJS(chunk_PPWE7WTQ_exports);
+module.exports = __toCommonJS(chunk_RFGHASBJ_exports);
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var __create = Object.create;
 var __defProp2 = Object.defineProperty;
@@ -1037,8 +1043,28 @@ async function readAffiliated(connection, group, max) {
   }
   return members;
 }
+async function readHiddenOccupants(connection, group) {
+  const hidden = /* @__PURE__ */ new Map();
+  const seesOnlyAdmins = [...group.occupants.values()].every(
+    ({ affiliation }) => affiliation === "owner" || affiliation === "admin"
+  );
+  if (!group.isJoined || !group.isAnonymousAndPublic || !seesOnlyAdmins) return hidden;
+  for (const role of ["participant", "visitor"]) {
+    const list = await connection.request("get", adminQuery({ role }), group.address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    for (const { attrs } of list?.getChildren("item") ?? []) {
+      const { nick = "", jid, affiliation } = attrs;
+      hidden.set(nick, {
+        address: jid && bare(jid),
+        affiliation,
+        isMuted: role === "visitor"
+      });
+    }
+  }
+  return hidden;
+}
 async function readMembers(connection, group, max) {
-  return withOccupants(await readAffiliated(connection, group, max), group);
+  const affiliated = await readAffiliated(connection, group, max);
+  return withOccupants(affiliated, group, await readHiddenOccupants(connection, group));
 }
 function byRoleAndAddress([address, { role }], [otherAddress, other]) {
   const roles = ROLES;
@@ -1064,7 +1090,8 @@ var MemberCache = class {
       if (this.#copy === copy) this.forget();
       throw error;
     });
-    return withOccupants(new Map([...members].sort(byRoleAndAddress)), group);
+    const hidden = await readHiddenOccupants(connection, group);
+    return withOccupants(new Map([...members].sort(byRoleAndAddress)), group, hidden);
   }
   forget() {
     this.#copy = void 0;
@@ -1100,9 +1127,9 @@ var MemberCache = class {
     });
   }
 };
-function withOccupants(affiliated, group) {
+function withOccupants(affiliated, group, hidden = /* @__PURE__ */ new Map()) {
   const members = new Map(affiliated);
-  for (const [nickname, { address, affiliation, isMuted }] of group.occupants) {
+  for (const [nickname, { address, affiliation, isMuted }] of [...hidden, ...group.occupants]) {
     const role = ROLES.find((one) => one === affiliation) ?? "none";
     members.set(address ?? `/${nickname}`, {
       address,
@@ -1241,6 +1268,55 @@ function nameIn(url) {
     return name;
   }
 }
+var IGNORED = /[\u0300-\u036f\u0591-\u05bd\u05bf\u05c1\u05c2\u05c4\u05c5\u05c7\u064b-\u065f\u0670\ufe00-\ufe0f]|[\xad\u0640\u200c]|\u200d|\ud83c[\udffb-\udfff]/g;
+var VARIANTS = {
+  ß: "ss",
+  ı: "i",
+  ø: "o",
+  ł: "l",
+  đ: "d",
+  æ: "ae",
+  œ: "oe",
+  ς: "σ",
+  "’": "'",
+  "ة": "ه",
+  "ى": "ي",
+  "ی": "ي",
+  "ک": "ك"
+};
+var VARIANT = new RegExp(`[${Object.keys(VARIANTS).join("")}]`, "g");
+var ARABIC_DIGIT = /[\u0660-\u0669\u06f0-\u06f9]/g;
+function characterClass(exact, approximate) {
+  try {
+    return new RegExp(`[${exact}]`, "u").source;
+  } catch {
+    return `[${approximate}]`;
+  }
+}
+var LETTER = characterClass(
+  "\\p{L}\\p{N}\\p{M}",
+  "0-9A-Za-zÀ-῿぀-퟿𠀀-𿿿"
+);
+var EMOJI = characterClass("\\p{Extended_Pictographic}", "☀-➿🌀-🫿");
+var MARK = characterClass("\\p{M}", "̀-ͯ");
+var MANY_MARKS = new RegExp(`(${MARK}{30})${MARK}+`, "gu");
+var PHRASES = /[\ufdfa\ufdfb]/g;
+var FLAG = "[🇦-🇿]{2}";
+var WORD = new RegExp(`${LETTER}+|${FLAG}|${EMOJI}`, "gu");
+var UNSPACED = /[\u0e00-\u109f\u1100-\u11ff\u1780-\u17ff\u2e80-\ua4cf\ua960-\ua97f\uac00-\ud7ff\uf900-\ufaff\u{20000}-\u{3ffff}]/u;
+var PREFIXED = /[\u0590-\u06ff]/;
+var simplify = (text) => text.replace(PHRASES, "").replace(MANY_MARKS, "$1").normalize("NFKD").toLowerCase().replace(IGNORED, "").replace(VARIANT, (letter) => VARIANTS[letter]).replace(ARABIC_DIGIT, (digit) => `${digit.charCodeAt(0) % 16}`).normalize("NFC");
+var wordsOf = (text) => simplify(text).match(WORD) ?? [];
+function matchesText(text, query, findsMiddles) {
+  const terms = wordsOf(query);
+  const words = wordsOf(text);
+  const isFound = (term) => findsMiddles || UNSPACED.test(term) || PREFIXED.test(term) ? words.some((word) => word.includes(term)) : words.some((word) => word.split(UNSPACED).some((part) => part.startsWith(term)));
+  return terms.length > 0 && terms.every(isFound);
+}
+function matchesName(name, query) {
+  const simple = simplify(name);
+  return simplify(query).split(/\s+/).every((part) => simple.includes(part));
+}
 var FORBIDDEN_CHARACTERS = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu;
 var NAME = /^[A-Za-z_][\w.-]*$/;
 var DEPTH_MAX = 16;
@@ -1282,6 +1358,10 @@ function toPlain({ name, attrs, children }) {
 }
 var UNANSWERED_MS = 29e3;
 var STEPS = ["proceed", "reject", "retract", "finish"];
+var LISTED_OUTCOMES = (
+  /** @type {const} */
+  ["answered", "declined", "busy", "missed"]
+);
 var REASONS_AFTER_TALK = [void 0, "success", "expired", "gone", "connectivity-error"];
 function readProposal(stanza) {
   const proposal = stanza.getChild("propose", import_chunk_WYRSUOJD.CALLS);
@@ -1293,13 +1373,21 @@ function readProposal(stanza) {
 function readCallStep(stanza) {
   const element = STEPS.map((name) => stanza.getChild(name, import_chunk_WYRSUOJD.CALLS)).find(Boolean);
   if (!element?.attrs.id || stanza.attrs.type === "groupchat") return void 0;
+  const seconds = element.getChildText("seconds", import_chunk_WYRSUOJD.EIDER_CLIENT) ?? "";
   return {
     kind: "call",
     target: element.attrs.id,
     step: element.getName(),
     reason: reasonIn(element),
-    isTieBreak: Boolean(element.getChild("tie-break"))
+    isTieBreak: Boolean(element.getChild("tie-break")),
+    .../^\d{1,9}$/.test(seconds) && { seconds: Number(seconds) }
   };
+}
+var isWritten = (record) => record.kind === "message" && !record.target && record.content.unsupported !== "call";
+function withListedOutcome(record, name) {
+  const outcome = LISTED_OUTCOMES.find((one) => one === name);
+  if (!outcome || record?.kind !== "message" || !record.content.call) return record;
+  return { ...record, content: { ...record.content, call: { ...record.content.call, outcome } } };
 }
 var reasonIn = (parent) => parent.getChild("reason")?.getChildElements().find((child) => !child.is("text"))?.getName();
 var hasRungOut = ({ step, reason, time }, proposedAt) => step === "reject" && !reason && time - proposedAt >= UNANSWERED_MS;
@@ -1314,11 +1402,12 @@ function withOutcome(call, { author: caller, time }, records) {
   if (answer.step === "reject")
     return { ...call, outcome: answer.isAutomatic ? "busy" : "declined" };
   const ends = steps.filter(({ step }) => step === "finish" || step === "retract");
-  const end = ends.find(
+  const talks = ends.filter(
     ({ step, reason }) => step === "finish" && REASONS_AFTER_TALK.includes(reason)
   );
-  if (!end) return { ...call, outcome: ends.length > 0 ? "failed" : "answered" };
-  const seconds = Math.max(0, Math.round((end.time - answer.time) / 1e3));
+  if (talks.length === 0) return { ...call, outcome: ends.length > 0 ? "failed" : "answered" };
+  const archived = Math.max(0, Math.round((talks[0].time - answer.time) / 1e3));
+  const seconds = talks.reduce((least, one) => Math.min(least, one.seconds ?? least), archived);
   return { ...call, outcome: "answered", seconds };
 }
 var DEPTH_MAX2 = 32;
@@ -1341,7 +1430,12 @@ function elementsOf({ data, elements }) {
   return [...elements ?? [], json];
 }
 var MENTIONS_MAX = 100;
-var UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff]/;
+var UNSPACED2 = /[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff]/;
+var IN_WORD = `(?!${UNSPACED2.source}|[︀-️])${LETTER}`;
+var JOINED_BEFORE = new RegExp(`${IN_WORD}[-_.@]?$`, "u");
+var JOINED_AFTER = new RegExp(`^(?:[-_.@]|(?![가-힣]))${IN_WORD}`, "u");
+var QUOTED_LINE = /^>.*/gm;
+var URL_PATH = new RegExp(`(:(?=//)|\\.[a-z]{2,}(?=/))(?:(?!${UNSPACED2.source})\\S)*`, "g");
 function writeMentions({ to, text = "", mentions = [] }, quotation) {
   const offset = (index) => [...quotation + text.slice(0, index)].length;
   return mentions.map(({ address, nickname, start, end }) => {
@@ -1372,29 +1466,42 @@ function readMentions(stanza, body, text, skipped) {
   return mentions;
 }
 function keepMentions({ text, mentions }, edited) {
-  let end = 0;
-  return mentions.flatMap((mention) => {
+  if (edited === text) return [...mentions];
+  const kept = [];
+  for (const mention of [...mentions].sort((one, other) => lengthOf(other) - lengthOf(one))) {
     const name = text.slice(mention.start, mention.end);
-    const start = edited.indexOf(name, end);
-    if (start < 0) return [];
-    end = start + name.length;
-    return { ...mention, start, end };
-  });
+    const wasWord = isWord(text, mention);
+    const place = placesOf(name, edited).find(
+      (one) => isFree(one, kept) && (!wasWord || isWord(edited, one))
+    );
+    if (place) kept.push({ ...mention, ...place });
+  }
+  return kept.sort(byStart);
+}
+var lengthOf = ({ start, end }) => end - start;
+var byStart = (one, other) => one.start - other.start;
+var isFree = ({ start, end }, taken) => taken.every((other) => other.end <= start || other.start >= end);
+function placesOf(name, text) {
+  const places = [];
+  if (!name) return places;
+  for (let start = text.indexOf(name); start >= 0; start = text.indexOf(name, start + 1))
+    places.push({ start, end: start + name.length });
+  return places;
+}
+function isWord(text, { start, end }) {
+  const before = text.slice(Math.max(0, start - 3), start);
+  return (UNSPACED2.test(text[start]) || !JOINED_BEFORE.test(before)) && (UNSPACED2.test(text[end - 1]) || !JOINED_AFTER.test(text.slice(end, end + 3)));
 }
 function mentionsUser({ isOwn, text, mentions, replyTo }, account, group, nickname = group?.nickname ?? group?.bookmark?.getChildText("nick")) {
   if (isOwn || !group) return false;
   if (replyTo?.author === account || mentions.some(({ address }) => address === account))
     return true;
   if (!nickname) return false;
-  return replyTo?.author === `${group.address}/${nickname}` || mentions.some((mention) => mention.nickname === nickname) || hasWord(text.toLowerCase(), nickname.toLowerCase());
+  return replyTo?.author === `${group.address}/${nickname}` || mentions.some((mention) => mention.nickname === nickname) || hasNickname(text, mentions, nickname);
 }
-function hasWord(text, word) {
-  const continues = (inner, outer) => (/\d/.test(outer) || outer !== outer.toUpperCase() || /[\u05d0-\u0dff\uac00-\ud7a3]/.test(outer)) && !UNSPACED.test(inner);
-  for (let start = text.indexOf(word); start >= 0; start = text.indexOf(word, start + 1)) {
-    const [before, after] = [text.charAt(start - 1), text.charAt(start + word.length)];
-    if (!continues(word[0], before) && !continues(word[word.length - 1], after)) return true;
-  }
-  return false;
+function hasNickname(text, mentions, nickname) {
+  const plain2 = mentions.reduceRight((rest, { start, end }) => `${rest.slice(0, start)} ${rest.slice(end)}`, text).toLowerCase().replace(QUOTED_LINE, "").replace(URL_PATH, "$1 ");
+  return placesOf(nickname.toLowerCase(), plain2).some((place) => isWord(plain2, place));
 }
 function personIn(uri = "") {
   try {

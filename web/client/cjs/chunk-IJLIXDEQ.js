@@ -16,17 +16,17 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_D5PO3YG7_exports = {};
-__export(chunk_D5PO3YG7_exports, {
+var chunk_IJLIXDEQ_exports = {};
+__export(chunk_IJLIXDEQ_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_D5PO3YG7_exports);
-var import_chunk_VNMAU4XW = require("./chunk-VNMAU4XW.js");
-var import_chunk_G4KOXLFT = require("./chunk-G4KOXLFT.js");
-var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+module.exports = __toCommonJS(chunk_IJLIXDEQ_exports);
+var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+var import_chunk_ZROR3XJK = require("./chunk-ZROR3XJK.js");
+var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 function memoryStore() {
   const values = /* @__PURE__ */ new Map();
@@ -45,21 +45,24 @@ var Draft = class {
   /** The write that has not started yet. It takes the newest text. @type {Promise<void> | undefined} */
   #waiting;
   #writes = 0;
+  #content;
   /** @param {import('./session.js').Session} session @param {string} address */
   constructor(session, address) {
     this.#session = session;
     this.#address = address;
-    const stored = (0, import_chunk_PPWE7WTQ.derive)(
-      session.storage.drafts,
-      (all) => all.find((draft) => draft.conversation === address)?.text ?? ""
-    );
-    this.text = new import_chunk_PPWE7WTQ.Value(stored.get());
-    stored.subscribe((text) => this.#writes > 0 || this.text.set(text));
+    const stored = (0, import_chunk_RFGHASBJ.derive)(session.storage.drafts, (all) => {
+      const draft = all.find((one) => one.conversation === address);
+      return { text: draft?.text ?? "", mentions: draft?.mentions ?? [] };
+    });
+    this.#content = new import_chunk_RFGHASBJ.Value(stored.get());
+    this.mentions = (0, import_chunk_RFGHASBJ.derive)(this.#content, ({ mentions }) => mentions);
+    this.text = (0, import_chunk_RFGHASBJ.derive)(this.#content, ({ text }) => text);
+    stored.subscribe((content) => this.#writes > 0 || this.#content.set(content));
   }
-  /** @param {string} text */
-  async set(text) {
+  /** @param {string} text @param {readonly Mention[]} mentions */
+  async set(text, mentions = (0, import_chunk_RFGHASBJ.keepMentions)(this.#content.get(), text)) {
     this.#session.assertRunning();
-    this.text.set(text);
+    this.#content.set({ text, mentions });
     this.#waiting ??= this.#write();
     await this.#waiting;
   }
@@ -69,9 +72,10 @@ var Draft = class {
     this.#writes++;
     const written = this.#session.storage.drafts.update((drafts) => {
       start();
-      const text = this.text.get();
-      const others = drafts.filter((draft) => draft.conversation !== conversation);
-      return text ? [...others, { conversation, text }] : others;
+      const { text, mentions } = this.#content.get();
+      const others = drafts.filter((draft2) => draft2.conversation !== conversation);
+      const draft = { conversation, text, ...mentions.length > 0 && { mentions } };
+      return text ? [...others, draft] : others;
     }).finally(() => {
       start();
       this.#writes--;
@@ -109,8 +113,8 @@ function withReaders(all) {
     const { message, author } = folded;
     const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => one === author ? [] : reader);
     lists.set(author, readBy);
-    if (readBy.length === 0 || (0, import_chunk_PPWE7WTQ.isEvent)(message) || !isSent(message)) return message;
-    if (!folded.asRead || !(0, import_chunk_PPWE7WTQ.isEqual)(folded.asRead.readBy, readBy))
+    if (readBy.length === 0 || (0, import_chunk_RFGHASBJ.isEvent)(message) || !isSent(message)) return message;
+    if (!folded.asRead || !(0, import_chunk_RFGHASBJ.isEqual)(folded.asRead.readBy, readBy))
       folded.asRead = { ...message, readBy };
     return folded.asRead;
   });
@@ -131,8 +135,8 @@ function foldEach(records, hasOlder) {
     if (record.kind === "retraction") retract(index, record);
     if (record.kind === "reactions") react(index, record);
     if (record.kind === "read" && record.isGroup) addReader(index, record);
-    if (record.isGroup || record.author === import_chunk_PPWE7WTQ.OWN || !("target" in record)) continue;
-    const own = index.sentBy(import_chunk_PPWE7WTQ.OWN, record.target);
+    if (record.isGroup || record.author === import_chunk_RFGHASBJ.OWN || !("target" in record)) continue;
+    const own = index.sentBy(import_chunk_RFGHASBJ.OWN, record.target);
     if (!own || own.record.unsent) continue;
     if (record.kind === "read") own.hasReadMarker = true;
     if (record.kind === "delivered") own.state = "delivered";
@@ -162,7 +166,7 @@ function withCallOutcomes(items, records) {
     const { content, record } = item;
     if (!content?.call) return true;
     const { id } = content.call;
-    const call = (0, import_chunk_PPWE7WTQ.withOutcome)(
+    const call = (0, import_chunk_RFGHASBJ.withOutcome)(
       content.call,
       record,
       steps.filter(({ target }) => target === id)
@@ -253,7 +257,7 @@ var Index = class {
   referredToBy(record, id) {
     const earlier = this.#earlierTargets.get(record);
     if (earlier) return earlier;
-    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_PPWE7WTQ.OWN, id) ?? this.sentBy("peer", id);
+    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_RFGHASBJ.OWN, id) ?? this.sentBy("peer", id);
   }
 };
 function noteChange(item, { unsent }, kind) {
@@ -284,7 +288,7 @@ function addMessage(index, record, hasOlder) {
 function addSources(index, item, record) {
   const { sources } = record.content;
   if (item.content && sources)
-    item.content = { ...item.content, ...(0, import_chunk_PPWE7WTQ.withSources)(item.content, sources) };
+    item.content = { ...item.content, ...(0, import_chunk_RFGHASBJ.withSources)(item.content, sources) };
   item.sourceId ??= record.ids.stanza;
   index.addVersion(item, record);
 }
@@ -299,7 +303,7 @@ function retract(index, record) {
   if (!item && !record.isUnverified && !record.unsent?.error)
     index.retractedElsewhere.add(record.target);
   if (!item || record.isUnverified || !noteChange(item, record, "retraction")) return;
-  if (record.author === import_chunk_PPWE7WTQ.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
+  if (record.author === import_chunk_RFGHASBJ.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
   else if (record.author === item.record.author) item.retracted ??= { by: "sender" };
 }
 function react(index, record) {
@@ -314,7 +318,7 @@ function react(index, record) {
 function addReader(index, record) {
   const { author, sender, nickname } = record;
   const item = index.referredToBy(record, record.target);
-  if (!item || author === import_chunk_PPWE7WTQ.OWN || author === import_chunk_PPWE7WTQ.ROOM) return;
+  if (!item || author === import_chunk_RFGHASBJ.OWN || author === import_chunk_RFGHASBJ.ROOM) return;
   item.readers ??= /* @__PURE__ */ new Map();
   item.readers.set(author, { address: sender, nickname });
 }
@@ -331,7 +335,7 @@ function summariseReactions({ reactions }) {
       };
       summary.senders.push(person.nickname ?? person.address ?? "");
       summary.people.push(person);
-      summary.isOwn ||= author === import_chunk_PPWE7WTQ.OWN;
+      summary.isOwn ||= author === import_chunk_RFGHASBJ.OWN;
       summaries.set(emoji, summary);
     }
   }
@@ -372,7 +376,7 @@ function toMessage(item, index) {
   } = content ?? {};
   const moreFiles = content?.moreFiles?.filter(({ url }) => url);
   const captioned = index.sentBy(record.author, content?.captionOf);
-  const isOwn = record.author === import_chunk_PPWE7WTQ.OWN;
+  const isOwn = record.author === import_chunk_RFGHASBJ.OWN;
   return {
     key: keyOf(record),
     conversation,
@@ -409,7 +413,7 @@ function toMessage(item, index) {
 function readReaction(entry, isGroup) {
   const reaction = entry?.getChild("reaction", import_chunk_WYRSUOJD.CONVERSATIONS);
   const { id = "", from = "", jid } = reaction?.attrs ?? {};
-  const author = isGroup ? { nickname: (0, import_chunk_PPWE7WTQ.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_PPWE7WTQ.bare)(from) };
+  const author = isGroup ? { nickname: (0, import_chunk_RFGHASBJ.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_RFGHASBJ.bare)(from) };
   return reaction && {
     id,
     ...author,
@@ -420,7 +424,7 @@ function findReaction(records, messages) {
   const replaced = /* @__PURE__ */ new Set();
   for (const record of [...records].reverse()) {
     if (record.kind === "message" && !record.target) return void 0;
-    if (record.kind !== "reactions" || record.author === import_chunk_PPWE7WTQ.OWN) continue;
+    if (record.kind !== "reactions" || record.author === import_chunk_RFGHASBJ.OWN) continue;
     const { author, target, emojis, ids, isGroup, nickname, sender } = record;
     const message = messages.find((one) => Object.values(one.ids).includes(target));
     const isCurrent = emojis.length > 0 && !replaced.has(`${author} ${target}`);
@@ -442,17 +446,17 @@ function readFlags(state) {
     /** @type {const} */
     ["pinned", "muted", "archived"]
   ) {
-    if (attrs[name]) flags[name] = (0, import_chunk_PPWE7WTQ.isTrue)(attrs[name]);
+    if (attrs[name]) flags[name] = (0, import_chunk_RFGHASBJ.isTrue)(attrs[name]);
   }
   if (attrs.muted) flags.mutedUntil = Date.parse(attrs["muted-until"] ?? "") || void 0;
-  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_PPWE7WTQ.isTrue)(attrs["mentions-only"]);
-  if (attrs.read) flags.markedUnread = !(0, import_chunk_PPWE7WTQ.isTrue)(attrs.read);
+  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_RFGHASBJ.isTrue)(attrs["mentions-only"]);
+  if (attrs.read) flags.markedUnread = !(0, import_chunk_RFGHASBJ.isTrue)(attrs.read);
   return flags;
 }
 function changeRequest(jid, flags) {
   const { pinned, muted, mutedUntil, mentionsOnly, archived, markedUnread, deleted } = flags;
   const read = markedUnread === void 0 ? void 0 : !markedUnread;
-  return (0, import_chunk_PPWE7WTQ.export_xml)("conversation", {
+  return (0, import_chunk_RFGHASBJ.export_xml)("conversation", {
     xmlns: import_chunk_WYRSUOJD.CONVERSATIONS,
     groups: "all",
     jid,
@@ -462,11 +466,12 @@ function changeRequest(jid, flags) {
     "mentions-only": mentionsOnly,
     archived,
     read,
-    deleted
+    deleted,
+    seen: flags.seen
   });
 }
 async function readMuted(session, connection) {
-  const list = await session.cache.get(connection, (0, import_chunk_PPWE7WTQ.export_xml)("mute", { xmlns: import_chunk_WYRSUOJD.EIDER_PUSH })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  const list = await session.cache.get(connection, (0, import_chunk_RFGHASBJ.export_xml)("mute", { xmlns: import_chunk_WYRSUOJD.EIDER_PUSH })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   return new Map(
     list?.getChildren("chat").map(({ attrs: { jid = "", until: until2 = "" } }) => [
       jid,
@@ -475,21 +480,21 @@ async function readMuted(session, connection) {
   );
 }
 async function inboxPage(connection, { after, addresses = [] } = {}) {
-  const paging = (0, import_chunk_PPWE7WTQ.export_xml)(
+  const paging = (0, import_chunk_RFGHASBJ.export_xml)(
     "set",
     { xmlns: import_chunk_WYRSUOJD.RSM },
-    (0, import_chunk_PPWE7WTQ.export_xml)("max", {}, `${PAGE_ENTRIES}`),
-    after && (0, import_chunk_PPWE7WTQ.export_xml)("after", {}, after)
+    (0, import_chunk_RFGHASBJ.export_xml)("max", {}, `${PAGE_ENTRIES}`),
+    after && (0, import_chunk_RFGHASBJ.export_xml)("after", {}, after)
   );
-  const items = addresses.map((jid) => (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid }));
+  const items = addresses.map((jid) => (0, import_chunk_RFGHASBJ.export_xml)("item", { jid }));
   const totals = items.length > 0 ? "false" : void 0;
-  const request = (0, import_chunk_PPWE7WTQ.export_xml)(
+  const request = (0, import_chunk_RFGHASBJ.export_xml)(
     "inbox",
     { xmlns: import_chunk_WYRSUOJD.INBOX },
-    (0, import_chunk_PPWE7WTQ.export_xml)("select", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS, groups: "all", totals }, items),
+    (0, import_chunk_RFGHASBJ.export_xml)("select", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS, groups: "all", totals }, items),
     paging
   );
-  const { results, fin } = await (0, import_chunk_G4KOXLFT.collect)(connection, "get", connection.account, () => request);
+  const { results, fin } = await (0, import_chunk_ZROR3XJK.collect)(connection, "get", connection.account, () => request);
   return {
     results,
     isComplete: fin?.attrs.complete !== "false",
@@ -499,9 +504,9 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
   };
 }
 async function readLatest(result, groups) {
-  const row = (0, import_chunk_G4KOXLFT.readRow)(result, groups);
+  const row = (0, import_chunk_ZROR3XJK.readRow)(result, groups);
   try {
-    const [{ record }] = await (0, import_chunk_G4KOXLFT.decryptRows)(groups.cipher, [row], "list");
+    const [{ record }] = await (0, import_chunk_ZROR3XJK.decryptRows)(groups.cipher, [row], "list");
     return record;
   } catch (error) {
     if (error instanceof import_chunk_WYRSUOJD.ChatError) throw error;
@@ -514,11 +519,11 @@ function readGroup(group, state) {
   return {
     subscribedAs: nick,
     isAddedByOperator: group.attrs["added-by"] === "operator",
-    isPublic: (0, import_chunk_PPWE7WTQ.isTrue)(open),
-    showsAddresses: !(0, import_chunk_PPWE7WTQ.isTrue)(anonymous),
-    hasArchive: !(0, import_chunk_PPWE7WTQ.isTrue)(unarchived),
-    isDeleted: (0, import_chunk_PPWE7WTQ.isTrue)(state?.attrs.deleted),
-    data: (0, import_chunk_PPWE7WTQ.readData)(group)
+    isPublic: (0, import_chunk_RFGHASBJ.isTrue)(open),
+    showsAddresses: !(0, import_chunk_RFGHASBJ.isTrue)(anonymous),
+    hasArchive: !(0, import_chunk_RFGHASBJ.isTrue)(unarchived),
+    isDeleted: (0, import_chunk_RFGHASBJ.isTrue)(state?.attrs.deleted),
+    data: (0, import_chunk_RFGHASBJ.readData)(group)
   };
 }
 async function readEntries(connection, { results }, groups) {
@@ -533,7 +538,7 @@ async function readEntries(connection, { results }, groups) {
     const version = entry?.getChild("version", import_chunk_WYRSUOJD.CONVERSATIONS);
     const isGroup = Boolean(group) || message?.attrs.type === "groupchat";
     if (isGroup) groups.get(address);
-    const latest = await readLatest(result, groups);
+    const latest = (0, import_chunk_RFGHASBJ.withListedOutcome)(await readLatest(result, groups), state?.attrs.call);
     const fields = {
       ...readFlags(state),
       version: version?.text(),
@@ -543,9 +548,9 @@ async function readEntries(connection, { results }, groups) {
       isGroup,
       group: group && readGroup(group, state),
       isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("invite")),
-      left: (0, import_chunk_PPWE7WTQ.isTrue)(state?.attrs.left),
+      left: (0, import_chunk_RFGHASBJ.isTrue)(state?.attrs.left),
       isAddedByUser: state?.attrs["added-by"] === "user" || void 0,
-      mentioned: (0, import_chunk_PPWE7WTQ.isTrue)(state?.attrs.mentioned) || void 0,
+      mentioned: (0, import_chunk_RFGHASBJ.isTrue)(state?.attrs.mentioned) || void 0,
       reaction: readReaction(entry, isGroup),
       unread: Number(entry?.attrs.unread) || 0,
       latest
@@ -589,11 +594,11 @@ async function changeFlags(parts, address, change) {
   const { latest } = parts.unlisted.summary(address);
   if (latest && change.markedUnread === false) parts.markers.markRead([latest]);
 }
-async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted }) {
+async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted, row: checked }) {
   const last = unlisted.lastId(group.address);
   if (deleted) {
-    const page = await new import_chunk_G4KOXLFT.Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
-    const row = page?.rows[0];
+    const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, group.address);
+    const row = checked ?? (await archive.page({ before: "", max: 1 }).catch(import_chunk_WYRSUOJD.ignoreRefusal))?.rows[0];
     const unarchived = group.hasArchive ? {} : { deleted: last };
     const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
     return { archived: void 0, unread: void 0, ...end };
@@ -604,23 +609,23 @@ async function marksFor({ groups, unlisted }, connection, group, { archived, mar
   };
 }
 async function storeMarks({ groups }, connection, { address }, changed) {
-  const stored = (await (0, import_chunk_VNMAU4XW.readPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, address))?.getChild(
+  const stored = (await (0, import_chunk_JGKO7X5Y.readPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, address))?.getChild(
     "conference",
     import_chunk_WYRSUOJD.BOOKMARKS
   );
   if (!stored) return;
   const extensions = stored.getChild("extensions");
   const old = extensions?.getChild("marks", import_chunk_WYRSUOJD.EIDER_CLIENT);
-  const marks = (0, import_chunk_PPWE7WTQ.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT });
+  const marks = (0, import_chunk_RFGHASBJ.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT });
   const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
   const settings = stored.getChildElements().filter((child) => child !== extensions);
-  const bookmark = (0, import_chunk_PPWE7WTQ.export_xml)(
+  const bookmark = (0, import_chunk_RFGHASBJ.export_xml)(
     "conference",
     stored.attrs,
     settings,
-    (0, import_chunk_PPWE7WTQ.export_xml)("extensions", {}, otherExtensions, marks)
+    (0, import_chunk_RFGHASBJ.export_xml)("extensions", {}, otherExtensions, marks)
   );
-  await (0, import_chunk_VNMAU4XW.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id: address }, bookmark));
+  await (0, import_chunk_JGKO7X5Y.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: address }, bookmark));
   groups.setBookmark(address, bookmark);
 }
 var ROWS_MAX = 1e3;
@@ -629,24 +634,28 @@ async function deleteSeen(parts, address, seen) {
   const since = entries.all ? -Infinity : session.clock.now();
   const keys = new Set(seen.map(({ key }) => key));
   const ids = new Set(seen.flatMap((message) => message.ids.stanza ?? []));
-  const isNew = (message) => message && message.time > since && !(message.retracted || (0, import_chunk_PPWE7WTQ.isEvent)(message)) && !(keys.has(message.key) || ids.has(message.ids.stanza ?? ""));
+  const isNew = (message) => message && message.time > since && !(message.retracted || (0, import_chunk_RFGHASBJ.isEvent)(message)) && !(keys.has(message.key) || ids.has(message.ids.stanza ?? ""));
   const connection = await session.connected();
-  const later = await archivedAfter(parts, connection, address, ids, since);
+  const { later, seen: last, row } = await archivedAfter(parts, connection, address, ids, since);
   if (connection.error) throw connection.error;
   if ([...later, unlisted.summary(address).latest].some(isNew))
     throw new import_chunk_WYRSUOJD.ChatError("conflict", "A new message has arrived, so nothing was deleted.");
-  await changeFlags(parts, address, { deleted: true });
+  await changeFlags(parts, address, { deleted: true, seen: last, row });
 }
 async function archivedAfter({ groups }, connection, address, ids, since) {
   const group = groups.find(address);
   if (!group || group.isLocal) {
     const page = await inboxPage(connection, { addresses: [address] }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     const result = page?.results[0]?.getChild("result", import_chunk_WYRSUOJD.MAM);
-    if (result && (!result.attrs.id || ids.has(result.attrs.id))) return [];
+    const seen2 = result && (result.attrs.id ?? "");
+    if (seen2 === "" || seen2 && ids.has(seen2)) return { later: [], seen: seen2 };
   }
-  if (group?.membership === "removed") return [];
-  const found = await new import_chunk_G4KOXLFT.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_WYRSUOJD.ignoreRefusal);
-  return fold((0, import_chunk_G4KOXLFT.recordsOf)(found?.rows ?? []), { hasOlder: true });
+  if (group?.membership === "removed") return { later: [] };
+  const found = await new import_chunk_ZROR3XJK.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  if (!found) return { later: [] };
+  const row = found.rows.at(-1);
+  const seen = group?.isLocal === false ? void 0 : row?.id ?? "";
+  return { later: fold((0, import_chunk_ZROR3XJK.recordsOf)(found.rows), { hasOlder: true }), seen, row };
 }
 var CLOCK_ERROR_MS = 1e4;
 function furthest(message, known2, isPosition) {
@@ -658,9 +667,9 @@ function furthest(message, known2, isPosition) {
 }
 function readUpTo(message, timeline, unread) {
   if (!timeline)
-    return (0, import_chunk_PPWE7WTQ.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
+    return (0, import_chunk_RFGHASBJ.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
   const end = timeline.findIndex(({ key }) => key === message.key) + 1;
-  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_PPWE7WTQ.isEvent)(one));
+  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_RFGHASBJ.isEvent)(one));
   const start = messages.map((one) => !one.isOwn && isReadable(one)).lastIndexOf(true);
   const skipped = messages.slice(start + 1).filter(({ isOwn }) => !isOwn).length;
   if (skipped === 0) return start < 0 ? messages.slice(-1) : messages.slice(start);
@@ -681,7 +690,7 @@ async function laterChanges(archive, records, last) {
       const ids = new Set(versions.flatMap(idsOf));
       const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
       if (!page) return changes;
-      const found = (0, import_chunk_G4KOXLFT.recordsOf)(page.rows);
+      const found = (0, import_chunk_ZROR3XJK.recordsOf)(page.rows);
       changes.push(...found);
       if (page.isComplete) break;
       versions.push(...found.filter(isMessage));
@@ -794,13 +803,12 @@ function interleave(archived, others) {
 var VERIFY_MS = 1e4;
 var CATCH_UP_ROWS_MAX = 500;
 var STEP_MESSAGES = 20;
-var STEP_PAGES_MAX = 20;
 var FIRST_GROUP_ROWS = 25;
 var hasFile = (record) => record.kind === "message" && Boolean(record.content.file);
 var concernsFiles = (record) => record.kind === "retraction" || record.kind === "message" && Boolean(record.content.file || record.content.captionOf || record.target);
 var noChanges = () => ({ records: [], covered: /* @__PURE__ */ new Set() });
 var Timeline = class {
-  #state = new import_chunk_PPWE7WTQ.Value(
+  #state = new import_chunk_RFGHASBJ.Value(
     /** @type {api.TimelineState} */
     {
       messages: [],
@@ -855,7 +863,7 @@ var Timeline = class {
       session,
       (connection) => this.#inTurn(() => this.#synchronise(connection))
     );
-    this.#unsent = new import_chunk_PPWE7WTQ.Value(outbox.records(address));
+    this.#unsent = new import_chunk_RFGHASBJ.Value(outbox.records(address));
     this.#subscriptions = [
       onClose,
       session.online.on(() => this.#sync.schedule()),
@@ -926,7 +934,7 @@ var Timeline = class {
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
     if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
-    return new import_chunk_G4KOXLFT.Archive(connection, this.#parts.groups, this.#address, {
+    return new import_chunk_ZROR3XJK.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
       withReaders: true
     });
@@ -1052,17 +1060,18 @@ var Timeline = class {
   /** @param {Archive} archive @param {'hasOlder' | 'hasNewer'} side */
   async #extend(archive, side) {
     const isOlder = side === "hasOlder";
-    for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && messages < STEP_MESSAGES; pages++) {
+    const isEnough = (messages) => messages >= STEP_MESSAGES && (0, import_chunk_ZROR3XJK.recordsOf)(this.#rows).some(import_chunk_RFGHASBJ.isWritten);
+    for (let pages = 0, messages = 0; pages < import_chunk_ZROR3XJK.STEP_PAGES_MAX && !isEnough(messages); pages++) {
       const query = isOlder ? { before: this.#rows[0]?.id ?? "" } : { after: this.#rows.at(-1)?.id };
       const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
-      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_G4KOXLFT.PAGE_ROWS : import_chunk_G4KOXLFT.PAGE_ROWS_MAX;
+      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_ZROR3XJK.PAGE_ROWS : import_chunk_ZROR3XJK.PAGE_ROWS_MAX;
       const { rows, readers, isComplete } = await archive.page({ ...query, max });
       this.#addReaders(readers);
       if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
       this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
       this.#window[side] = !isComplete;
       if (isComplete) return;
-      messages += (0, import_chunk_G4KOXLFT.recordsOf)(rows).filter(
+      messages += (0, import_chunk_ZROR3XJK.recordsOf)(rows).filter(
         (record) => this.#onlyFiles ? hasFile(record) : record.kind === "message" && !record.target
       ).length;
     }
@@ -1070,7 +1079,7 @@ var Timeline = class {
   /** @param {Row[]} rows */
   #noteMissed(rows) {
     const live = new Set(this.#live.map((record) => record.ids.stanza));
-    this.#parts.feed.noteMissed((0, import_chunk_G4KOXLFT.recordsOf)(rows.filter((row) => !live.has(row.id))));
+    this.#parts.feed.noteMissed((0, import_chunk_ZROR3XJK.recordsOf)(rows.filter((row) => !live.has(row.id))));
   }
   /** @param {Archive} archive */
   async #loadChanges(archive) {
@@ -1078,15 +1087,15 @@ var Timeline = class {
       return;
     const { records, covered } = this.#later;
     const rows = this.#rows.filter((row) => !covered.has(row));
-    records.push(...await laterChanges(archive, (0, import_chunk_G4KOXLFT.recordsOf)(rows), this.#rows.at(-1)?.id));
+    records.push(...await laterChanges(archive, (0, import_chunk_ZROR3XJK.recordsOf)(rows), this.#rows.at(-1)?.id));
     records.sort((one, other) => one.time - other.time);
     for (const row of rows) covered.add(row);
   }
   #publish() {
     const { feed, outbox } = this.#parts;
-    const archived = (0, import_chunk_G4KOXLFT.recordsOf)(this.#rows);
+    const archived = (0, import_chunk_ZROR3XJK.recordsOf)(this.#rows);
     const unarchived = feed.unarchived(this.#address);
-    const unsent = (0, import_chunk_PPWE7WTQ.reuse)(
+    const unsent = (0, import_chunk_RFGHASBJ.reuse)(
       this.#unsent.get(),
       outbox.records(this.#address),
       (record) => record.ids.id ?? ""
@@ -1112,18 +1121,18 @@ var Timeline = class {
     if (this.#onlyFiles) messages = messages.filter(({ file, captionOf }) => file || captionOf);
     this.#state.set({
       ...this.#window,
-      messages: (0, import_chunk_PPWE7WTQ.reuse)(this.get().messages, messages, (message) => message.key)
+      messages: (0, import_chunk_RFGHASBJ.reuse)(this.get().messages, messages, (message) => message.key)
     });
   }
 };
 var REPEAT_MS = 1e4;
 var EXPIRY_MS = 3e4;
 var Typing = class {
-  people = new import_chunk_PPWE7WTQ.Value(
+  people = new import_chunk_RFGHASBJ.Value(
     /** @type {Person[]} */
     []
   );
-  names = (0, import_chunk_PPWE7WTQ.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
+  names = (0, import_chunk_RFGHASBJ.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
   #parts;
   #address;
   /** By name. @type {Map<string, {person: Person, cancelExpiry(): void}>} */
@@ -1139,7 +1148,7 @@ var Typing = class {
     parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
       if (record.conversation !== address || isDelayed || record.kind === "error") return;
       const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_WYRSUOJD.CHAT_STATES);
-      if (record.author === import_chunk_PPWE7WTQ.OWN) {
+      if (record.author === import_chunk_RFGHASBJ.OWN) {
         if (record.kind === "message") this.#announcedAt = 0;
       } else if (state || record.kind === "message") {
         const { sender, nickname } = record;
@@ -1152,8 +1161,8 @@ var Typing = class {
     if (isTyping ? Date.now() - this.#announcedAt < REPEAT_MS : !this.#announcedAt) return;
     this.#announcedAt = isTyping ? Date.now() : 0;
     const type = this.#parts.groups.find(this.#address) ? "groupchat" : "chat";
-    const state = (0, import_chunk_PPWE7WTQ.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_WYRSUOJD.CHAT_STATES });
-    this.#parts.session.connection?.send((0, import_chunk_PPWE7WTQ.export_xml)("message", { to: this.#address, type }, state));
+    const state = (0, import_chunk_RFGHASBJ.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_WYRSUOJD.CHAT_STATES });
+    this.#parts.session.connection?.send((0, import_chunk_RFGHASBJ.export_xml)("message", { to: this.#address, type }, state));
   }
   /** @param {Person} person */
   #nameOf({ nickname }) {
@@ -1180,14 +1189,14 @@ async function firstUnread({ session, groups, markers }, address) {
     groups.find(address)?.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal),
     markers.loadPosition(connection, address)
   ]);
-  const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, address);
+  const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, address);
   const marked = /* @__PURE__ */ new Set();
   let first;
   for (let pages = 0, before = ""; pages < PAGES_MAX2; pages++) {
-    const { rows, isComplete } = await archive.page({ before, max: import_chunk_G4KOXLFT.PAGE_ROWS_MAX });
-    for (const record of (0, import_chunk_G4KOXLFT.recordsOf)(rows).reverse()) {
+    const { rows, isComplete } = await archive.page({ before, max: import_chunk_ZROR3XJK.PAGE_ROWS_MAX });
+    for (const record of (0, import_chunk_ZROR3XJK.recordsOf)(rows).reverse()) {
       if (record.kind === "event" && record.event?.address === session.account) return first;
-      if (record.kind === "read" && record.author === import_chunk_PPWE7WTQ.OWN) marked.add(record.target);
+      if (record.kind === "read" && record.author === import_chunk_RFGHASBJ.OWN) marked.add(record.target);
       if (record.kind !== "message" || record.target || record.content.sources) continue;
       const [message] = fold([record]);
       const isRead = message.isOwn ? !record.isAutomatic : markers.isAt(message) || Object.values(message.ids).some((id) => marked.has(id));
@@ -1215,14 +1224,14 @@ function checkAttachment({ file, attachment }) {
   }
   if (blob?.size === 0) throw (0, import_chunk_WYRSUOJD.invalid)("The file is empty.");
   if (uri && typeof uri !== "string") throw (0, import_chunk_WYRSUOJD.invalid)("The uri must be a string.");
-  if (url && (typeof url !== "string" || !(0, import_chunk_PPWE7WTQ.isWebUrl)(url)))
+  if (url && (typeof url !== "string" || !(0, import_chunk_RFGHASBJ.isWebUrl)(url)))
     throw (0, import_chunk_WYRSUOJD.invalid)("The url must start with https:// or http://.");
-  const info = (0, import_chunk_PPWE7WTQ.infoOf)({
+  const info = (0, import_chunk_RFGHASBJ.infoOf)({
     ...given,
     type: given.type || blob?.type,
     size: blob?.size ?? given.size
   });
-  for (const field of import_chunk_PPWE7WTQ.NUMBERS) {
+  for (const field of import_chunk_RFGHASBJ.NUMBERS) {
     const value = info[field] ?? 0;
     if (!Number.isSafeInteger(value) || value < 0)
       throw (0, import_chunk_WYRSUOJD.invalid)(`The file's ${field} must be a whole number.`);
@@ -1250,17 +1259,17 @@ function withText(message, text) {
     text: quote(replyTo),
     isEncrypted: replyTo.isEncrypted
   };
-  const mentions = (0, import_chunk_PPWE7WTQ.keepMentions)(message, text);
-  const isEncrypted2 = message.encryption && true;
+  const mentions = (0, import_chunk_RFGHASBJ.keepMentions)(message, text);
+  const isEncrypted = message.encryption && true;
   return {
     text,
-    file: file && (0, import_chunk_PPWE7WTQ.infoOf)(file),
+    file: file && (0, import_chunk_RFGHASBJ.infoOf)(file),
     url: file?.url,
     reply,
     mentions,
-    elements: (0, import_chunk_PPWE7WTQ.elementsOf)(message),
+    elements: (0, import_chunk_RFGHASBJ.elementsOf)(message),
     isForwarded,
-    isEncrypted: isEncrypted2
+    isEncrypted
   };
 }
 var Conversation = class {
@@ -1283,6 +1292,7 @@ var Conversation = class {
     this.#flags = flags;
     this.#draft = new Draft(parts.session, address);
     this.draft = this.#draft.text;
+    this.draftMentions = this.#draft.mentions;
     this.#typing = new Typing(parts, address);
     this.typing = this.#typing.names;
     this.typists = this.#typing.people;
@@ -1301,7 +1311,7 @@ var Conversation = class {
   /** @param {api.Content} content @param {api.SendOptions} options */
   async send(content, options = {}) {
     const { text, replyTo, mentions, data } = content;
-    const elements = (0, import_chunk_PPWE7WTQ.elementsOf)(content);
+    const elements = (0, import_chunk_RFGHASBJ.elementsOf)(content);
     if (text !== void 0 && typeof text !== "string")
       throw (0, import_chunk_WYRSUOJD.invalid)("The text must be a string.");
     const { blob, ...attachment } = checkAttachment(content);
@@ -1336,12 +1346,16 @@ var Conversation = class {
       );
     }
     const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({
-      file: (0, import_chunk_PPWE7WTQ.infoOf)(one),
+      file: (0, import_chunk_RFGHASBJ.infoOf)(one),
       uri: one.url
     }));
     payloads.push({ ...payloads.pop(), text });
     return this.#submit(
-      payloads.map((payload) => ({ ...payload, isForwarded: true })),
+      payloads.map((payload) => ({
+        ...payload,
+        isForwarded: true,
+        keepsMetadata: options.keepsMetadata || void 0
+      })),
       options
     );
   }
@@ -1415,7 +1429,7 @@ var Conversation = class {
       timeline,
       counted + entries.arrived(this.address).length
     );
-    if (includesUnreadable && !(0, import_chunk_PPWE7WTQ.isEvent)(message) && messages.at(-1)?.key !== message.key)
+    if (includesUnreadable && !(0, import_chunk_RFGHASBJ.isEvent)(message) && messages.at(-1)?.key !== message.key)
       markers.markRead([message], { isPrivate: true });
     else if (messages.length > 0) markers.markRead(messages);
     if (this.#flags.isMarkingUnread(this.address) ?? unlisted.flags(this.address)?.markedUnread)
@@ -1427,7 +1441,7 @@ var Conversation = class {
   /** @param {api.Message} message */
   mentionsUser(message) {
     const { session, groups } = this.#parts;
-    return (0, import_chunk_PPWE7WTQ.mentionsUser)(message, session.account, groups.find(this.address));
+    return (0, import_chunk_RFGHASBJ.mentionsUser)(message, session.account, groups.find(this.address));
   }
   /** @param {Partial<api.Flags>} flags */
   async setFlags(flags) {
@@ -1452,9 +1466,9 @@ var Conversation = class {
     );
     if (draft && draft === this.draft.get()) await this.setDraft("");
   }
-  /** @param {string} text */
-  setDraft(text) {
-    return this.#draft.set(text);
+  /** @param {string} text @param {Pick<api.Content, 'mentions'>} options */
+  setDraft(text, { mentions } = {}) {
+    return this.#draft.set(text, mentions);
   }
   /** @param {boolean} isTyping */
   setTyping(isTyping) {
@@ -1524,6 +1538,7 @@ function rightsIn(group, members, account) {
     role,
     isChannel,
     isForEverybody,
+    isAnonymous: group.isAnonymousAndPublic,
     mayWrite: isChannel ? hasVoice : !isMuted,
     mayInvite: isAdmin(role) || isOpenToInvitations && group.takesPart && !isMuted,
     mayEdit: isOwner,
@@ -1554,17 +1569,22 @@ var PRIVATE_GROUP = {
   announcemembers: "1",
   ...HIDDEN_HISTORY
 };
+var PUBLIC_GROUP = { membersonly: "0", whois: "moderators", presencebroadcast: "moderator" };
+var SHOWN_MEMBERS = {
+  whois: "anyone",
+  presencebroadcast: ["moderator", "participant", "visitor"]
+};
 var OWN_SETTINGS = ["announcemembers", "hidehistory", "onlyadminswrite", "openhistory"];
+var fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? "x-" : ""}muc#roomconfig_${name}`;
 function configuration(settings) {
-  const fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? "x-" : ""}muc#roomconfig_${name}`;
   const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
-  return (0, import_chunk_PPWE7WTQ.export_xml)(
+  return (0, import_chunk_RFGHASBJ.export_xml)(
     "query",
     { xmlns: import_chunk_WYRSUOJD.MUC_OWNER },
-    (0, import_chunk_PPWE7WTQ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.MUC}#roomconfig`, ...Object.fromEntries(fields) })
+    (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.MUC}#roomconfig`, ...Object.fromEntries(fields) })
   );
 }
-var unregister = (connection, group) => connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, (0, import_chunk_PPWE7WTQ.export_xml)("remove")), group.address);
+var unregister = (connection, group) => connection.request("set", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, (0, import_chunk_RFGHASBJ.export_xml)("remove")), group.address);
 async function resign(connection, group) {
   try {
     await unregister(connection, group);
@@ -1594,7 +1614,7 @@ var GroupActions = class {
     this.#markers = markers;
     this.#outbox = outbox;
     this.onMembers = groups.membersChanged.on;
-    this.invitations = (0, import_chunk_PPWE7WTQ.derive)(
+    this.invitations = (0, import_chunk_RFGHASBJ.derive)(
       session.storage.invitations,
       (all) => all.map(({ group, name, from, reason }) => ({ group, name, from, reason }))
     );
@@ -1609,11 +1629,11 @@ var GroupActions = class {
   }
   /** @param {{name: string, members?: readonly string[]}} options */
   async create({ name, members = [] }) {
-    const invitees = members.map(import_chunk_PPWE7WTQ.normalise);
+    const invitees = members.map(import_chunk_RFGHASBJ.normalise);
     const connection = await this.#session.connected();
     const service = this.#session.services?.rooms;
     if (!service) throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The server has no groups.");
-    const group = this.#groups.get(`${(0, import_chunk_PPWE7WTQ.randomId)().slice(-12)}@${service}`);
+    const group = this.#groups.get(`${(0, import_chunk_RFGHASBJ.randomId)().slice(-12)}@${service}`);
     await group.join(connection);
     await connection.request(
       "set",
@@ -1630,7 +1650,7 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_G4KOXLFT.describe)(connection, (0, import_chunk_PPWE7WTQ.normalise)(address));
+    const info = await (0, import_chunk_ZROR3XJK.describe)(connection, (0, import_chunk_RFGHASBJ.normalise)(address));
     if (!info.features.includes(import_chunk_WYRSUOJD.MUC)) throw (0, import_chunk_WYRSUOJD.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
@@ -1644,20 +1664,21 @@ var GroupActions = class {
     const connection = await this.#session.connected();
     const invitation = this.#session.storage.invitations.get().find(({ group: group2 }) => group2 === address);
     await this.#groups.removeInvitation(address);
-    const to = (0, import_chunk_PPWE7WTQ.normalise)(address);
+    const to = (0, import_chunk_RFGHASBJ.normalise)(address);
     this.#markers.markInvitationRead(to);
     if (invitation) {
       connection.send(
-        (0, import_chunk_PPWE7WTQ.export_xml)(
+        (0, import_chunk_RFGHASBJ.export_xml)(
           "message",
           { to },
-          (0, import_chunk_PPWE7WTQ.export_xml)("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }, (0, import_chunk_PPWE7WTQ.export_xml)("decline", { to: invitation.from }))
+          (0, import_chunk_RFGHASBJ.export_xml)("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }, (0, import_chunk_RFGHASBJ.export_xml)("decline", { to: invitation.from }))
         )
       );
     }
     const group = this.#groups.find(to);
     if (!group || !to.includes("@")) return;
     if (group.isLocal) {
+      if (group.wantsJoin) await group.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
       const hasResigned = await resign(connection, group);
       const isMember = group.membership === "occupant" || group.membership === "invited";
       if (!hasResigned && isMember && !group.bookmark)
@@ -1665,7 +1686,7 @@ var GroupActions = class {
     } else if (group.info?.features.includes(import_chunk_WYRSUOJD.MUC)) {
       unregister(connection, group).catch(import_chunk_WYRSUOJD.logUnexpected);
     }
-    const unsubscribe = (0, import_chunk_PPWE7WTQ.export_xml)("unsubscribe", { xmlns: import_chunk_WYRSUOJD.MUCSUB });
+    const unsubscribe = (0, import_chunk_RFGHASBJ.export_xml)("unsubscribe", { xmlns: import_chunk_WYRSUOJD.MUCSUB });
     if (group.isSubscribed)
       await connection.request("set", unsubscribe, to).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     await this.#forget(connection, group);
@@ -1673,19 +1694,19 @@ var GroupActions = class {
   /** @param {string} address @param {string} invitee */
   async invite(address, invitee) {
     const { connection, group } = await this.#enter(address);
-    const id = (0, import_chunk_PPWE7WTQ.randomId)();
-    const invitation = (0, import_chunk_PPWE7WTQ.export_xml)(
+    const id = (0, import_chunk_RFGHASBJ.randomId)();
+    const invitation = (0, import_chunk_RFGHASBJ.export_xml)(
       "x",
       { xmlns: import_chunk_WYRSUOJD.MUC_USER },
-      (0, import_chunk_PPWE7WTQ.export_xml)("invite", { to: (0, import_chunk_PPWE7WTQ.normalise)(invitee) })
+      (0, import_chunk_RFGHASBJ.export_xml)("invite", { to: (0, import_chunk_RFGHASBJ.normalise)(invitee) })
     );
     let refusal;
-    connection.send((0, import_chunk_PPWE7WTQ.export_xml)("message", { to: group.address, id }, invitation));
+    connection.send((0, import_chunk_RFGHASBJ.export_xml)("message", { to: group.address, id }, invitation));
     const stop = connection.received.on((stanza) => {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
         refusal = (0, import_chunk_WYRSUOJD.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_G4KOXLFT.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_ZROR3XJK.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1698,11 +1719,20 @@ var GroupActions = class {
   }
   /** @param {string} address @param {boolean} isPublic */
   async setPublic(address, isPublic) {
-    await this.#session.request(
-      "set",
-      configuration({ membersonly: isPublic ? "0" : "1" }),
-      (0, import_chunk_PPWE7WTQ.normalise)(address)
+    const connection = await this.#session.connected();
+    const to = (0, import_chunk_RFGHASBJ.normalise)(address);
+    const owner = await connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MUC_OWNER }), to);
+    const isSet = (name, values = ["1", "true"]) => owner?.getChild("x", import_chunk_WYRSUOJD.FORMS)?.getChildren("field").some(
+      (field) => field.attrs.var === fieldFor(name) && values.includes(field.getChildText("value") ?? "")
     );
+    const change = (settings) => connection.request("set", configuration(settings), to);
+    if (isPublic) {
+      const needsMark = isSet("whois", ["anyone"]) && isSet("announcemembers", ["0"]);
+      await change({ ...PUBLIC_GROUP, ...needsMark && { announcemembers: "1" } });
+      return;
+    }
+    await change({ membersonly: "1" });
+    if (isSet("announcemembers")) await change(SHOWN_MEMBERS);
   }
   /** @param {string} address @param {boolean} isChannel */
   async setChannel(address, isChannel) {
@@ -1716,20 +1746,20 @@ var GroupActions = class {
   /** @param {string} address */
   async isHistoryHidden(address) {
     const connection = await this.#session.connected();
-    return (await (0, import_chunk_G4KOXLFT.describe)(connection, (0, import_chunk_PPWE7WTQ.normalise)(address))).hidesHistory;
+    return (await (0, import_chunk_ZROR3XJK.describe)(connection, (0, import_chunk_RFGHASBJ.normalise)(address))).hidesHistory;
   }
   /** @param {string} address @param {boolean} isHidden */
   async setHistoryHidden(address, isHidden) {
     await this.#session.request(
       "set",
       configuration(isHidden ? HIDDEN_HISTORY : { hidehistory: "0" }),
-      (0, import_chunk_PPWE7WTQ.normalise)(address)
+      (0, import_chunk_RFGHASBJ.normalise)(address)
     );
   }
   /** @param {string} address */
   async members(address) {
     const { connection, group } = await this.#enter(address);
-    const members = await (0, import_chunk_PPWE7WTQ.readMembers)(connection, group);
+    const members = await (0, import_chunk_RFGHASBJ.readMembers)(connection, group);
     return (await this.#describeMembers(connection, group, members)).members;
   }
   /** @param {string} address */
@@ -1741,7 +1771,7 @@ var GroupActions = class {
   async #describeMembers(connection, group, members) {
     const rights = rightsIn(group, members, connection.account);
     if (rights.mayModerate && group.isPublic && group.isLocal) {
-      const others = await (0, import_chunk_PPWE7WTQ.readMutedOthers)(connection, group);
+      const others = await (0, import_chunk_RFGHASBJ.readMutedOthers)(connection, group);
       members.push(
         ...others.filter(
           (other) => !members.some((member) => member.address === other.address)
@@ -1761,14 +1791,14 @@ var GroupActions = class {
   /** @param {string} address */
   async rights(address) {
     const { connection, group } = await this.#enter(address);
-    return rightsIn(group, await (0, import_chunk_PPWE7WTQ.readMembers)(connection, group), connection.account);
+    return rightsIn(group, await (0, import_chunk_RFGHASBJ.readMembers)(connection, group), connection.account);
   }
   /** @param {string} address @param {string} member @param {api.Role} role */
   async setRole(address, member, role) {
     await this.#change(
       address,
-      (0, import_chunk_PPWE7WTQ.adminQuery)({
-        jid: (0, import_chunk_PPWE7WTQ.normalise)(member),
+      (0, import_chunk_RFGHASBJ.adminQuery)({
+        jid: (0, import_chunk_RFGHASBJ.normalise)(member),
         affiliation: role === "banned" ? "outcast" : role
       })
     );
@@ -1777,19 +1807,20 @@ var GroupActions = class {
   setVoice(address, nick, hasVoice) {
     return this.#change(
       address,
-      (0, import_chunk_PPWE7WTQ.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
+      (0, import_chunk_RFGHASBJ.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
     );
   }
   /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
   async setMuted(address, member, isMuted) {
     const { connection, group } = await this.#enter(address);
-    const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
+    const occupants = [...group.occupants, ...await (0, import_chunk_RFGHASBJ.readHiddenOccupants)(connection, group)];
+    const occupant = occupants.find(([, one]) => one.address === member.address);
     const nick = member.address ? occupant?.[0] : member.nickname;
     const isByNick = nick && !(group.info?.isChannel && member.address);
-    const person = isByNick ? { nick } : { jid: (0, import_chunk_PPWE7WTQ.normalise)(member.address ?? "") };
+    const person = isByNick ? { nick } : { jid: (0, import_chunk_RFGHASBJ.normalise)(member.address ?? "") };
     await connection.request(
       "set",
-      (0, import_chunk_PPWE7WTQ.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
+      (0, import_chunk_RFGHASBJ.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
       group.address
     );
     if (group.info?.isChannel) group.members.forget();
@@ -1800,7 +1831,7 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     await connection.request(
       "set",
-      (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MUC_OWNER }, (0, import_chunk_PPWE7WTQ.export_xml)("destroy")),
+      (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MUC_OWNER }, (0, import_chunk_RFGHASBJ.export_xml)("destroy")),
       group.address
     );
     await this.#forget(connection, group);
@@ -1812,10 +1843,10 @@ var GroupActions = class {
    */
   async moderate({ conversation, ids, file, moreFiles = [] }, reason) {
     if (file) await this.#outbox.copied([file, ...moreFiles].flatMap(({ url }) => url ?? []));
-    const action = [(0, import_chunk_PPWE7WTQ.export_xml)("retract", { xmlns: import_chunk_WYRSUOJD.RETRACT }), reason && (0, import_chunk_PPWE7WTQ.export_xml)("reason", {}, reason)];
+    const action = [(0, import_chunk_RFGHASBJ.export_xml)("retract", { xmlns: import_chunk_WYRSUOJD.RETRACT }), reason && (0, import_chunk_RFGHASBJ.export_xml)("reason", {}, reason)];
     return this.#change(
       conversation,
-      (0, import_chunk_PPWE7WTQ.export_xml)("moderate", { xmlns: import_chunk_WYRSUOJD.MODERATE, id: ids.stanza }, action)
+      (0, import_chunk_RFGHASBJ.export_xml)("moderate", { xmlns: import_chunk_WYRSUOJD.MODERATE, id: ids.stanza }, action)
     );
   }
   /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
@@ -1826,7 +1857,7 @@ var GroupActions = class {
   /** @param {string} address */
   async #enter(address) {
     const connection = await this.#session.connected();
-    const group = this.#groups.find((0, import_chunk_PPWE7WTQ.normalise)(address));
+    const group = this.#groups.find((0, import_chunk_RFGHASBJ.normalise)(address));
     if (!group) throw (0, import_chunk_WYRSUOJD.invalid)(`${address} is not one of the user's groups.`);
     await group.ready(connection);
     return { connection, group };
@@ -1839,17 +1870,17 @@ var GroupActions = class {
   /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
   async #bookmark(connection, group, autojoin, password) {
     const secret = password ?? group.bookmark?.getChildText("password");
-    const bookmark = (0, import_chunk_PPWE7WTQ.export_xml)(
+    const bookmark = (0, import_chunk_RFGHASBJ.export_xml)(
       "conference",
       { xmlns: import_chunk_WYRSUOJD.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-      group.nickname && (0, import_chunk_PPWE7WTQ.export_xml)("nick", {}, group.nickname),
-      secret && (0, import_chunk_PPWE7WTQ.export_xml)("password", {}, secret),
+      group.nickname && (0, import_chunk_RFGHASBJ.export_xml)("nick", {}, group.nickname),
+      secret && (0, import_chunk_RFGHASBJ.export_xml)("password", {}, secret),
       group.bookmark?.getChild("extensions")
     );
-    await (0, import_chunk_VNMAU4XW.publishPrivate)(
+    await (0, import_chunk_JGKO7X5Y.publishPrivate)(
       connection,
       import_chunk_WYRSUOJD.BOOKMARKS,
-      (0, import_chunk_PPWE7WTQ.export_xml)("item", { id: group.address }, bookmark)
+      (0, import_chunk_RFGHASBJ.export_xml)("item", { id: group.address }, bookmark)
     );
     this.#groups.setBookmark(group.address, bookmark);
   }
@@ -1857,11 +1888,21 @@ var GroupActions = class {
 function membershipOf(facts) {
   const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
   if (isRemoved) return "removed";
-  if ((0, import_chunk_PPWE7WTQ.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
+  if ((0, import_chunk_RFGHASBJ.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
   if (isSubscribed) return "subscriber";
   if (bookmark || listing === "left") return "left";
   if (listing !== "member" && !isAdded) return "none";
   return facts.isInviterTrusted || facts.hasWritten ? "occupant" : "invited";
+}
+async function reservedNickname(connection, group) {
+  const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_INFO, node: "x-roomuser-item" });
+  const answer = await connection.request("get", query, group).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  return answer?.getChild("identity")?.attrs.name;
+}
+function reserveNickname(connection, group, nickname) {
+  const fields = (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.MUC}#register`, "muc#register_roomnick": nickname });
+  const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, fields);
+  return connection.request("set", query, group).catch(import_chunk_WYRSUOJD.ignoreRefusal);
 }
 var SELF_PING_MS = 6e4;
 var MEMBERS_BURST_MS = 1e3;
@@ -1876,7 +1917,7 @@ var Group = class {
   occupants = /* @__PURE__ */ new Map();
   /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
   info;
-  members = new import_chunk_PPWE7WTQ.MemberCache(this);
+  members = new import_chunk_RFGHASBJ.MemberCache(this);
   /** Whether its server has reported that it was deleted. */
   isGone = false;
   /** @type {Facts} */
@@ -1935,7 +1976,7 @@ var Group = class {
     return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
   }
   get isLocal() {
-    return (0, import_chunk_PPWE7WTQ.domainOf)(this.address) === this.#session.services?.rooms;
+    return (0, import_chunk_RFGHASBJ.domainOf)(this.address) === this.#session.services?.rooms;
   }
   get hasArchive() {
     return this.info?.features.includes(import_chunk_WYRSUOJD.MAM) ?? this.#facts.details?.hasArchive ?? true;
@@ -1949,6 +1990,14 @@ var Group = class {
   }
   get showsAddresses() {
     return this.info?.features.includes("muc_nonanonymous") ?? this.#facts.details?.showsAddresses;
+  }
+  get isAnonymousAndPublic() {
+    return this.isPublic && !this.showsAddresses;
+  }
+  /** Mentions there name a nickname, by which the server finds an absent member only if it is reserved or in her bookmark. */
+  get #needsReservation() {
+    const isKnown = this.isSubscribed || this.bookmark?.getChildText("nick");
+    return this.isLocal && this.isListed && this.isAnonymousAndPublic && !isKnown;
   }
   /** Whether the user's sessions should be in it. After a removal, each connection and each message tries again. */
   get wantsJoin() {
@@ -2015,8 +2064,14 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    const before = this.info;
-    this.info = await (0, import_chunk_G4KOXLFT.describe)(connection, this.address);
+    const info = await (0, import_chunk_ZROR3XJK.describe)(connection, this.address);
+    const { info: before, showsAddresses } = this;
+    this.info = info;
+    if (before && this.#joined === connection && showsAddresses !== this.showsAddresses) {
+      this.#forgetSession();
+      this.update();
+      this.noteMembers();
+    }
     const { isChannel, isForEverybody } = this.info;
     if (before && (before.isChannel !== isChannel || before.isForEverybody !== isForEverybody)) {
       this.members.forget();
@@ -2043,29 +2098,30 @@ var Group = class {
    * @returns {Promise<void>}
    */
   async #join(connection, { nickname, password }) {
-    const chosen = nickname || this.bookmark?.getChildText("nick") || this.nickname;
-    const user = (0, import_chunk_PPWE7WTQ.userOf)(connection.account);
+    const reserved = this.#needsReservation && await reservedNickname(connection, this.address);
+    const chosen = nickname || this.bookmark?.getChildText("nick") || reserved || this.nickname;
+    const user = (0, import_chunk_RFGHASBJ.userOf)(connection.account);
     const wanted = chosen || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
     this.occupants.clear();
     for (let attempt = 1; ; attempt++) {
-      const history = this.hasArchive && (0, import_chunk_PPWE7WTQ.export_xml)("history", { maxstanzas: 0 });
-      const request = (0, import_chunk_PPWE7WTQ.export_xml)(
+      const history = this.hasArchive && (0, import_chunk_RFGHASBJ.export_xml)("history", { maxstanzas: 0 });
+      const request = (0, import_chunk_RFGHASBJ.export_xml)(
         "x",
         { xmlns: import_chunk_WYRSUOJD.MUC },
         history,
-        secret && (0, import_chunk_PPWE7WTQ.export_xml)("password", {}, secret)
+        secret && (0, import_chunk_RFGHASBJ.export_xml)("password", {}, secret)
       );
-      const id = (0, import_chunk_PPWE7WTQ.randomId)();
+      const id = (0, import_chunk_RFGHASBJ.randomId)();
       connection.send(
-        (0, import_chunk_PPWE7WTQ.export_xml)(
+        (0, import_chunk_RFGHASBJ.export_xml)(
           "presence",
           { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ""}` },
           request
         )
       );
       const answer = await connection.next(
-        (stanza) => stanza.is("presence") && ((0, import_chunk_PPWE7WTQ.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
+        (stanza) => stanza.is("presence") && ((0, import_chunk_RFGHASBJ.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
       );
       if (!answer.attrs.type) break;
       const error = (0, import_chunk_WYRSUOJD.errorOf)(answer.getChild("error"));
@@ -2076,18 +2132,20 @@ var Group = class {
     this.#joined = connection;
     this.isGone = false;
     this.learn({ isRemoved: false });
+    if (this.#needsReservation && !reserved)
+      reserveNickname(connection, this.address, this.nickname).catch(import_chunk_WYRSUOJD.logUnexpected);
     this.#groups.entered.emit(this.address);
     if (!this.isLocal) this.#stay.schedule(SELF_PING_MS);
   }
   /** @param {Element} presence */
   receivePresence(presence) {
     const { from = "", type } = presence.attrs;
-    const nickname = (0, import_chunk_PPWE7WTQ.resourceOf)(from);
+    const nickname = (0, import_chunk_RFGHASBJ.resourceOf)(from);
     if (!nickname || type && type !== "unavailable") return;
     const codes = statusCodes(presence);
     const isOwn = codes.includes(STATUS.self);
     const { jid, affiliation, role } = presence.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("item")?.attrs ?? {};
-    const address = isOwn ? this.#session.account : jid && (0, import_chunk_PPWE7WTQ.bare)(jid);
+    const address = isOwn ? this.#session.account : jid && (0, import_chunk_RFGHASBJ.bare)(jid);
     const occupantId = this.#occupantId(presence);
     if (occupantId && address) this.#addresses.set(occupantId, address);
     const isMuted = role === "visitor";
@@ -2114,21 +2172,21 @@ var Group = class {
   }
   /** @param {Element} stanza @param {boolean} isArchived @returns {import('../messages/record.js').Author} */
   authorOf(stanza, isArchived) {
-    const nickname = (0, import_chunk_PPWE7WTQ.resourceOf)(stanza.attrs.from ?? "");
-    if (!nickname) return { author: import_chunk_PPWE7WTQ.ROOM };
+    const nickname = (0, import_chunk_RFGHASBJ.resourceOf)(stanza.attrs.from ?? "");
+    if (!nickname) return { author: import_chunk_RFGHASBJ.ROOM };
     const isTrusted = isArchived || stanza.parent && this.isLocal;
     const stated = isTrusted ? stanza.getChildren("x", import_chunk_WYRSUOJD.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
     const occupantId = this.#occupantId(stanza);
     if (occupantId && stated && !this.#addresses.has(occupantId))
-      this.#addresses.set(occupantId, (0, import_chunk_PPWE7WTQ.bare)(stated));
+      this.#addresses.set(occupantId, (0, import_chunk_RFGHASBJ.bare)(stated));
     const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_WYRSUOJD.DELAY);
-    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_PPWE7WTQ.bare)(stated);
+    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_RFGHASBJ.bare)(stated);
     const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
     const isOwn = sender ? sender === this.#session.account : nickname === this.nickname && (this.isSubscribed || !occupantId);
     const identity = occupantId ?? sender;
     if (isOwn)
       return {
-        author: import_chunk_PPWE7WTQ.OWN,
+        author: import_chunk_RFGHASBJ.OWN,
         sender: this.#session.account,
         nickname,
         isUnverified: !identity
@@ -2145,7 +2203,7 @@ var Group = class {
     const ownIds = [...this.#addresses].filter(
       ([, address]) => address === this.#session.account
     );
-    return author !== import_chunk_PPWE7WTQ.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
+    return author !== import_chunk_RFGHASBJ.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
   }
   /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
   #occupantId(stanza) {
@@ -2160,7 +2218,7 @@ var Group = class {
   #leave() {
     if (!this.#joined) return;
     this.#joined.send(
-      (0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
+      (0, import_chunk_RFGHASBJ.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
     );
     this.#forgetSession();
   }
@@ -2180,7 +2238,7 @@ var Group = class {
   /** @param {Connection} connection */
   async #stayIn(connection) {
     if (this.#joined === connection && !this.isLocal) {
-      await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), `${this.address}/${this.nickname}`).catch((error) => {
+      await connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), `${this.address}/${this.nickname}`).catch((error) => {
         (0, import_chunk_WYRSUOJD.ignoreRefusal)(error);
         if (!["service-unavailable", "feature-not-implemented"].includes(error.code))
           this.#forgetSession();
@@ -2193,21 +2251,21 @@ var Group = class {
 var INVITATIONS_MAX = 100;
 var Groups = class {
   /** The address of a group whose description or membership has changed. @type {Signal<string>} */
-  changed = new import_chunk_PPWE7WTQ.Signal();
+  changed = new import_chunk_RFGHASBJ.Signal();
   /** The address of a group for which the server's list or the right to read may have changed. @type {Signal<string>} */
-  outdated = new import_chunk_PPWE7WTQ.Signal();
+  outdated = new import_chunk_RFGHASBJ.Signal();
   /** The address of a group whose messages now arrive live. @type {Signal<string>} */
-  entered = new import_chunk_PPWE7WTQ.Signal();
+  entered = new import_chunk_RFGHASBJ.Signal();
   /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
-  cleared = new import_chunk_PPWE7WTQ.Signal();
+  cleared = new import_chunk_RFGHASBJ.Signal();
   /** @type {Signal<string>} */
-  membersChanged = new import_chunk_PPWE7WTQ.Signal();
+  membersChanged = new import_chunk_RFGHASBJ.Signal();
   /** The address of a group of which the conversation list now names the user as a member. @type {Signal<string>} */
-  listed = new import_chunk_PPWE7WTQ.Signal();
+  listed = new import_chunk_RFGHASBJ.Signal();
   /** A known group to which an invitation has arrived. @type {Signal<Group>} */
-  invited = new import_chunk_PPWE7WTQ.Signal();
+  invited = new import_chunk_RFGHASBJ.Signal();
   /** The address of a group whose invitation waits for `releaseInvitations`. @type {Signal<string>} */
-  held = new import_chunk_PPWE7WTQ.Signal();
+  held = new import_chunk_RFGHASBJ.Signal();
   /** Whether the conversation list names the groups of this server. A host without an archive has no list. */
   areNamed = true;
   /** @type {Map<string, Group>} */
@@ -2231,7 +2289,7 @@ var Groups = class {
     session.storage.invitations.subscribe(() => this.#applyInvitations());
     session.stanzas.on((stanza) => {
       if (stanza.is("presence"))
-        this.#groups.get((0, import_chunk_PPWE7WTQ.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
+        this.#groups.get((0, import_chunk_RFGHASBJ.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
       if (!stanza.is("message") || stanza.attrs.type === "error") return;
       if (session.isFromAccount(stanza)) this.#receiveBookmarks(stanza);
       else this.#receiveNotice(stanza);
@@ -2253,7 +2311,7 @@ var Groups = class {
   }
   /** The group, if the address is known to be one. @param {string} address */
   find(address) {
-    const isLocal = address === (0, import_chunk_PPWE7WTQ.bare)(address) && (0, import_chunk_PPWE7WTQ.domainOf)(address) === this.#session.services?.rooms;
+    const isLocal = address === (0, import_chunk_RFGHASBJ.bare)(address) && (0, import_chunk_RFGHASBJ.domainOf)(address) === this.#session.services?.rooms;
     return isLocal ? this.get(address) : this.#groups.get(address);
   }
   /** @param {Invitation} invitation */
@@ -2300,7 +2358,7 @@ var Groups = class {
   /** @param {Connection} connection */
   async #loadSubscriptions(connection) {
     const { cache, services } = this.#session;
-    const request = (0, import_chunk_PPWE7WTQ.export_xml)("subscriptions", { xmlns: import_chunk_WYRSUOJD.MUCSUB });
+    const request = (0, import_chunk_RFGHASBJ.export_xml)("subscriptions", { xmlns: import_chunk_WYRSUOJD.MUCSUB });
     const result = services?.rooms ? await cache.get(connection, request, services.rooms).catch(import_chunk_WYRSUOJD.ignoreRefusal) : void 0;
     const nicknames = new Map(
       result?.getChildren("subscription").map(({ attrs }) => [this.get(attrs.jid ?? ""), attrs.nick ?? ""])
@@ -2310,8 +2368,8 @@ var Groups = class {
   }
   /** A group without a bookmark is joined only after the list has been compared. @param {Connection} connection */
   async #load(connection) {
-    const items = await (0, import_chunk_VNMAU4XW.itemsOf)(
-      this.#session.cache.get(connection, (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node: import_chunk_WYRSUOJD.BOOKMARKS })))
+    const items = await (0, import_chunk_JGKO7X5Y.itemsOf)(
+      this.#session.cache.get(connection, (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: import_chunk_WYRSUOJD.BOOKMARKS })))
     );
     const bookmarks = new Map(
       items.map((item) => [
@@ -2335,7 +2393,7 @@ var Groups = class {
   }
   /** @param {Element} stanza */
   #receiveBookmarks(stanza) {
-    for (const change of (0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.BOOKMARKS)?.getChildElements() ?? []) {
+    for (const change of (0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.BOOKMARKS)?.getChildElements() ?? []) {
       this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_WYRSUOJD.BOOKMARKS));
     }
   }
@@ -2343,7 +2401,7 @@ var Groups = class {
   #receiveNotice(stanza) {
     const group = this.find(stanza.attrs.from ?? "");
     if (!group) return;
-    const notice = (0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
+    const notice = (0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
     const isAboutMembers = notice?.getChild("members-changed", import_chunk_WYRSUOJD.EIDER_MEMBERSHIP);
     const source = isAboutMembers ? notice : stanza;
     const items = source?.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChildren("item") ?? [];
@@ -2352,7 +2410,7 @@ var Groups = class {
     if (isAboutMembers && items.length === 0) group.members.forget();
     if (isAboutMembers) return group.noteMembers();
     if (items.length > 0) group.noteMembers();
-    const change = (0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
+    const change = (0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
     if (change?.attrs.jid === this.account) {
       group.nickname = change.attrs.nick ?? group.nickname;
       group.learn({
@@ -2365,7 +2423,7 @@ var Groups = class {
     }
     const { connection } = this.#session;
     const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("status");
-    if (!isReconfigured && !(0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)) return;
+    if (!isReconfigured && !(0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)) return;
     group.members.forget();
     if (connection) group.describe(connection).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
@@ -2373,8 +2431,8 @@ var Groups = class {
   async #describeInvitations(connection) {
     const { storage, services } = this.#session;
     for (const { group, isMember: known2 } of storage.invitations.get()) {
-      if (known2 !== void 0 || (0, import_chunk_PPWE7WTQ.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_G4KOXLFT.describe)(connection, group).catch(import_chunk_WYRSUOJD.ignoreRefusal) ?? {};
+      if (known2 !== void 0 || (0, import_chunk_RFGHASBJ.domainOf)(group) !== services?.rooms) continue;
+      const { name, features = [] } = await (0, import_chunk_ZROR3XJK.describe)(connection, group).catch(import_chunk_WYRSUOJD.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -2384,7 +2442,7 @@ var Groups = class {
   }
   /** The server delivers an invitation only once, so the device stores it. @param {Element} outer */
   #receiveInvitation(outer) {
-    const stanza = (0, import_chunk_PPWE7WTQ.unwrap)(outer, this.account);
+    const stanza = (0, import_chunk_RFGHASBJ.unwrap)(outer, this.account);
     const invitation = stanza && stanza.attrs.type !== "groupchat" && readInvitation(stanza);
     if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
     const { group, from, isDirect } = invitation;
@@ -2413,12 +2471,12 @@ var Groups = class {
   }
 };
 function readInvitation(stanza) {
-  const sender = (0, import_chunk_PPWE7WTQ.bare)(stanza.attrs.from ?? "");
+  const sender = (0, import_chunk_RFGHASBJ.bare)(stanza.attrs.from ?? "");
   const mediated = stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER);
   const invite = mediated?.getChild("invite");
   if (invite?.attrs.from) {
     const password2 = mediated?.getChildText("password") ?? void 0;
-    const from = (0, import_chunk_PPWE7WTQ.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_PPWE7WTQ.bare)(invite.attrs.from);
+    const from = (0, import_chunk_RFGHASBJ.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_RFGHASBJ.bare)(invite.attrs.from);
     return {
       group: sender,
       from,
@@ -2428,7 +2486,7 @@ function readInvitation(stanza) {
   }
   const { jid, reason, password } = stanza.getChild("x", import_chunk_WYRSUOJD.DIRECT_INVITATION)?.attrs ?? {};
   if (!jid) return void 0;
-  return { group: (0, import_chunk_PPWE7WTQ.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
+  return { group: (0, import_chunk_RFGHASBJ.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
 }
 var ARCHIVE_ROWS = 20;
 function followInviters({ session, groups, contacts, entries }) {
@@ -2438,7 +2496,7 @@ function followInviters({ session, groups, contacts, entries }) {
   entries.settled.on(() => {
     if (entries.isCurrent) listedAtStart ??= new Set(entries.addresses());
   });
-  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_PPWE7WTQ.domainOf)(address));
+  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_RFGHASBJ.domainOf)(address));
   function isTrusted(group) {
     const invitation = invitations.get(group);
     const inviter = inviterOf(group, invitation);
@@ -2483,13 +2541,13 @@ function questionFor(group) {
   return { group: group.address, from: group.address, isDirect: true };
 }
 async function readArchivedInvitation(connection, group) {
-  const filter = (0, import_chunk_PPWE7WTQ.form)({ FORM_TYPE: import_chunk_WYRSUOJD.MAM, with: group });
-  const paging = (0, import_chunk_PPWE7WTQ.export_xml)("set", { xmlns: import_chunk_WYRSUOJD.RSM }, (0, import_chunk_PPWE7WTQ.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_PPWE7WTQ.export_xml)("before"));
-  const page = await (0, import_chunk_G4KOXLFT.collect)(
+  const filter = (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: import_chunk_WYRSUOJD.MAM, with: group });
+  const paging = (0, import_chunk_RFGHASBJ.export_xml)("set", { xmlns: import_chunk_WYRSUOJD.RSM }, (0, import_chunk_RFGHASBJ.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_RFGHASBJ.export_xml)("before"));
+  const page = await (0, import_chunk_ZROR3XJK.collect)(
     connection,
     "set",
     connection.account,
-    (queryid) => (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging)
+    (queryid) => (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging)
   ).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   const invitations = page?.results.flatMap((result) => {
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
@@ -2525,7 +2583,7 @@ var PREDICTED_HASH = "000000000001";
 function isOrdinary({ session, groups, contacts, entries }, { record, stanza, isDelayed }) {
   if (!stanza || isDelayed || record.kind !== "message") return false;
   const { conversation, content, nickname, sender } = record;
-  if (!(0, import_chunk_PPWE7WTQ.storedTime)(stanza, record.ids.stanza)) return false;
+  if (!(0, import_chunk_RFGHASBJ.storedTime)(stanza, record.ids.stanza)) return false;
   const hasContent = stanza.getChildText("body") || content.encryption || content.data;
   const isUnreadable = content.unsupported && (session.cipher || content.unsupported === "call");
   if (!hasContent || isUnreadable || content.invitesTo) return false;
@@ -2538,7 +2596,7 @@ function isOrdinary({ session, groups, contacts, entries }, { record, stanza, is
     group.nickname,
     group.bookmark?.getChildText("nick"),
     entries.get(conversation)?.group?.subscribedAs
-  ].some((one) => message && (0, import_chunk_PPWE7WTQ.mentionsUser)(message, session.account, group, one));
+  ].some((one) => message && (0, import_chunk_RFGHASBJ.mentionsUser)(message, session.account, group, one));
 }
 function predict(entry, changes) {
   if (!entry.version || entry.left || entry.markedUnread || entry.group?.isDeleted) return;
@@ -2547,8 +2605,8 @@ function predict(entry, changes) {
 }
 function withMessage(entry, record) {
   const { latest, isGroup, isInvitation } = entry;
-  const isOwn = record.author === import_chunk_PPWE7WTQ.OWN;
-  const mayCross = !isGroup && latest && isOwn !== (latest.author === import_chunk_PPWE7WTQ.OWN) && record.time - latest.time < CROSSING_MS;
+  const isOwn = record.author === import_chunk_RFGHASBJ.OWN;
+  const mayCross = !isGroup && latest && isOwn !== (latest.author === import_chunk_RFGHASBJ.OWN) && record.time - latest.time < CROSSING_MS;
   if (mayCross || isInvitation || isGroup !== record.isGroup) return void 0;
   const kept = record.isAutomatic ? entry.unread : 0;
   const unread = isOwn ? kept : Math.min(entry.unread + 1, UNREAD_MAX);
@@ -2561,13 +2619,13 @@ function withMessage(entry, record) {
   });
 }
 function withMark(entry, later) {
-  const unread = Math.min(entry.unread, later.filter(({ author }) => author !== import_chunk_PPWE7WTQ.OWN).length);
+  const unread = Math.min(entry.unread, later.filter(({ author }) => author !== import_chunk_RFGHASBJ.OWN).length);
   if (unread === entry.unread && !entry.markedUnread) return entry;
   if (unread > 0 && entry.mentioned) return void 0;
   return predict(entry, { unread, mentioned: void 0 });
 }
 var LIST_PARTS = 16;
-var Stored = class extends import_chunk_PPWE7WTQ.Value {
+var Stored = class extends import_chunk_RFGHASBJ.Value {
   #store;
   #empty;
   #inTurn = (0, import_chunk_WYRSUOJD.serial)();
@@ -2589,7 +2647,7 @@ var Stored = class extends import_chunk_PPWE7WTQ.Value {
       await this.#store.update(this.key, (bytes) => {
         value = change(this.#decode(bytes));
         const json = JSON.stringify(value);
-        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_PPWE7WTQ.utf8)(json);
+        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_RFGHASBJ.utf8)(json);
       });
       this.set(value);
     });
@@ -2599,7 +2657,7 @@ var Stored = class extends import_chunk_PPWE7WTQ.Value {
   }
   /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
   replace(value) {
-    const bytes = value === this.#empty ? void 0 : (0, import_chunk_PPWE7WTQ.utf8)(JSON.stringify(value));
+    const bytes = value === this.#empty ? void 0 : (0, import_chunk_RFGHASBJ.utf8)(JSON.stringify(value));
     return this.#inTurn(() => this.#store.update(this.key, () => bytes));
   }
   /** Like `clear`, for a value that may be damaged. */
@@ -2613,7 +2671,7 @@ var Stored = class extends import_chunk_PPWE7WTQ.Value {
   }
   /** @param {Uint8Array | undefined} bytes @returns {T} */
   #decode(bytes) {
-    return bytes ? this.fromStore(JSON.parse((0, import_chunk_PPWE7WTQ.fromUtf8)(bytes))) : this.#empty;
+    return bytes ? this.fromStore(JSON.parse((0, import_chunk_RFGHASBJ.fromUtf8)(bytes))) : this.#empty;
   }
 };
 var StoredOutbox = class extends Stored {
@@ -2674,7 +2732,7 @@ var AccountStorage = class {
     this.deletions = new Stored(
       store,
       `${account}/deletions`,
-      /** @type {string[]} */
+      /** @type {import('./outbox/deletions.js').Deletion[]} */
       []
     );
     this.#values = [
@@ -2711,8 +2769,8 @@ var AccountStorage = class {
     }
     await this.device.update(
       (device) => device ?? {
-        id: token?.device ?? (0, import_chunk_PPWE7WTQ.randomId)(),
-        tag: (0, import_chunk_PPWE7WTQ.randomId)().slice(0, 8),
+        id: token?.device ?? (0, import_chunk_RFGHASBJ.randomId)(),
+        tag: (0, import_chunk_RFGHASBJ.randomId)().slice(0, 8),
         tokens: token ? [token.secret] : []
       }
     );
@@ -2774,7 +2832,7 @@ var AccountStorage = class {
 var SAVE_MS = 3e3;
 var partOf = (address) => [...address].reduce((sum, character) => sum + character.charCodeAt(0), 0) % LIST_PARTS;
 var SavedList = class {
-  /** The groups that the server's list lacks, as they were last shown. @type {ConversationSummary[]} */
+  /** The groups and private messages in groups that the server's list lacks, as they were last shown. @type {ConversationSummary[]} */
   others = [];
   #session;
   /** @type {Map<string, Entry>[]} */
@@ -2807,8 +2865,12 @@ var SavedList = class {
   setOthers(others) {
     if (others.length === this.others.length && others.every((summary, index) => summary === this.others[index]))
       return;
+    const isUrgent = others.some(
+      ({ address, isGroup }) => !isGroup && !this.others.some((old) => old.address === address)
+    );
     this.others = others;
     this.#note(0);
+    if (isUrgent) this.#save();
   }
   /** @param {number} number */
   #note(number) {
@@ -2853,7 +2915,7 @@ async function compare(connection, known2) {
   do {
     const result = await connection.request(
       "get",
-      (0, import_chunk_PPWE7WTQ.export_xml)("compare", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS, groups: "all", start }, sums)
+      (0, import_chunk_RFGHASBJ.export_xml)("compare", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS, groups: "all", start }, sums)
     );
     for (const bucket of result?.getChildren("bucket") ?? []) {
       buckets.add(bucket.attrs.id);
@@ -2881,13 +2943,13 @@ var Entries = class {
   /** It is undefined until the store or the server has supplied a list. @type {Map<string, Entry> | undefined} */
   all;
   /** The addresses of entries that were read or removed. @type {Signal<string[]>} */
-  changed = new import_chunk_PPWE7WTQ.Signal();
+  changed = new import_chunk_RFGHASBJ.Signal();
   /** The address of an entry that was changed without a request. @type {Signal<string>} */
-  predicted = new import_chunk_PPWE7WTQ.Signal();
+  predicted = new import_chunk_RFGHASBJ.Signal();
   /** A new connection has compared the copy. @type {Signal<void>} */
-  compared = new import_chunk_PPWE7WTQ.Signal();
+  compared = new import_chunk_RFGHASBJ.Signal();
   /** Stale entries have been read. @type {Signal<void>} */
-  settled = new import_chunk_PPWE7WTQ.Signal();
+  settled = new import_chunk_RFGHASBJ.Signal();
   saved;
   #groups;
   #contacts;
@@ -2962,7 +3024,7 @@ var Entries = class {
   /** Whether a message is known to be somebody else's. @param {string} address @param {string} id Its stanza-id. */
   isForeign(address, id) {
     const latest = this.get(address)?.latest;
-    const isLatest = latest?.ids.stanza === id && latest.author !== import_chunk_PPWE7WTQ.OWN;
+    const isLatest = latest?.ids.stanza === id && latest.author !== import_chunk_RFGHASBJ.OWN;
     return isLatest || this.#foreign.has(`${address} ${id}`);
   }
   /** Whether nothing is known to be unread, nor to have changed. @param {string} address */
@@ -2994,7 +3056,7 @@ var Entries = class {
     const place = recent.findIndex(({ ids }) => ids.stanza === record.ids.stanza);
     if (place >= 0) return void (place < recent.length - 1 && this.refresh(address));
     if (this.#foreign.size >= FOREIGN_MAX) this.#foreign.clear();
-    if (record.author !== import_chunk_PPWE7WTQ.OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
+    if (record.author !== import_chunk_RFGHASBJ.OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
     if (!this.isStale(address) || this.#recent.has(address))
       this.#recent.set(address, [...recent.slice(-UNREAD_MAX), record]);
     if (this.#reading.has(address) && !this.#stale.has(address)) this.#keepArrived(record);
@@ -3221,7 +3283,7 @@ var END_OF_IMAGE = 217;
 var FIRST_APPLICATION = 224;
 var COLOURS = /^(JFIF|ICC_PROFILE|Adobe)/;
 var ORIENTATION = /^Exif[^]*?(?:\x01\x12\0\x03\0\0\0\x01\0|\x12\x01\x03\0\x01\0\0\0)([\x01-\x08])/;
-var exifWith = (orientation) => (0, import_chunk_PPWE7WTQ.fromBinary)(
+var exifWith = (orientation) => (0, import_chunk_RFGHASBJ.fromBinary)(
   `ÿá\0"Exif\0\0MM\0*\0\0\0\b\0\0\0\0\0\0${orientation}\0\0\0\0\0\0`
 );
 function withoutRanges(bytes, ranges) {
@@ -3248,7 +3310,7 @@ function jpegWithoutMetadata(bytes) {
     const hasLength = code > 1 && code !== MARKER && (code & 248) !== 208;
     const end = hasLength ? at + 2 + bytes[at + 2] * 256 + bytes[at + 3] : at + 1;
     if (!(end <= bytes.length)) break;
-    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(at + 4, end));
+    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_RFGHASBJ.binary)(bytes.subarray(at + 4, end));
     if (content !== false && !COLOURS.test(content)) {
       const orientation = ORIENTATION.exec(content)?.[1];
       ranges.push({
@@ -3290,7 +3352,7 @@ function blankGps(tiff) {
 }
 function withBlankLocation(original) {
   const bytes = new Uint8Array(original);
-  const text = (0, import_chunk_PPWE7WTQ.binary)(bytes);
+  const text = (0, import_chunk_RFGHASBJ.binary)(bytes);
   for (const { index } of text.matchAll(TIFF)) {
     try {
       blankGps(bytes.subarray(index));
@@ -3305,7 +3367,7 @@ function pngWithoutMetadata(bytes) {
   const ranges = [];
   for (let start = 8, end; start + 12 <= bytes.length; start = end) {
     end = start + 12 + viewOf(bytes).getUint32(start);
-    if (PNG_METADATA.test((0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(start + 4, start + 12))))
+    if (PNG_METADATA.test((0, import_chunk_RFGHASBJ.binary)(bytes.subarray(start + 4, start + 12))))
       ranges.push({ start, end });
   }
   return withoutRanges(bytes, ranges);
@@ -3313,7 +3375,7 @@ function pngWithoutMetadata(bytes) {
 function webpWithoutMetadata(original) {
   const bytes = new Uint8Array(original);
   for (let start = 12; start + 8 < bytes.length; ) {
-    const name = (0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(start, start + 4));
+    const name = (0, import_chunk_RFGHASBJ.binary)(bytes.subarray(start, start + 4));
     const size = viewOf(bytes).getUint32(start + 4, true);
     if (name === "VP8X") bytes[start + 8] &= ~12;
     if (name === "EXIF" || name === "XMP ")
@@ -3323,7 +3385,7 @@ function webpWithoutMetadata(original) {
   return bytes;
 }
 function photoWithoutLocation(bytes) {
-  const header = (0, import_chunk_PPWE7WTQ.binary)(bytes.subarray(0, 12));
+  const header = (0, import_chunk_RFGHASBJ.binary)(bytes.subarray(0, 12));
   if (header.startsWith("PNG")) return pngWithoutMetadata(bytes);
   if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata(bytes);
   if (header.startsWith("ÿØÿ"))
@@ -3335,7 +3397,7 @@ var NAME_CHARACTERS = 255;
 var CACHE_MS = 3e5;
 var Profiles = class {
   /** An address whose profile may have changed. @type {Signal<string>} */
-  changed = new import_chunk_PPWE7WTQ.Signal();
+  changed = new import_chunk_RFGHASBJ.Signal();
   #session;
   /** The hashes of pictures (XEP-0153), by address. @type {Map<string, string>} */
   #hashes = /* @__PURE__ */ new Map();
@@ -3368,12 +3430,12 @@ var Profiles = class {
   /** @param {Element} stanza */
   #receive(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_PPWE7WTQ.bare)(from);
+    const address = (0, import_chunk_RFGHASBJ.bare)(from);
     const fromGroup = stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER);
     if (type === "groupchat" && from === address && fromGroup?.getChild("status"))
       this.changed.emit(address);
     const name = type === "subscribe" && nameIn(stanza);
-    if (name && (0, import_chunk_PPWE7WTQ.domainOf)(address) !== (0, import_chunk_PPWE7WTQ.domainOf)(this.#session.account)) {
+    if (name && (0, import_chunk_RFGHASBJ.domainOf)(address) !== (0, import_chunk_RFGHASBJ.domainOf)(this.#session.account)) {
       this.#introductions.set(address, name);
       this.changed.emit(address);
     }
@@ -3397,10 +3459,10 @@ var Profiles = class {
   }
   /** @param {string} address */
   async nickname(address) {
-    if ((0, import_chunk_PPWE7WTQ.domainOf)(address) === this.#session.services?.rooms) return void 0;
+    if ((0, import_chunk_RFGHASBJ.domainOf)(address) === this.#session.services?.rooms) return void 0;
     this.#noteReading(address);
-    const items = await (0, import_chunk_VNMAU4XW.itemsOf)(
-      this.#session.request("get", (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node: import_chunk_WYRSUOJD.NICKNAME })), address)
+    const items = await (0, import_chunk_JGKO7X5Y.itemsOf)(
+      this.#session.request("get", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: import_chunk_WYRSUOJD.NICKNAME })), address)
     );
     return nameIn(items.at(-1)) ?? this.#introductions.get(address);
   }
@@ -3410,20 +3472,20 @@ var Profiles = class {
    * @param {Profile} changes
    */
   async change(address, { name, picture }) {
-    const restricted = (xmlns) => address === this.#session.account ? [(0, import_chunk_PPWE7WTQ.export_xml)("restricted", { xmlns })] : [];
-    const changed = name === void 0 ? [] : [(0, import_chunk_PPWE7WTQ.export_xml)("FN", {}, name), ...restricted(import_chunk_WYRSUOJD.EIDER_NAMES)];
+    const restricted = (xmlns) => address === this.#session.account ? [(0, import_chunk_RFGHASBJ.export_xml)("restricted", { xmlns })] : [];
+    const changed = name === void 0 ? [] : [(0, import_chunk_RFGHASBJ.export_xml)("FN", {}, name), ...restricted(import_chunk_WYRSUOJD.EIDER_NAMES)];
     if (picture) {
       if (!PICTURE_TYPE.test(picture.type))
         throw (0, import_chunk_WYRSUOJD.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
       const bytes = new Uint8Array(await picture.arrayBuffer());
-      const data = btoa((0, import_chunk_PPWE7WTQ.binary)(photoWithoutLocation(bytes) ?? bytes));
-      const fields = [(0, import_chunk_PPWE7WTQ.export_xml)("TYPE", {}, picture.type), (0, import_chunk_PPWE7WTQ.export_xml)("BINVAL", {}, data)];
-      changed.push((0, import_chunk_PPWE7WTQ.export_xml)("PHOTO", {}, fields, restricted(import_chunk_WYRSUOJD.EIDER_PHOTO)));
+      const data = btoa((0, import_chunk_RFGHASBJ.binary)(photoWithoutLocation(bytes) ?? bytes));
+      const fields = [(0, import_chunk_RFGHASBJ.export_xml)("TYPE", {}, picture.type), (0, import_chunk_RFGHASBJ.export_xml)("BINVAL", {}, data)];
+      changed.push((0, import_chunk_RFGHASBJ.export_xml)("PHOTO", {}, fields, restricted(import_chunk_WYRSUOJD.EIDER_PHOTO)));
     }
     const kept = (await this.#card(address))?.getChildElements().filter((old) => !changed.some((field) => old.is(field.name)));
     await this.#session.request(
       "set",
-      (0, import_chunk_PPWE7WTQ.export_xml)("vCard", { xmlns: import_chunk_WYRSUOJD.VCARD }, kept, changed),
+      (0, import_chunk_RFGHASBJ.export_xml)("vCard", { xmlns: import_chunk_WYRSUOJD.VCARD }, kept, changed),
       address
     );
     this.changed.emit(address);
@@ -3436,7 +3498,7 @@ var Profiles = class {
   async #card(address) {
     const connection = await this.#session.connected();
     this.#noteReading(address);
-    return connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("vCard", { xmlns: import_chunk_WYRSUOJD.VCARD }), address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    return connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("vCard", { xmlns: import_chunk_WYRSUOJD.VCARD }), address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   }
 };
 var nameIn = (parent) => parent?.getChildText("nick")?.trim().slice(0, NAME_CHARACTERS) || void 0;
@@ -3444,7 +3506,7 @@ function readPicture(photo) {
   const type = photo?.getChildText("TYPE") ?? "";
   if (!PICTURE_TYPE.test(type)) return void 0;
   try {
-    return new Blob([(0, import_chunk_PPWE7WTQ.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
+    return new Blob([(0, import_chunk_RFGHASBJ.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
   } catch {
     return void 0;
   }
@@ -3491,14 +3553,14 @@ var Names = class {
   }
   /** @param {string} address */
   #isMissing(address) {
-    if (!address || address !== (0, import_chunk_PPWE7WTQ.bare)(address)) return false;
+    if (!address || address !== (0, import_chunk_RFGHASBJ.bare)(address)) return false;
     const cached = this.#cache.get(address);
     return !cached || Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection);
   }
   /** The server's names and pictures, without the cache. @param {string[]} addresses At most `PEOPLE_PER_REQUEST`. */
   async read(addresses) {
-    const items = addresses.map((jid) => (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid }));
-    const result = await this.#session.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("names", { xmlns: import_chunk_WYRSUOJD.EIDER_NAMES }, items)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    const items = addresses.map((jid) => (0, import_chunk_RFGHASBJ.export_xml)("item", { jid }));
+    const result = await this.#session.request("get", (0, import_chunk_RFGHASBJ.export_xml)("names", { xmlns: import_chunk_WYRSUOJD.EIDER_NAMES }, items)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return new Map(result?.getChildren("item").map(({ attrs }) => [attrs.jid, attrs]));
   }
   /** @param {string[]} addresses */
@@ -3506,7 +3568,7 @@ var Names = class {
     const found = await this.read(addresses);
     for (const address of addresses) {
       const { name, picture } = found.get(address) ?? {};
-      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_PPWE7WTQ.domainOf)(address) !== (0, import_chunk_PPWE7WTQ.domainOf)(this.#session.account);
+      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_RFGHASBJ.domainOf)(address) !== (0, import_chunk_RFGHASBJ.domainOf)(this.#session.account);
       const known2 = asksRemote ? this.#cache.get(address)?.name : void 0;
       this.#cache.set(address, {
         name: name ?? known2,
@@ -3576,9 +3638,9 @@ function receive(parts, arrival, checkName) {
   const { record, stanza, isDelayed, isArchived } = arrival;
   if (!["message", "retraction", "reactions", "call"].includes(record.kind) || record.isStep)
     return;
-  if (record.kind === "reactions" && record.author === import_chunk_PPWE7WTQ.OWN) return;
+  if (record.kind === "reactions" && record.author === import_chunk_RFGHASBJ.OWN) return;
   const address = record.conversation;
-  if (!isArchived || (0, import_chunk_PPWE7WTQ.resourceOf)(address)) return unlisted.add(record);
+  if (!isArchived || (0, import_chunk_RFGHASBJ.resourceOf)(address)) return unlisted.add(record);
   const group = groups.find(address);
   if (group?.wantsJoin && !entries.get(address)?.isGroup) {
     if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
@@ -3590,7 +3652,7 @@ function receive(parts, arrival, checkName) {
     entries.refresh(address);
   } else if (isOrdinary(parts, arrival)) {
     entries.append(record);
-    if (!group && record.author !== import_chunk_PPWE7WTQ.OWN) checkName(address);
+    if (!group && record.author !== import_chunk_RFGHASBJ.OWN) checkName(address);
   } else {
     entries.add(record, !isDelayed && Boolean(stanza || !entries.get(address)?.unread));
   }
@@ -3635,12 +3697,14 @@ function followMutes({ session, entries }) {
 }
 var RECENT_NAMES = 50;
 var NO_MESSAGES = { latest: void 0, unread: 0, mentioned: false, reaction: void 0 };
+var PRIVATE_CHATS_MAX = 20;
+var READ_PRIVATE_CHAT_MS = 7 * 864e5;
 var List = class {
-  summaries = new import_chunk_PPWE7WTQ.Value(
+  summaries = new import_chunk_RFGHASBJ.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
-  isCurrent = new import_chunk_PPWE7WTQ.Value(false);
+  isCurrent = new import_chunk_RFGHASBJ.Value(false);
   #parts;
   /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
   #flags = /* @__PURE__ */ new Map();
@@ -3688,6 +3752,10 @@ var List = class {
     const loading = new import_chunk_WYRSUOJD.Job(session, async () => this.#loadGroups());
     const naming = new import_chunk_WYRSUOJD.Job(session, () => this.#loadNames());
     entries.settled.on(() => {
+      if (!this.#hasSettled) {
+        for (const { address } of entries.saved.others)
+          if ((0, import_chunk_RFGHASBJ.resourceOf)(address)) unlisted.restore(address);
+      }
       this.#hasSettled = true;
       this.#loadGroups();
       this.isCurrent.set(entries.isCurrent);
@@ -3747,7 +3815,7 @@ var List = class {
   #receiveChange(change) {
     const { entries, unlisted, feed } = this.#parts;
     const { jid = "", deleted } = change.attrs;
-    if ((0, import_chunk_PPWE7WTQ.isTrue)(deleted)) {
+    if ((0, import_chunk_RFGHASBJ.isTrue)(deleted)) {
       this.#flags.delete(jid);
       unlisted.forget(jid);
       feed.deleted.emit(jid);
@@ -3776,7 +3844,9 @@ var List = class {
     if (!entries.all) return;
     const unsent = new Set(outbox.entries.get().map((entry) => entry.to));
     const recent = new Set(unlisted.addresses());
-    const saved = this.#hasSettled ? [] : entries.saved.others.filter(({ address }) => !entries.get(address)?.isGroup);
+    const saved = entries.saved.others.filter(
+      ({ address }) => this.#hasSettled ? unlisted.restoring.has(address) : !entries.get(address)?.isGroup
+    );
     const affected = changed ?? [
       ...this.#shown.keys(),
       ...entries.addresses(),
@@ -3793,17 +3863,25 @@ var List = class {
       const isNameOlder = summary?.left && this.#groupNames.has(address);
       if (summary?.isGroup && summary.name && !isNameOlder)
         this.#groupNames.set(address, summary.name);
-      if ((0, import_chunk_PPWE7WTQ.isEqual)(summary, this.#shown.get(address))) continue;
+      if ((0, import_chunk_RFGHASBJ.isEqual)(summary, this.#shown.get(address))) continue;
       isChanged = true;
       if (summary) this.#shown.set(address, summary);
       else this.#shown.delete(address);
     }
     if (isChanged) this.summaries.set([...this.#shown.values()].sort(byRank));
     const others = [...this.#provisional].flatMap((address) => this.#shown.get(address) ?? []);
-    if (this.#hasSettled)
-      entries.saved.setOthers(
-        others.filter((one) => one.isGroup && !this.#entry(one.address))
-      );
+    if (!this.#hasSettled) return;
+    const since = this.#parts.session.clock.now() - READ_PRIVATE_CHAT_MS;
+    const privateChats = others.filter(
+      (one) => (0, import_chunk_RFGHASBJ.resourceOf)(one.address) && (one.unread > 0 || timeOf(one) > since)
+    );
+    privateChats.sort(
+      (one, other) => Number(other.unread > 0) - Number(one.unread > 0) || byRank(one, other)
+    );
+    entries.saved.setOthers([
+      ...others.filter((one) => one.isGroup && !this.#entry(one.address)),
+      ...privateChats.slice(0, PRIVATE_CHATS_MAX)
+    ]);
   }
   /** @param {string} address */
   #entry(address) {
@@ -3832,11 +3910,11 @@ var List = class {
     const isUnchanged = arrived.length === 0;
     const markedUnread = isUnchanged && markers.isMarkedUnread(address);
     let unread = entry?.markedUnread && !markedUnread ? 0 : entry?.unread ?? 0;
-    const isMention = (message) => Boolean(message && (0, import_chunk_PPWE7WTQ.mentionsUser)(message, session.account, groups.find(address)));
+    const isMention = (message) => Boolean(message && (0, import_chunk_RFGHASBJ.mentionsUser)(message, session.account, groups.find(address)));
     const listed = this.#preview(entry?.latest);
     let mentioned = Boolean(entry?.mentioned || listed?.encryption && isMention(listed));
     for (const record of arrived) {
-      if (record.author !== import_chunk_PPWE7WTQ.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
+      if (record.author !== import_chunk_RFGHASBJ.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
       else if (!record.isAutomatic) unread = 0;
       mentioned = unread > 0 && (mentioned || isMention(this.#preview(record)));
     }
@@ -3928,7 +4006,7 @@ var byRank = (one, other) => Number(other.pinned) - Number(one.pinned) || timeOf
 var withoutAddress = (message) => message.nickname && message.sender && !message.isOwn ? { ...message, sender: void 0 } : message;
 var CHANGES_MAX = 1e3;
 var PendingFlags = class {
-  summaries = new import_chunk_PPWE7WTQ.Value(
+  summaries = new import_chunk_RFGHASBJ.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
@@ -3979,7 +4057,7 @@ var PendingFlags = class {
     if (this.#unsent.length >= CHANGES_MAX)
       throw new import_chunk_WYRSUOJD.ChatError("offline", "Too many changes wait for the server.", true);
     const latest = this.#summary(conversation)?.latest?.key;
-    const change = { id: (0, import_chunk_PPWE7WTQ.randomId)(), conversation, flags, latest };
+    const change = { id: (0, import_chunk_RFGHASBJ.randomId)(), conversation, flags, latest };
     const answered = new Promise((resolve) => this.#callers.set(change, resolve));
     this.#unsent.push(change);
     this.#publish();
@@ -4049,7 +4127,7 @@ var PendingFlags = class {
       if (summary) shown.set(summary.address, apply(summary, this.#remainingFlags(change)));
     }
     const sorted = [...shown.values()].sort(byRank);
-    this.summaries.set((0, import_chunk_PPWE7WTQ.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
+    this.summaries.set((0, import_chunk_RFGHASBJ.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
   }
 };
 function apply(summary, flags) {
@@ -4063,11 +4141,13 @@ function apply(summary, flags) {
 }
 var Unlisted = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_PPWE7WTQ.Signal();
+  changed = new import_chunk_RFGHASBJ.Signal();
   /** The end of each conversation. @type {Map<string, {records: MessageRecord[], messages: Message[]}>} */
   #recent = /* @__PURE__ */ new Map();
   /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
   #loaded = /* @__PURE__ */ new Set();
+  /** The private conversations from an earlier start whose archive has yet to be read. @type {Set<string>} */
+  restoring = /* @__PURE__ */ new Set();
   #parts;
   /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers'>} parts */
   constructor(parts) {
@@ -4091,6 +4171,7 @@ var Unlisted = class {
   /** @param {string} address */
   forget(address) {
     this.#recent.delete(address);
+    this.restoring.delete(address);
   }
   /** @param {string} address A group. */
   load(address) {
@@ -4100,17 +4181,31 @@ var Unlisted = class {
     new import_chunk_WYRSUOJD.Job(session, async (connection) => {
       const group = groups.get(address);
       await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
-      if (!group.hasArchive) return;
-      const covered = new Set(this.#records(address));
-      const { rows } = await new import_chunk_G4KOXLFT.Archive(connection, groups, address).page({
-        before: "",
-        max: UNREAD_MAX
-      });
-      this.#set(address, [
-        ...(0, import_chunk_G4KOXLFT.recordsOf)(rows),
-        ...this.#records(address).filter((record) => !covered.has(record))
-      ]);
+      if (group.hasArchive) await this.#readArchive(connection, address);
     }).schedule();
+  }
+  /** @param {string} address That of an occupant, with whom the user has exchanged private messages. */
+  restore(address) {
+    const { session, markers } = this.#parts;
+    this.restoring.add(address);
+    new import_chunk_WYRSUOJD.Job(session, async (connection) => {
+      await markers.loadPosition(connection, address);
+      await this.#readArchive(connection, address).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+      this.restoring.delete(address);
+      this.changed.emit();
+    }).schedule();
+  }
+  /** @param {import('../protocol/connection.js').Connection} connection @param {string} address */
+  async #readArchive(connection, address) {
+    const covered = new Set(this.#records(address));
+    const { rows } = await new import_chunk_ZROR3XJK.Archive(connection, this.#parts.groups, address).page({
+      before: "",
+      max: UNREAD_MAX
+    });
+    this.#set(address, [
+      ...(0, import_chunk_ZROR3XJK.recordsOf)(rows),
+      ...this.#records(address).filter((record) => !covered.has(record))
+    ]);
   }
   /** @param {string} address */
   messages(address) {
@@ -4130,7 +4225,11 @@ var Unlisted = class {
   /** @param {string} address */
   summary(address) {
     const messages = this.messages(address);
-    const lastRead = messages.map((message) => message.isOwn || this.#parts.markers.isAt(message)).lastIndexOf(true);
+    const marked = ((0, import_chunk_RFGHASBJ.resourceOf)(address) ? this.#records(address) : []).flatMap(
+      (record) => record.kind === "read" && record.author === import_chunk_RFGHASBJ.OWN ? record.target : []
+    );
+    const isMarked = (message) => this.#parts.markers.isAt(message) || Object.values(message.ids).some((id) => id && marked.includes(id));
+    const lastRead = messages.map((message) => message.isOwn || isMarked(message)).lastIndexOf(true);
     const isVisible = (message) => !message.retracted;
     const unread = messages.slice(lastRead + 1).filter(
       (message) => isVisible(message) && [void 0, "missed", "busy"].includes(message.call?.outcome)
@@ -4140,7 +4239,7 @@ var Unlisted = class {
       latest: messages.filter(isVisible).at(-1),
       unread: unread.length,
       mentioned: unread.some(
-        (one) => (0, import_chunk_PPWE7WTQ.mentionsUser)(one, session.account, groups.find(address))
+        (one) => (0, import_chunk_RFGHASBJ.mentionsUser)(one, session.account, groups.find(address))
       ),
       reaction: findReaction(this.#records(address), messages)
     };
@@ -4157,13 +4256,13 @@ var Unlisted = class {
   }
 };
 function withUnsent(summaries, outbox) {
-  const shown = new import_chunk_PPWE7WTQ.Value(summaries.get());
+  const shown = new import_chunk_RFGHASBJ.Value(summaries.get());
   function publish() {
     const listed = summaries.get();
     const entries = outbox.get();
     if (!listed || entries.length === 0) return shown.set(listed);
     const marked = listed.map((summary) => mark(summary, entries));
-    shown.set((0, import_chunk_PPWE7WTQ.reuse)(shown.get() ?? [], marked, ({ address }) => address));
+    shown.set((0, import_chunk_RFGHASBJ.reuse)(shown.get() ?? [], marked, ({ address }) => address));
   }
   summaries.subscribe(publish);
   outbox.subscribe(publish);
@@ -4182,10 +4281,12 @@ function mark(summary, all) {
 }
 var ORIGINALS_MAX = 100;
 function announceMessages(feed) {
-  const announced = new import_chunk_PPWE7WTQ.Signal();
+  const announced = new import_chunk_RFGHASBJ.Signal();
+  const edited = new import_chunk_RFGHASBJ.Signal();
   let originals = [];
+  let edits = [];
   feed.arrived.on(({ record, stanza, isDelayed }) => {
-    if (record.kind !== "message" || record.author === import_chunk_PPWE7WTQ.OWN || record.isStep) return;
+    if (record.kind !== "message" || record.author === import_chunk_RFGHASBJ.OWN || record.isStep) return;
     const announce = (message) => announced.emit(isDelayed ? { ...message, isDelayed } : message);
     const { text, file, sources } = record.content;
     if (!record.target && !sources) {
@@ -4193,16 +4294,26 @@ function announceMessages(feed) {
       if (text || !file || file.url) announce(fold([record])[0]);
       return;
     }
-    if (!sources && !stanza?.getChild("alert", import_chunk_WYRSUOJD.EIDER_NOTIFY)) return;
-    const versions = originals.filter(
-      ({ conversation }) => conversation === record.conversation
-    );
-    const before = fold(versions);
-    const messages = fold([...versions, record]);
-    const changed = messages.find((message, position) => !(0, import_chunk_PPWE7WTQ.isEqual)(message, before[position]));
-    if (changed) announce(changed);
+    if (sources || stanza?.getChild("alert", import_chunk_WYRSUOJD.EIDER_NOTIFY)) {
+      const { message } = changeBy(record, originals);
+      if (message) announce(message);
+    } else {
+      const { message, previous } = changeBy(record, [...originals, ...edits], true);
+      if (message && previous) edited.emit({ message, previous });
+    }
+    if (record.target) edits = [...edits, record].slice(-ORIGINALS_MAX);
   });
-  return announced.on;
+  return {
+    onMessage: announced.on,
+    onEdit: (listener) => edited.on(({ message, previous }) => listener(message, previous))
+  };
+}
+function changeBy(record, earlier, hasOlder) {
+  const versions = earlier.filter(({ conversation }) => conversation === record.conversation);
+  const before = fold(versions, { hasOlder });
+  const after = fold([...versions, record], { hasOlder });
+  const position = after.findIndex((message, index) => !(0, import_chunk_RFGHASBJ.isEqual)(message, before[index]));
+  return { message: after[position], previous: before[position] };
 }
 var UNARCHIVED_MAX = 5e3;
 var REFUSALS_MAX = 100;
@@ -4211,15 +4322,15 @@ var DECRYPTING_MAX = 5e3;
 var isEdit = (record) => record.kind === "message" && Boolean(record.target);
 var Feed = class {
   /** @type {Signal<Arrival & {isArchived: boolean}>} */
-  arrived = new import_chunk_PPWE7WTQ.Signal();
+  arrived = new import_chunk_RFGHASBJ.Signal();
   /** The address of a conversation that the user has deleted. @type {Signal<string>} */
-  deleted = new import_chunk_PPWE7WTQ.Signal();
+  deleted = new import_chunk_RFGHASBJ.Signal();
   /** Rows were deleted or replaced in the archive of this group, or else of the account. @type {Signal<string | undefined>} */
-  rewritten = new import_chunk_PPWE7WTQ.Signal();
+  rewritten = new import_chunk_RFGHASBJ.Signal();
   /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
-  stepsEnded = new import_chunk_PPWE7WTQ.Signal();
+  stepsEnded = new import_chunk_RFGHASBJ.Signal();
   /** Encrypted messages may now read differently. @type {Signal<void>} */
-  keysChanged = new import_chunk_PPWE7WTQ.Signal();
+  keysChanged = new import_chunk_RFGHASBJ.Signal();
   /** @type {MessageRecord[]} */
   #unarchived = [];
   /** The newest step of each streamed answer that has no stored edit since. @type {MessageRecord[]} */
@@ -4242,8 +4353,8 @@ var Feed = class {
       const isNotice = outer.attrs.type === "headline" && session.isFromAccount(outer);
       if (isNotice && outer.getChild("history-changed", import_chunk_WYRSUOJD.CONVERSATIONS))
         return this.rewritten.emit(void 0);
-      const stanza = (0, import_chunk_PPWE7WTQ.unwrap)(outer, session.account);
-      const record = stanza && (0, import_chunk_PPWE7WTQ.readRecord)(stanza, groups);
+      const stanza = (0, import_chunk_RFGHASBJ.unwrap)(outer, session.account);
+      const record = stanza && (0, import_chunk_RFGHASBJ.readRecord)(stanza, groups);
       if (!stanza || !record) return;
       if (record.kind === "rewrite") return this.rewritten.emit(record.conversation);
       if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_WYRSUOJD.HINTS))
@@ -4287,7 +4398,7 @@ var Feed = class {
   }
   /** @param {string} address */
   isRemote(address) {
-    return (0, import_chunk_PPWE7WTQ.domainOf)(address) !== (0, import_chunk_PPWE7WTQ.domainOf)(this.#session.account);
+    return (0, import_chunk_RFGHASBJ.domainOf)(address) !== (0, import_chunk_RFGHASBJ.domainOf)(this.#session.account);
   }
   /** @param {string} address */
   unarchived(address) {
@@ -4355,14 +4466,14 @@ function hasSameTarget(step, { conversation, author, target }) {
   return isEdit(step) && step.conversation === conversation && step.author === author && step.target === target;
 }
 var SIZE_CACHE_MS = 6e5;
-var markerMessage = (to, marker, type = "chat") => (0, import_chunk_PPWE7WTQ.export_xml)("message", { to, type, id: (0, import_chunk_PPWE7WTQ.randomId)() }, marker, (0, import_chunk_PPWE7WTQ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS }));
+var markerMessage = (to, marker, type = "chat") => (0, import_chunk_RFGHASBJ.export_xml)("message", { to, type, id: (0, import_chunk_RFGHASBJ.randomId)() }, marker, (0, import_chunk_RFGHASBJ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS }));
 var Markers = class {
   /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
-  moved = new import_chunk_PPWE7WTQ.Signal();
+  moved = new import_chunk_RFGHASBJ.Signal();
   /** The same, if the server has not stored that. @type {Signal<string>} */
-  lost = new import_chunk_PPWE7WTQ.Signal();
+  lost = new import_chunk_RFGHASBJ.Signal();
   /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
-  marked = new import_chunk_PPWE7WTQ.Signal();
+  marked = new import_chunk_RFGHASBJ.Signal();
   /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
   #positions = /* @__PURE__ */ new Map();
   /** By conversation, this device's last mark. @type {Map<string, Mark>} */
@@ -4394,21 +4505,21 @@ var Markers = class {
     );
     session.stanzas.on((stanza) => {
       if (session.isFromAccount(stanza))
-        this.#readPositions((0, import_chunk_VNMAU4XW.eventOf)(stanza, import_chunk_WYRSUOJD.DISPLAYED)?.getChildren("item") ?? []);
+        this.#readPositions((0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.DISPLAYED)?.getChildren("item") ?? []);
     });
     feed.arrived.on(({ record, stanza, isCarbon, isArchived }) => {
       const { conversation, ids } = record;
-      if (record.author === import_chunk_PPWE7WTQ.OWN && record.kind === "read") {
+      if (record.author === import_chunk_RFGHASBJ.OWN && record.kind === "read") {
         if (!isArchived) this.lost.emit(conversation);
         this.#move(conversation, record.target);
       }
       const isReadable2 = record.kind === "message" && !record.content.unsupported;
       const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_WYRSUOJD.RECEIPTS);
-      if (wantsReceipt && !isCarbon && record.author !== import_chunk_PPWE7WTQ.OWN && contacts.seesPresence(conversation)) {
+      if (wantsReceipt && !isCarbon && record.author !== import_chunk_RFGHASBJ.OWN && contacts.seesPresence(conversation)) {
         session.connection?.send(
           markerMessage(
             conversation,
-            (0, import_chunk_PPWE7WTQ.export_xml)("received", { xmlns: import_chunk_WYRSUOJD.RECEIPTS, id: ids.id })
+            (0, import_chunk_RFGHASBJ.export_xml)("received", { xmlns: import_chunk_WYRSUOJD.RECEIPTS, id: ids.id })
           )
         );
       }
@@ -4438,7 +4549,7 @@ var Markers = class {
    * @param {string} address
    */
   async loadPosition(connection, address) {
-    const item = await (0, import_chunk_VNMAU4XW.readPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, address);
+    const item = await (0, import_chunk_JGKO7X5Y.readPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, address);
     if (item) this.#readPositions([item]);
   }
   /**
@@ -4548,17 +4659,17 @@ var Markers = class {
       const isStored = await this.#tellGroup(connection, group, announcement ?? stanza);
       if (isStored && !announcement && entries.get(conversation)?.group) return;
     }
-    const position = (0, import_chunk_PPWE7WTQ.export_xml)("stanza-id", {
+    const position = (0, import_chunk_RFGHASBJ.export_xml)("stanza-id", {
       xmlns: import_chunk_WYRSUOJD.STANZA_ID,
       by: group ? conversation : connection.account,
       id: stanza
     });
-    const item = (0, import_chunk_PPWE7WTQ.export_xml)(
+    const item = (0, import_chunk_RFGHASBJ.export_xml)(
       "item",
       { id: conversation },
-      (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.DISPLAYED }, position)
+      (0, import_chunk_RFGHASBJ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.DISPLAYED }, position)
     );
-    await (0, import_chunk_VNMAU4XW.publishPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, item).catch((error) => {
+    await (0, import_chunk_JGKO7X5Y.publishPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, item).catch((error) => {
       (0, import_chunk_WYRSUOJD.ignoreRefusal)(error);
       this.lost.emit(conversation);
     });
@@ -4570,11 +4681,11 @@ var Markers = class {
    * @param {string} id
    */
   async #tellGroup(connection, { address }, id) {
-    const marker = (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id });
+    const marker = (0, import_chunk_RFGHASBJ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id });
     const message = markerMessage(address, marker, "groupchat");
     let isStored = false;
     const stop = this.#parts.feed.arrived.on(({ record, isArchived }) => {
-      isStored ||= isArchived && record.author === import_chunk_PPWE7WTQ.OWN && record.ids.id === message.attrs.id;
+      isStored ||= isArchived && record.author === import_chunk_RFGHASBJ.OWN && record.ids.id === message.attrs.id;
     });
     connection.send(message);
     await connection.acknowledged().finally(stop);
@@ -4591,7 +4702,7 @@ var Markers = class {
     if (group.isPublic || group.occupants.size > READERS_MAX) return false;
     const known2 = this.#sizes.get(group.address);
     if (known2 && performance.now() - known2.time < SIZE_CACHE_MS) return known2.isSmall;
-    const members = (0, import_chunk_PPWE7WTQ.readMembers)(connection, group, READERS_MAX + 1);
+    const members = (0, import_chunk_RFGHASBJ.readMembers)(connection, group, READERS_MAX + 1);
     const isSmall = await members.then(
       (all) => all.length <= READERS_MAX && all.some(({ role }) => role === "owner"),
       (error) => group.isLocal ? Promise.reject(error) : false
@@ -4615,7 +4726,7 @@ var Markers = class {
   }
 };
 async function sendMarker(connection, to, id) {
-  const marker = markerMessage(to, (0, import_chunk_PPWE7WTQ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id }));
+  const marker = markerMessage(to, (0, import_chunk_RFGHASBJ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id }));
   let isAccepted = true;
   const stop = connection.received.on(({ attrs }) => {
     if (attrs.id === marker.attrs.id && attrs.type === "error") isAccepted = false;
@@ -4626,8 +4737,6 @@ async function sendMarker(connection, to, id) {
 }
 var ON_DEVICE_ROWS = 1e3;
 var REQUESTS_MAX = 4;
-var SEPARATORS = /[\s!-/:-@]+/;
-var SPECIAL_LETTERS = { ß: "ss", ı: "i", ø: "o", ł: "l", đ: "d", æ: "ae", œ: "oe", ς: "σ" };
 var Search = class {
   #parts;
   /**
@@ -4654,7 +4763,7 @@ var Search = class {
       { address: conversation },
       ...others.map(({ address }) => ({ address, mayRefuse: true }))
     ].map((archive) => ({ ...archive, before: "", rows: /* @__PURE__ */ new Map(), changes: [] }));
-    return findOnServer(this.#parts, words, archives, import_chunk_G4KOXLFT.PAGE_ROWS);
+    return findOnServer(this.#parts, words, archives, import_chunk_ZROR3XJK.PAGE_ROWS);
   }
   /** @param {Connection} connection @param {string} words @param {string} address */
   async #findOnDevice(connection, words, address) {
@@ -4662,9 +4771,9 @@ var Search = class {
     const group = groups.find(address);
     if (group?.takesPart) await group.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     if (group?.hasArchive === false)
-      return { messages: matches(feed.unarchived(address), words) };
+      return { messages: matches(feed.unarchived(address), words, true) };
     const known2 = this.#loaded?.address === address ? this.#loaded : void 0;
-    const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, address);
+    const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, address);
     const newest = await archive.backTo(
       ({ id }) => id === known2?.rows.at(-1)?.id,
       ON_DEVICE_ROWS
@@ -4674,27 +4783,26 @@ var Search = class {
     const rows = all.slice(-ON_DEVICE_ROWS);
     const isComplete = (continued ?? newest).isComplete && rows.length === all.length;
     this.#loaded = { address, rows, isComplete };
-    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_G4KOXLFT.PAGE_ROWS);
+    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_ZROR3XJK.PAGE_ROWS);
   }
 };
 function resultsAmong(parts, words, loaded, limit) {
   const { address, rows, isComplete } = loaded;
-  const found = matches((0, import_chunk_G4KOXLFT.recordsOf)(rows), words);
+  const found = matches((0, import_chunk_ZROR3XJK.recordsOf)(rows), words, true);
   async function loadOlder() {
-    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_G4KOXLFT.PAGE_ROWS);
-    const archive = new import_chunk_G4KOXLFT.Archive(await parts.session.connected(), parts.groups, address);
+    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_ZROR3XJK.PAGE_ROWS);
+    const archive = new import_chunk_ZROR3XJK.Archive(await parts.session.connected(), parts.groups, address);
     const older = await archive.backTo(() => false, ON_DEVICE_ROWS, rows[0].id);
     const extended = { address, rows: [...older.rows, ...rows], isComplete: older.isComplete };
-    return resultsAmong(parts, words, extended, found.length + import_chunk_G4KOXLFT.PAGE_ROWS);
+    return resultsAmong(parts, words, extended, found.length + import_chunk_ZROR3XJK.PAGE_ROWS);
   }
   const hasOlder = found.length > limit || !isComplete;
   return { messages: found.slice(0, limit), ...hasOlder && { loadOlder } };
 }
-function matches(records, words) {
-  const wanted = simplify(words).split(SEPARATORS).filter(Boolean);
-  const found = fold(records).filter(({ text, file }) => {
-    const content = simplify(`${text} ${file?.name ?? ""}`);
-    return wanted.length > 0 && wanted.every((word) => content.includes(word));
+function matches(records, words, findsMiddles) {
+  const found = fold(records).filter(({ text, file, moreFiles = [] }) => {
+    const names = [file, ...moreFiles].map((one) => one?.name ?? "");
+    return (0, import_chunk_RFGHASBJ.matchesText)([text, ...names].join(" "), words, findsMiddles);
   });
   return found.reverse().map(withoutQuotation);
 }
@@ -4707,19 +4815,19 @@ async function findOnServer(parts, words, earlier, limit) {
   const archives = await Promise.all(
     earlier.map((progress) => searchFurther(parts, connection, words, progress))
   );
-  const records = (0, import_chunk_G4KOXLFT.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
+  const records = (0, import_chunk_ZROR3XJK.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
   records.sort((one, other) => one.time - other.time);
   const changes = archives.flatMap((archive) => archive.changes);
   const addresses = new Set(records.map((record) => record.conversation));
   const found = [...addresses].flatMap((address) => resultsIn(address, records, changes, words)).sort((one, other) => other.time - one.time);
   const hasOlder = found.length > limit || archives.some(({ before }) => before !== void 0);
   const messages = found.slice(0, limit);
-  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_G4KOXLFT.PAGE_ROWS);
+  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_ZROR3XJK.PAGE_ROWS);
   return { messages, ...hasOlder && { loadOlder } };
 }
 async function searchFurther({ groups }, connection, words, progress) {
   const { address, mayRefuse } = progress;
-  const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, address);
+  const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, address);
   const rows = new Map(progress.rows);
   let added = [];
   let { before } = progress;
@@ -4729,40 +4837,32 @@ async function searchFurther({ groups }, connection, words, progress) {
     before = page?.olderBefore;
     added = [...page?.rows.filter(({ id }) => !rows.has(id)) ?? [], ...added];
     for (const row of added) rows.set(row.id, row);
-    if (added.length >= import_chunk_G4KOXLFT.PAGE_ROWS) break;
+    if (added.length >= import_chunk_ZROR3XJK.PAGE_ROWS) break;
   }
-  const isGroup = address && groups.find(address);
-  const records = (0, import_chunk_G4KOXLFT.recordsOf)(added).sort((one, other) => one.time - other.time);
-  const later = isGroup ? [] : await laterChanges(archive, records, records[0]?.ids.stanza);
+  const records = (0, import_chunk_ZROR3XJK.recordsOf)(added).sort((one, other) => one.time - other.time);
+  const later = await laterChanges(archive, records, records[0]?.ids.stanza);
   return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
 function resultsIn(address, records, changes, words) {
-  const belongs = ({ conversation }) => conversation === address;
-  const found = records.filter(
-    (record) => belongs(record) && !isEncrypted(record) && !isOnlyQuoted(record, words)
-  );
-  const current = fold([...found, ...changes.filter(belongs)]);
-  const retracted = new Set(current.filter((message) => message.retracted).map(({ key }) => key));
-  return fold(found).filter(({ key }) => !retracted.has(key)).map(withoutQuotation);
-}
-var isEncrypted = (record) => record.kind === "message" && record.content.encryption;
-var simplify = (text) => text.normalize("NFKD").toLowerCase().replace(/[\u0300-\u036F\u0591-\u05C7\u064B-\u065F\u0670]/g, "").replace(/[ßıøłđæœς]/g, (letter) => SPECIAL_LETTERS[letter]);
-function isOnlyQuoted(record, words) {
-  if (record.kind !== "message" || !record.content.reply) return false;
-  const { text, file, reply } = record.content;
-  const [own, quoted] = [`${text} ${file?.name ?? ""}`, reply.text].map(simplify);
-  return simplify(words).split(SEPARATORS).some((word) => quoted.includes(word) && !own.includes(word));
+  const changeIds = new Set(changes.map(({ ids }) => ids.stanza));
+  const versions = [...records.filter(({ ids }) => !changeIds.has(ids.stanza)), ...changes].filter(({ conversation }) => conversation === address).sort((one, other) => one.time - other.time);
+  return matches(versions, words).filter((message) => !message.encryption);
 }
 var LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\]|10\.0\.2\.2)(:\d+)?([/?]|$)/i;
 function checkOptions(options) {
-  (0, import_chunk_PPWE7WTQ.checkPlatform)(options.WebSocket);
+  (0, import_chunk_RFGHASBJ.checkPlatform)(options.WebSocket);
   const isSecure = /^wss:\/\/[^\s/]/i.test(options.url);
   if (!isSecure && !LOOPBACK_URL.test(options.url))
     throw (0, import_chunk_WYRSUOJD.invalid)("The URL must start with wss://.");
-  const address = (0, import_chunk_PPWE7WTQ.bare)((0, import_chunk_PPWE7WTQ.normalise)(options.address));
+  const address = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(options.address));
   if (!address.includes("@")) throw (0, import_chunk_WYRSUOJD.invalid)("The address must have the form user@domain.");
   if (![void 0, "contacts", "anybody"].includes(options.autoJoin))
     throw (0, import_chunk_WYRSUOJD.invalid)('autoJoin must be "contacts" or "anybody".');
+  if (options.encryption && !options.store) {
+    throw (0, import_chunk_WYRSUOJD.invalid)(
+      "Encryption needs a store that keeps its keys. Pass indexedDbStore() or fileStore() as the option store, or memoryStore() if the keys and the encrypted history may end with this client."
+    );
+  }
   return { ...options, address };
 }
 var uploadsAside = (entry) => Boolean(entry.mayBeOvertaken && entry.file && !entry.url);
@@ -4931,8 +5031,30 @@ async function videoWithoutMetadata(file, name = file.name ?? "") {
   if (blanks.length > PARTS_MAX) throw new Error("The video has too many parts.");
   return blanks.length > 0 ? overwrite(file, blanks) : file;
 }
+var GPS_POINTER = /[\x88ˆ]%\0[\x04\r]\0\0\0\x01|%[\x88ˆ][\x04\r]\0\x01\0\0\0/;
+var GPS_TEXT = /GPSLatitude|ISO6709|CMT4II\*|freeGPS |[+-]\d\d\.\d{3,}[+-]\d{3}\.\d{3,}([+-][\d.]+)?\//;
+var PHOTO = /^image\/|\.(arw|avif|cr[23]|dng|hei[cf]|jfif|jpe?g|jxl|nef|orf|png|raf|rw2|tiff?|webp)$/i;
+var namesLocation = (text) => GPS_POINTER.test(text) || GPS_TEXT.test(text);
+var isPhoto = (file) => PHOTO.test(file?.type ?? "") || PHOTO.test(file?.name ?? "");
+var cannotRemove = (kind) => new import_chunk_WYRSUOJD.ChatError(
+  "cannot-remove-location",
+  `This ${kind} may reveal where it was recorded, and that cannot be removed.`
+);
+async function withoutLocation(body, file) {
+  const photo = !("size" in body) && photoWithoutLocation(body);
+  if (photo) return photo;
+  if (!("size" in body) && isPhoto(file) && namesLocation((0, import_chunk_RFGHASBJ.binary)(body)))
+    throw cannotRemove("photo");
+  try {
+    const blob = "size" in body ? body : new Blob([body]);
+    const video = await videoWithoutMetadata(blob, file?.name);
+    return video === blob ? body : video;
+  } catch {
+    if (!file || !isVideo(file)) return body;
+    throw cannotRemove("video");
+  }
+}
 var HEADERS = ["authorization", "cookie", "expires"];
-var PHOTO = /^image\/|\.(avif|dng|hei[cf]|jfif|jpe?g|png|tiff?|webp)$/i;
 var STALL_MS = 6e4;
 var HEARTBEAT_MS = 5e3;
 var DOWNLOAD_MS = 3e5;
@@ -4941,7 +5063,7 @@ var CHUNK_BYTES = 65536;
 var failedSlots = /* @__PURE__ */ new WeakMap();
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
-  (0, import_chunk_G4KOXLFT.assertCipher)(session.cipher, entry);
+  (0, import_chunk_ZROR3XJK.assertCipher)(session.cipher, entry);
   let cancelBeat = () => {
   };
   let beatAt = performance.now();
@@ -4954,9 +5076,8 @@ async function upload(session, connection, outbox, entry) {
   }
   beat();
   try {
-    const body = await (entry.isForwarded ? copyOf(session, connection, entry) : bodyOf(session, entry).then(
-      (own) => entry.keepsMetadata ? own : withoutLocation(own, entry.file)
-    ));
+    const original = await (entry.isForwarded ? copyOf(session, connection, entry) : bodyOf(session, entry));
+    const body = original && !entry.keepsMetadata ? await withoutLocation(original, entry.file) : original;
     const uploaded = body ? await transfer(session, connection, outbox, entry, body, beat) : { url: entry.uri };
     await outbox.change(entry, uploaded);
   } finally {
@@ -4997,10 +5118,10 @@ async function putFile(session, connection, file, { signal, onProgress } = {}) {
   const { name, body } = file;
   const type = file.type || "application/octet-stream";
   const end = file.expiresAt === void 0 ? "" : new Date(file.expiresAt).toISOString();
-  const request = (0, import_chunk_PPWE7WTQ.export_xml)(
+  const request = (0, import_chunk_RFGHASBJ.export_xml)(
     "request",
     { xmlns: import_chunk_WYRSUOJD.UPLOAD, filename: name, size: sizeOf(body), "content-type": type },
-    end ? (0, import_chunk_PPWE7WTQ.export_xml)("ephemeral", { xmlns: import_chunk_WYRSUOJD.UPLOAD_PURPOSE, "expire-before": end }) : void 0
+    end ? (0, import_chunk_RFGHASBJ.export_xml)("ephemeral", { xmlns: import_chunk_WYRSUOJD.UPLOAD_PURPOSE, "expire-before": end }) : void 0
   );
   const failed = failedSlots.get(session) ?? /* @__PURE__ */ new Set();
   failedSlots.set(session, failed);
@@ -5053,26 +5174,27 @@ async function giveBack(session, connection, failed) {
 async function deleteFiles({ services }, connection, urls) {
   const left = [];
   for (const link of services?.uploads ? urls : []) {
-    const url = (0, import_chunk_PPWE7WTQ.webUrlOf)(link);
-    await connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("delete", { xmlns: import_chunk_WYRSUOJD.EIDER_UPLOAD, url }), services?.uploads).catch((error) => {
+    const url = (0, import_chunk_RFGHASBJ.webUrlOf)(link);
+    await connection.request("set", (0, import_chunk_RFGHASBJ.export_xml)("delete", { xmlns: import_chunk_WYRSUOJD.EIDER_UPLOAD, url }), services?.uploads).catch((error) => {
       (0, import_chunk_WYRSUOJD.logUnexpected)(error);
-      if (error === connection.error || !(0, import_chunk_WYRSUOJD.isPermanent)(error)) left.push(url);
+      if (error === connection.error || !(0, import_chunk_WYRSUOJD.isPermanent)(error)) left.push(link);
     });
   }
   return left;
 }
-async function copyOf(session, connection, { uri = "", isEncrypted: isEncrypted2 }) {
-  const url = (0, import_chunk_PPWE7WTQ.webUrlOf)(uri);
-  const needsCopy = (0, import_chunk_PPWE7WTQ.isEncryptedUrl)(uri) && !isEncrypted2;
+async function copyOf(session, connection, { uri = "", isEncrypted, file: info }) {
+  const url = (0, import_chunk_RFGHASBJ.webUrlOf)(uri);
+  const needsCopy = (0, import_chunk_RFGHASBJ.isEncryptedUrl)(uri) && !isEncrypted;
   const file = needsCopy || isOnOwnServer(session, url) ? await download(session, connection, url) : void 0;
   if (needsCopy && !file)
     throw new import_chunk_WYRSUOJD.ChatError("download-failed", "The file cannot be downloaded.");
-  return file && (0, import_chunk_PPWE7WTQ.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
+  if (file && (0, import_chunk_RFGHASBJ.isEncryptedUrl)(uri)) return session.cipher?.decryptFile(uri, file);
+  return file && isPhoto(info) ? new Uint8Array(await new Response(file).arrayBuffer()) : file;
 }
 function isOnOwnServer({ options, services, account }, uri) {
   const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
   const host = hostOf(uri);
-  return Boolean(host) && [(0, import_chunk_PPWE7WTQ.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
+  return Boolean(host) && [(0, import_chunk_RFGHASBJ.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
 }
 async function download({ options, services }, connection, uri) {
   const controller = new AbortController();
@@ -5096,7 +5218,7 @@ async function download({ options, services }, connection, uri) {
   } catch (error) {
     if (connection.error || error instanceof import_chunk_WYRSUOJD.ChatError) throw connection.error ?? error;
     if (response && !controller.signal.aborted) throw interrupted();
-    await connection.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    await connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return void 0;
   } finally {
     for (const stop of stops) stop();
@@ -5114,25 +5236,9 @@ async function bodyOf(session, { id, uri, file }) {
   try {
     const response = await fetch(uri);
     if (response.status >= 400) throw new Error(`status ${response.status}`);
-    const isPhoto = PHOTO.test(file?.type ?? "") || PHOTO.test(file?.name ?? "");
-    return isPhoto ? new Uint8Array(await response.arrayBuffer()) : await response.blob();
+    return isPhoto(file) ? new Uint8Array(await response.arrayBuffer()) : await response.blob();
   } catch (error) {
     throw new import_chunk_WYRSUOJD.ChatError("upload-failed", `The file cannot be read from its uri: ${error}`);
-  }
-}
-async function withoutLocation(body, file) {
-  const photo = !("size" in body) && photoWithoutLocation(body);
-  if (photo) return photo;
-  try {
-    const blob = "size" in body ? body : new Blob([body]);
-    const video = await videoWithoutMetadata(blob, file?.name);
-    return video === blob ? body : video;
-  } catch {
-    if (!file || !isVideo(file)) return body;
-    throw new import_chunk_WYRSUOJD.ChatError(
-      "cannot-remove-location",
-      "This video may reveal where it was recorded, and that cannot be removed."
-    );
   }
 }
 function putInBrowser({ url, headers, body, signal, onProgress }) {
@@ -5177,7 +5283,7 @@ var Deletions = class {
     session.online.on(() => {
       if (this.#waiting.get().length > 0) this.#job.schedule();
     });
-    const kept = (0, import_chunk_PPWE7WTQ.derive)(
+    const kept = (0, import_chunk_RFGHASBJ.derive)(
       session.storage.outbox,
       (entries) => entries.flatMap(({ uri }) => uri && this.#isKept(uri) ? uri : [])
     );
@@ -5190,25 +5296,31 @@ var Deletions = class {
   /** A logout drops the forwards and these requests, so this is the last attempt. */
   async finish() {
     const { connection } = this.#session;
-    if (connection) await deleteFiles(this.#session, connection, this.#waiting.get());
+    if (connection) await this.#attempt(connection, this.#waiting.get());
   }
-  /** Makes the first attempt. @param {Connection} connection @param {string[]} urls */
-  async start(connection, urls) {
-    const kept = urls.filter((url) => this.#isKept(url));
-    const due = urls.filter((url) => !kept.includes(url));
-    const left = [...kept, ...await deleteFiles(this.#session, connection, due)];
+  /** Makes the first attempt. @param {Connection} connection @param {string} conversation @param {string[]} urls */
+  async start(connection, conversation, urls) {
+    const deletions = urls.map((url) => ({ url, conversation }));
+    const kept = deletions.filter(({ url }) => this.#isKept(url));
+    const due = deletions.filter((one) => !kept.includes(one));
+    const left = [...kept, ...await this.#attempt(connection, due)];
     if (left.length === 0) return;
     await this.#waiting.update((all) => [...all, ...left].slice(-WAITING_MAX));
     this.#job.schedule((0, import_chunk_WYRSUOJD.backoff)(0));
   }
   /** @param {Connection} connection */
   async #repeat(connection) {
-    const urls = (await this.#waiting.load()).filter((url) => !this.#isKept(url));
-    const left = await deleteFiles(this.#session, connection, urls);
-    await this.#waiting.update(
-      (all) => all.filter((url) => left.includes(url) || !urls.includes(url))
-    );
+    const due = (await this.#waiting.load()).filter(({ url }) => !this.#isKept(url));
+    const left = await this.#attempt(connection, due);
+    const done = due.filter((one) => !left.includes(one)).map(({ url }) => url);
+    await this.#waiting.update((all) => all.filter(({ url }) => !done.includes(url)));
     if (left.length > 0) throw (0, import_chunk_WYRSUOJD.offline)();
+  }
+  /** Returns those that have failed temporarily. @param {Connection} connection @param {Deletion[]} deletions */
+  async #attempt(connection, deletions) {
+    const urls = deletions.map(({ url }) => url);
+    const left = await deleteFiles(this.#session, connection, urls);
+    return deletions.filter(({ url }) => left.includes(url));
   }
 };
 var TAKEOVER_MS = 15e3;
@@ -5316,15 +5428,15 @@ var Sender = class {
     const { groups, session } = this.#parts;
     const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
     await group?.ready(connection);
-    const archive = new import_chunk_G4KOXLFT.Archive(connection, groups, entry.to);
+    const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, entry.to);
     if (entry.attempt && await this.#wasStored(connection, archive, entry, entry.attempt))
       return;
-    const stanza = await (0, import_chunk_G4KOXLFT.stanzaFor)(session.cipher, connection, entry, Boolean(group));
+    const stanza = await (0, import_chunk_ZROR3XJK.stanzaFor)(session.cipher, connection, entry, Boolean(group));
     const first = entry.attempt ?? {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
     };
-    const attempt = { ...first, id: (0, import_chunk_PPWE7WTQ.randomId)() };
+    const attempt = { ...first, id: (0, import_chunk_RFGHASBJ.randomId)() };
     if (connection.error) throw connection.error;
     const error = this.#refusalOfOriginal(entry);
     if (error)
@@ -5375,7 +5487,7 @@ var Sender = class {
     const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
     if (!isReadable2 || !isComplete || !await archive.isKept(this.#parts.contacts.has(entry.to)))
       throw unconfirmed();
-    const resend = (0, import_chunk_PPWE7WTQ.export_xml)("resend", {
+    const resend = (0, import_chunk_RFGHASBJ.export_xml)("resend", {
       xmlns: import_chunk_WYRSUOJD.EIDER_RESEND,
       since: new Date(anchorTime ?? 0).toISOString()
     });
@@ -5400,7 +5512,7 @@ var Sender = class {
           seen.refusal = (0, import_chunk_WYRSUOJD.errorOf)(stanza.getChild("error"));
       }),
       this.#parts.feed.arrived.on(({ record }) => {
-        if (record.author === import_chunk_PPWE7WTQ.OWN && record.ids.origin === entry.id && record.kind !== "error")
+        if (record.author === import_chunk_RFGHASBJ.OWN && record.ids.origin === entry.id && record.kind !== "error")
           seen.echo = record;
       })
     ];
@@ -5436,7 +5548,7 @@ var Sender = class {
     this.#anchor = record.ids.stanza ? { id: record.ids.stanza, time } : void 0;
     if (!feed.isRemote(entry.to)) this.#forgetErrors(entry);
     if (!isInFeed) feed.add({ record });
-    if (entry.deletes) await this.#outbox.deletions.start(connection, entry.deletes);
+    if (entry.deletes) await this.#outbox.deletions.start(connection, entry.to, entry.deletes);
     await this.#outbox.remove(({ id }) => id === entry.id);
   }
   /** @param {Entry} entry */
@@ -5450,7 +5562,7 @@ var Sender = class {
   }
 };
 async function lookUp(archive, { id, attempt }) {
-  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_PPWE7WTQ.OWN) && (record.ids.origin ?? record.ids.id) === id;
+  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_RFGHASBJ.OWN) && (record.ids.origin ?? record.ids.id) === id;
   const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   const anchorTime = result?.isFound ? result.rows[0].record?.time : void 0;
   return {
@@ -5461,9 +5573,19 @@ async function lookUp(archive, { id, attempt }) {
   };
 }
 var unconfirmed = () => new import_chunk_WYRSUOJD.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
+function guardUnloading(session, unsent) {
+  if (session.options.store || !globalThis.addEventListener) return;
+  const ask = (event) => event.preventDefault();
+  function update() {
+    if (unsent.get().length > 0 && !session.isStopped) addEventListener("beforeunload", ask);
+    else removeEventListener("beforeunload", ask);
+  }
+  unsent.subscribe(update);
+  session.status.subscribe(update);
+}
 var SLOW_UPLOAD_MS = 3e3;
 var COPY_WAIT_MS = 6e5;
-var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_PPWE7WTQ.OWN, ids: { origin: id }, time });
+var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_RFGHASBJ.OWN, ids: { origin: id }, time });
 function failOrphans(all) {
   const failures = /* @__PURE__ */ new Map();
   return all.map((entry) => {
@@ -5481,7 +5603,7 @@ function entriesAt(entries, to, key) {
 }
 var Outbox = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_PPWE7WTQ.Signal();
+  changed = new import_chunk_RFGHASBJ.Signal();
   /** This tab's running uploads, by entry. @type {Map<string, {progress: number, startedAt: number}>} */
   uploads = /* @__PURE__ */ new Map();
   #parts;
@@ -5499,6 +5621,21 @@ var Outbox = class {
       this.#wakeSenders();
     });
     parts.session.online.on(() => this.#wakeSenders());
+    this.unsent = new import_chunk_RFGHASBJ.Value(this.#listUnsent());
+    for (const source of [this.entries, this.#storage.deletions])
+      source.subscribe(() => this.unsent.set(this.#listUnsent()));
+    guardUnloading(parts.session, this.unsent);
+  }
+  /** Everything that a logout would drop. */
+  #listUnsent() {
+    const queued = { state: (
+      /** @type {const} */
+      "queued"
+    ) };
+    return [
+      ...this.entries.get().map(({ to, failure }) => ({ conversation: to, ...failure ?? queued })),
+      ...this.#storage.deletions.get().map(({ conversation }) => ({ conversation, ...queued }))
+    ];
   }
   /**
    * Adds all or none.
@@ -5510,12 +5647,12 @@ var Outbox = class {
     const { session, groups } = this.#parts;
     await session.prepared;
     session.assertRunning();
-    const isEncrypted2 = payloads[0].isEncrypted || session.cipher?.isEncrypted(to) || void 0;
+    const isEncrypted = payloads[0].isEncrypted || session.cipher?.isEncrypted(to) || void 0;
     const isGroup = Boolean(groups.find(to));
     const progress = {
       to,
       isGroup,
-      isEncrypted: isEncrypted2,
+      isEncrypted,
       time: session.clock.now(),
       tab: this.#storage.tab
     };
@@ -5524,10 +5661,10 @@ var Outbox = class {
       const entry = {
         ...payload,
         ...progress,
-        id: (0, import_chunk_PPWE7WTQ.randomId)(),
+        id: (0, import_chunk_RFGHASBJ.randomId)(),
         captionOf: isCaption ? added.at(-1)?.id : void 0
       };
-      if (entry.reply?.isEncrypted && !isEncrypted2)
+      if (entry.reply?.isEncrypted && !isEncrypted)
         entry.reply = { ...entry.reply, text: "" };
       const { kind } = this.recordOf(entry);
       if (!entry.changes && kind !== "message")
@@ -5552,7 +5689,7 @@ var Outbox = class {
     await session.connected();
     const isDone = () => !isBeingCopied(this.entries.get(), urls);
     const values = [this.entries, session.status];
-    await (0, import_chunk_PPWE7WTQ.until)(() => isDone() || !session.connection, values, COPY_WAIT_MS);
+    await (0, import_chunk_RFGHASBJ.until)(() => isDone() || !session.connection, values, COPY_WAIT_MS);
     if (!isDone()) throw (0, import_chunk_WYRSUOJD.offline)("A forward of the file is still waiting.");
   }
   /** Resolves when the server has stored an entry that was just added. @param {string} id @returns {Promise<void>} */
@@ -5669,17 +5806,17 @@ var Outbox = class {
     const { id, to, time, file, url } = entry;
     const group = this.#parts.groups.find(to);
     const isGroup = entry.isGroup || Boolean(group);
-    const lacksWebUrl = file && !(0, import_chunk_PPWE7WTQ.isWebUrl)(url);
-    const payload = (0, import_chunk_PPWE7WTQ.readPayload)(
-      (0, import_chunk_PPWE7WTQ.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
+    const lacksWebUrl = file && !(0, import_chunk_RFGHASBJ.isWebUrl)(url);
+    const payload = (0, import_chunk_RFGHASBJ.readPayload)(
+      (0, import_chunk_RFGHASBJ.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
     );
     if (lacksWebUrl && payload.kind === "message") {
       const location = url ? { url } : { progress: this.uploads.get(id)?.progress ?? 0 };
-      payload.content.file = { ...(0, import_chunk_PPWE7WTQ.infoOf)(payload.content.file ?? file), ...location };
+      payload.content.file = { ...(0, import_chunk_RFGHASBJ.infoOf)(payload.content.file ?? file), ...location };
     }
     if (entry.isEncrypted && payload.kind === "message") payload.content.encryption = {};
     const author = {
-      author: import_chunk_PPWE7WTQ.OWN,
+      author: import_chunk_RFGHASBJ.OWN,
       sender: this.#parts.session.account,
       nickname: group?.nickname
     };
@@ -5725,9 +5862,9 @@ var Finder = class {
     const found = /* @__PURE__ */ new Map();
     for (const { address = "", name, nickname } of candidates) {
       const known2 = [names.of(address), name, nickname];
-      const searched = [...known2, (0, import_chunk_PPWE7WTQ.userOf)(address)].join(" ").toLowerCase();
+      const searched = [...known2, (0, import_chunk_RFGHASBJ.userOf)(address)].join(" ");
       const isPerson = address.includes("@") && address !== session.account;
-      if (isPerson && words.every((word) => searched.includes(word))) {
+      if (isPerson && (0, import_chunk_RFGHASBJ.matchesName)(searched, text)) {
         found.set(address, found.get(address) ?? known2.find(Boolean));
       }
     }
@@ -5738,17 +5875,17 @@ var Finder = class {
     const own = this.#parts.groups.all().filter((group) => group.isLocal && group.takesPart);
     const lists = own.slice(0, GROUPS_MAX).map(async (group) => {
       await group.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
-      return group.info && !group.isPublic ? (0, import_chunk_PPWE7WTQ.readMembers)(connection, group) : [];
+      return group.info && !group.isPublic ? (0, import_chunk_RFGHASBJ.readMembers)(connection, group) : [];
     });
     return (await Promise.all(lists)).flat();
   }
 };
 async function searchHost(connection, words) {
-  const host = (0, import_chunk_PPWE7WTQ.domainOf)(connection.account);
-  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_PPWE7WTQ.export_xml)(field, {}, word)));
+  const host = (0, import_chunk_RFGHASBJ.domainOf)(connection.account);
+  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_RFGHASBJ.export_xml)(field, {}, word)));
   const results = await Promise.all(
     fields.map(
-      (field) => connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.SEARCH }, field), host).catch(import_chunk_WYRSUOJD.ignoreRefusal)
+      (field) => connection.request("set", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.SEARCH }, field), host).catch(import_chunk_WYRSUOJD.ignoreRefusal)
     )
   );
   const items = results.flatMap((result) => result?.getChildren("item") ?? []);
@@ -5763,19 +5900,19 @@ var INVITE = "urn:xmpp:invite#invite";
 var INVITE_TO_ROOM = "urn:eider:invite#room";
 var CONTACT_URI = /^xmpp:([^?]+)\?roster(?:;[^;]*)*?;preauth=([^;]+)/;
 async function mayInvite(session) {
-  const query = (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_ITEMS, node: import_chunk_WYRSUOJD.COMMANDS });
-  const commands = await session.request("get", query, (0, import_chunk_PPWE7WTQ.domainOf)(session.account)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_ITEMS, node: import_chunk_WYRSUOJD.COMMANDS });
+  const commands = await session.request("get", query, (0, import_chunk_RFGHASBJ.domainOf)(session.account)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   return Boolean(commands?.getChildren("item").some(({ attrs }) => attrs.node === INVITE));
 }
 function command(session, { node, action = "execute", started }, answer) {
   const attributes = { xmlns: import_chunk_WYRSUOJD.COMMANDS, node, action, sessionid: started?.attrs.sessionid };
-  return session.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("command", attributes, answer), (0, import_chunk_PPWE7WTQ.domainOf)(session.account));
+  return session.request("set", (0, import_chunk_RFGHASBJ.export_xml)("command", attributes, answer), (0, import_chunk_RFGHASBJ.domainOf)(session.account));
 }
 async function invitationLimits(session) {
   const started = await command(session, { node: INVITE_TO_ROOM });
   await command(session, { node: INVITE_TO_ROOM, action: "cancel", started });
-  const hours = Number((0, import_chunk_PPWE7WTQ.fieldOf)(started, "valid-hours")) || void 0;
-  return { people: Number((0, import_chunk_PPWE7WTQ.fieldOf)(started, "uses-max") ?? 1), hours };
+  const hours = Number((0, import_chunk_RFGHASBJ.fieldOf)(started, "valid-hours")) || void 0;
+  return { people: Number((0, import_chunk_RFGHASBJ.fieldOf)(started, "uses-max") ?? 1), hours };
 }
 async function invitationLink(session, { group, people = 1, hours }) {
   if (![people, hours ?? 1].every((number) => Number.isSafeInteger(number) && number > 0))
@@ -5783,13 +5920,13 @@ async function invitationLink(session, { group, people = 1, hours }) {
   const hasLimits = people > 1 || hours !== void 0;
   if (hasLimits && !group) throw (0, import_chunk_WYRSUOJD.invalid)("The options people and hours need a group.");
   const node = group ? INVITE_TO_ROOM : INVITE;
-  const room = group && (0, import_chunk_PPWE7WTQ.normalise)(group);
+  const room = group && (0, import_chunk_RFGHASBJ.normalise)(group);
   let result = await command(session, { node });
   if (room) {
-    const answer = (0, import_chunk_PPWE7WTQ.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
+    const answer = (0, import_chunk_RFGHASBJ.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
     result = await command(session, { node, started: result }, answer);
   }
-  const link = (0, import_chunk_PPWE7WTQ.fieldOf)(result, "landing-url");
+  const link = (0, import_chunk_RFGHASBJ.fieldOf)(result, "landing-url");
   if (!link)
     throw new import_chunk_WYRSUOJD.ChatError(
       "not-allowed",
@@ -5800,7 +5937,7 @@ async function invitationLink(session, { group, people = 1, hours }) {
 function readInvitationUri(uri) {
   const [, inviter, token] = CONTACT_URI.exec(uri) ?? [];
   try {
-    if (token) return { inviter: (0, import_chunk_PPWE7WTQ.normalise)(decodeURIComponent(inviter)), token };
+    if (token) return { inviter: (0, import_chunk_RFGHASBJ.normalise)(decodeURIComponent(inviter)), token };
   } catch {
   }
   throw (0, import_chunk_WYRSUOJD.invalid)("The invitation must have the form xmpp:ADDRESS?roster;preauth=TOKEN.");
@@ -5814,23 +5951,23 @@ function peopleActions(parts) {
   async function changeBlock(action, address, report) {
     await session.request(
       "set",
-      (0, import_chunk_PPWE7WTQ.export_xml)(action, { xmlns: import_chunk_WYRSUOJD.BLOCKING }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid: (0, import_chunk_PPWE7WTQ.normalise)(address) }, report))
+      (0, import_chunk_RFGHASBJ.export_xml)(action, { xmlns: import_chunk_WYRSUOJD.BLOCKING }, (0, import_chunk_RFGHASBJ.export_xml)("item", { jid: (0, import_chunk_RFGHASBJ.normalise)(address) }, report))
     );
   }
   return {
     contacts: contacts.list,
     requests: contacts.requests,
     blocked: contacts.blocked,
-    add: async (address, name) => add(parts, (0, import_chunk_PPWE7WTQ.normalise)(address), name),
-    remove: async (address) => remove(parts, (0, import_chunk_PPWE7WTQ.normalise)(address)),
+    add: async (address, name) => add(parts, (0, import_chunk_RFGHASBJ.normalise)(address), name),
+    remove: async (address) => remove(parts, (0, import_chunk_RFGHASBJ.normalise)(address)),
     block: (address) => changeBlock("block", address),
     unblock: (address) => changeBlock("unblock", address),
     report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
       const by = nickname ? conversation : session.account;
-      const evidence = ids.stanza && (0, import_chunk_PPWE7WTQ.export_xml)("stanza-id", { xmlns: import_chunk_WYRSUOJD.STANZA_ID, by, id: ids.stanza });
+      const evidence = ids.stanza && (0, import_chunk_RFGHASBJ.export_xml)("stanza-id", { xmlns: import_chunk_WYRSUOJD.STANZA_ID, by, id: ids.stanza });
       const body = includesText && encryption && [text, file?.url].filter(Boolean).join("\n").slice(0, REPORTED_CHARACTERS);
-      const decrypted = body && (0, import_chunk_PPWE7WTQ.export_xml)("decrypted", { xmlns: import_chunk_WYRSUOJD.EIDER_REPORT, id: ids.stanza }, body);
-      const report = (0, import_chunk_PPWE7WTQ.export_xml)(
+      const decrypted = body && (0, import_chunk_RFGHASBJ.export_xml)("decrypted", { xmlns: import_chunk_WYRSUOJD.EIDER_REPORT, id: ids.stanza }, body);
+      const report = (0, import_chunk_RFGHASBJ.export_xml)(
         "report",
         { xmlns: import_chunk_WYRSUOJD.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
         evidence,
@@ -5852,7 +5989,7 @@ function peopleActions(parts) {
       return known(addresses, (address) => names.pictureOf(address));
     },
     onProfile: profiles.changed.on,
-    profile: async (address) => profiles.get((0, import_chunk_PPWE7WTQ.normalise)(address)),
+    profile: async (address) => profiles.get((0, import_chunk_RFGHASBJ.normalise)(address)),
     setProfile: (changes) => profiles.change(session.account, changes),
     setPresence(presence) {
       session.show = SHOW[presence];
@@ -5863,7 +6000,7 @@ function peopleActions(parts) {
     invitationLink: (options = {}) => invitationLink(session, options),
     async acceptInvitation(uri) {
       const { inviter, token } = readInvitationUri(uri);
-      await add(parts, inviter, void 0, (0, import_chunk_PPWE7WTQ.export_xml)("preauth", { xmlns: import_chunk_WYRSUOJD.PREAUTH, token }));
+      await add(parts, inviter, void 0, (0, import_chunk_RFGHASBJ.export_xml)("preauth", { xmlns: import_chunk_WYRSUOJD.PREAUTH, token }));
       return inviter;
     }
   };
@@ -5871,10 +6008,10 @@ function peopleActions(parts) {
 async function add({ session, contacts }, jid, name, preauth) {
   const connection = await session.connected();
   const old = contacts.items.get(jid);
-  const item = (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
-  await connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }, item));
-  connection.send((0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: jid, type: "subscribed" }));
-  connection.send((0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
+  const item = (0, import_chunk_RFGHASBJ.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
+  await connection.request("set", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }, item));
+  connection.send((0, import_chunk_RFGHASBJ.export_xml)("presence", { to: jid, type: "subscribed" }));
+  connection.send((0, import_chunk_RFGHASBJ.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
   await connection.acknowledged();
 }
 async function remove({ session, contacts }, jid) {
@@ -5882,10 +6019,10 @@ async function remove({ session, contacts }, jid) {
   if (contacts.has(jid)) {
     await connection.request(
       "set",
-      (0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { jid, subscription: "remove" }))
+      (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }, (0, import_chunk_RFGHASBJ.export_xml)("item", { jid, subscription: "remove" }))
     );
   }
-  connection.send((0, import_chunk_PPWE7WTQ.export_xml)("presence", { to: jid, type: "unsubscribed" }));
+  connection.send((0, import_chunk_RFGHASBJ.export_xml)("presence", { to: jid, type: "unsubscribed" }));
   await connection.acknowledged();
   contacts.removeRequest(jid);
 }
@@ -5895,20 +6032,20 @@ var PRESENCES = (
 );
 var addressesIn = (list) => list?.getChildren("item").flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
 var Contacts = class {
-  list = new import_chunk_PPWE7WTQ.Value(
+  list = new import_chunk_RFGHASBJ.Value(
     /** @type {Contact[]} */
     []
   );
-  requests = new import_chunk_PPWE7WTQ.Value(
+  requests = new import_chunk_RFGHASBJ.Value(
     /** @type {string[]} */
     []
   );
-  blocked = new import_chunk_PPWE7WTQ.Value(
+  blocked = new import_chunk_RFGHASBJ.Value(
     /** @type {string[]} */
     []
   );
   /** The addresses of those whose name in the roster may have changed. @type {Signal<string[]>} */
-  renamed = new import_chunk_PPWE7WTQ.Signal();
+  renamed = new import_chunk_RFGHASBJ.Signal();
   /** Roster items by address. @type {Map<string, Element>} */
   items = /* @__PURE__ */ new Map();
   /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
@@ -5918,7 +6055,7 @@ var Contacts = class {
   constructor(session) {
     session.loaders.push(async (connection) => {
       const [roster, blocked] = await Promise.all(
-        [(0, import_chunk_PPWE7WTQ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }), (0, import_chunk_PPWE7WTQ.export_xml)("blocklist", { xmlns: import_chunk_WYRSUOJD.BLOCKING })].map(
+        [(0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.ROSTER }), (0, import_chunk_RFGHASBJ.export_xml)("blocklist", { xmlns: import_chunk_WYRSUOJD.BLOCKING })].map(
           (query) => session.cache.get(connection, query).catch(import_chunk_WYRSUOJD.ignoreRefusal)
         )
       );
@@ -5976,7 +6113,7 @@ var Contacts = class {
   /** @param {Element} stanza */
   #receivePresence(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_PPWE7WTQ.bare)(from);
+    const address = (0, import_chunk_RFGHASBJ.bare)(from);
     if (type === "subscribe")
       this.requests.set([.../* @__PURE__ */ new Set([...this.requests.get(), address])]);
     if (type === "unsubscribe") this.removeRequest(address);
@@ -6006,7 +6143,7 @@ var Contacts = class {
         ...groups.length > 0 && { groups }
       };
     });
-    this.list.set((0, import_chunk_PPWE7WTQ.reuse)(this.list.get(), contacts, (contact) => contact.address));
+    this.list.set((0, import_chunk_RFGHASBJ.reuse)(this.list.get(), contacts, (contact) => contact.address));
   }
 };
 var ITEMS_MAX = 100;
@@ -6019,21 +6156,21 @@ var Pubsub = class {
     this.#session = session;
   }
   /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string, public?: boolean}} options */
-  async publish(node, payload, { id = (0, import_chunk_PPWE7WTQ.randomId)(), service, public: isPublic } = {}) {
-    const item = (0, import_chunk_PPWE7WTQ.export_xml)("publish", { node }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }, (0, import_chunk_PPWE7WTQ.fromPlain)(payload)));
+  async publish(node, payload, { id = (0, import_chunk_RFGHASBJ.randomId)(), service, public: isPublic } = {}) {
+    const item = (0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }, (0, import_chunk_RFGHASBJ.fromPlain)(payload)));
     const to = await this.#service(service);
     const send = (action, name, type = name) => {
-      const settings = (0, import_chunk_PPWE7WTQ.form)({
+      const settings = (0, import_chunk_RFGHASBJ.form)({
         FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`,
         "pubsub#access_model": isPublic ? "open" : "whitelist"
       });
       const hasSettings = name && (isPublic || to !== this.#session.account);
-      const request = (0, import_chunk_VNMAU4XW.pubsub)(action, hasSettings ? (0, import_chunk_PPWE7WTQ.export_xml)(name, {}, settings) : []);
+      const request = (0, import_chunk_JGKO7X5Y.pubsub)(action, hasSettings ? (0, import_chunk_RFGHASBJ.export_xml)(name, {}, settings) : []);
       return this.#session.request("set", request, to);
     };
     await send(item, "publish-options").catch(async (error) => {
       if (error.code === "item-not-found")
-        await send((0, import_chunk_PPWE7WTQ.export_xml)("create", { node }), "configure", "node_config");
+        await send((0, import_chunk_RFGHASBJ.export_xml)("create", { node }), "configure", "node_config");
       else if (error.code !== "conflict") throw error;
       await send(item);
     });
@@ -6044,7 +6181,7 @@ var Pubsub = class {
     const session = this.#session;
     const to = await this.#service(service);
     const view = { to, node };
-    const items = new import_chunk_PPWE7WTQ.Value(
+    const items = new import_chunk_RFGHASBJ.Value(
       /** @type {api.PubsubItem[]} */
       []
     );
@@ -6053,13 +6190,13 @@ var Pubsub = class {
       if (!this.#views.has(view)) return;
       await connection.request(
         "set",
-        (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("subscribe", { node, jid: connection.fullAddress })),
+        (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("subscribe", { node, jid: connection.fullAddress })),
         to
       );
       meanwhile = [];
       const result = await connection.request(
         "get",
-        (0, import_chunk_VNMAU4XW.pubsub)((0, import_chunk_PPWE7WTQ.export_xml)("items", { node, max_items: ITEMS_MAX })),
+        (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node, max_items: ITEMS_MAX })),
         to
       );
       items.set(
@@ -6077,7 +6214,7 @@ var Pubsub = class {
         const event = stanza.getChild("event", import_chunk_WYRSUOJD.EVENT)?.getChildElements()[0];
         if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
           return;
-        const changes = (0, import_chunk_VNMAU4XW.eventOf)(stanza, node)?.getChildElements() ?? [event];
+        const changes = (0, import_chunk_JGKO7X5Y.eventOf)(stanza, node)?.getChildElements() ?? [event];
         meanwhile?.push(...changes);
         items.set(changes.reduce(applyChange, items.get()));
       })
@@ -6086,8 +6223,8 @@ var Pubsub = class {
       for (const unsubscribe of subscriptions) unsubscribe();
       this.#views.delete(view);
       if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-      const request = (0, import_chunk_VNMAU4XW.pubsub)(
-        (0, import_chunk_PPWE7WTQ.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
+      const request = (0, import_chunk_JGKO7X5Y.pubsub)(
+        (0, import_chunk_RFGHASBJ.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
       );
       await session.connection?.request("set", request, to).catch(import_chunk_WYRSUOJD.logUnexpected);
     };
@@ -6100,7 +6237,7 @@ var Pubsub = class {
     await this.#session.connected();
     const service = named ?? this.#session.services?.pubsub;
     if (!service) throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The server has no pubsub service.");
-    return (0, import_chunk_PPWE7WTQ.normalise)(service);
+    return (0, import_chunk_RFGHASBJ.normalise)(service);
   }
 };
 function applyChange(items, change) {
@@ -6108,7 +6245,7 @@ function applyChange(items, change) {
   const { id = "" } = change.attrs;
   const others = items.filter((item) => item.id !== id);
   const [payload] = change.getChildElements();
-  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_PPWE7WTQ.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
+  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_RFGHASBJ.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
 }
 var VOIP = ".voip";
 function fieldsOf(target) {
@@ -6133,14 +6270,14 @@ function fieldsOf(target) {
 }
 function pushActions(session, hasPush) {
   const enabled = {};
-  const service = { xmlns: import_chunk_WYRSUOJD.PUSH, jid: (0, import_chunk_PPWE7WTQ.domainOf)(session.account) };
+  const service = { xmlns: import_chunk_WYRSUOJD.PUSH, jid: (0, import_chunk_RFGHASBJ.domainOf)(session.account) };
   async function register(suffix, fields) {
     const connection = await session.connected();
     if (fields && session.isLoggingOut) return;
     const attrs = { ...service, node: session.storage.device.get()?.tag + suffix };
     await connection.request(
       "set",
-      fields ? (0, import_chunk_PPWE7WTQ.export_xml)("enable", attrs, (0, import_chunk_PPWE7WTQ.form)(fields)) : (0, import_chunk_PPWE7WTQ.export_xml)("disable", attrs)
+      fields ? (0, import_chunk_RFGHASBJ.export_xml)("enable", attrs, (0, import_chunk_RFGHASBJ.form)(fields)) : (0, import_chunk_RFGHASBJ.export_xml)("disable", attrs)
     );
     enabled[suffix] = fields;
     if (!suffix) hasPush.set(Boolean(fields));
@@ -6150,7 +6287,7 @@ function pushActions(session, hasPush) {
   });
   session.online.on(() => renewal.schedule());
   return {
-    key: async () => (await session.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("vapid", { xmlns: import_chunk_WYRSUOJD.EIDER_PUSH })))?.text() ?? "",
+    key: async () => (await session.request("get", (0, import_chunk_RFGHASBJ.export_xml)("vapid", { xmlns: import_chunk_WYRSUOJD.EIDER_PUSH })))?.text() ?? "",
     async enable(target) {
       const fields = fieldsOf(target);
       await register(fields.topic?.endsWith(VOIP) ? VOIP : "", {
@@ -6159,7 +6296,7 @@ function pushActions(session, hasPush) {
       });
     },
     async disable(node) {
-      await (node ? session.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("disable", { ...service, node })) : (
+      await (node ? session.request("set", (0, import_chunk_RFGHASBJ.export_xml)("disable", { ...service, node })) : (
         // An earlier run of the app may have registered for PushKit.
         Promise.all([register(""), register(VOIP)])
       ));
@@ -6180,8 +6317,8 @@ var Clock = class {
   /** @param {import('./protocol/connection.js').Connection} connection */
   async synchronise(connection) {
     const sent = Date.now();
-    const request = (0, import_chunk_PPWE7WTQ.export_xml)("time", { xmlns: import_chunk_WYRSUOJD.TIME });
-    const answer = await connection.request("get", request, (0, import_chunk_PPWE7WTQ.domainOf)(connection.account)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    const request = (0, import_chunk_RFGHASBJ.export_xml)("time", { xmlns: import_chunk_WYRSUOJD.TIME });
+    const answer = await connection.request("get", request, (0, import_chunk_RFGHASBJ.domainOf)(connection.account)).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     const time = Date.parse(answer?.getChildText("utc") ?? "");
     if (!time) return;
     const [least, most] = [time - Date.now(), time + PRECISION_MS - sent];
@@ -6217,11 +6354,11 @@ var CONGESTION_BYTES = 256 * 1024;
 var STANZAS = ["message", "presence", "iq"];
 var Connection = class {
   /** @type {Signal<Element>} */
-  received = new import_chunk_PPWE7WTQ.Signal();
+  received = new import_chunk_RFGHASBJ.Signal();
   /** @type {Signal<ChatError>} */
-  ended = new import_chunk_PPWE7WTQ.Signal();
+  ended = new import_chunk_RFGHASBJ.Signal();
   /** So much has arrived that the server's queue may have been full, which then drops copies. @type {Signal<void>} */
-  congested = new import_chunk_PPWE7WTQ.Signal();
+  congested = new import_chunk_RFGHASBJ.Signal();
   /** Why it has ended. @type {ChatError | undefined} */
   error;
   /** The session's address, once it is bound. */
@@ -6251,7 +6388,7 @@ var Connection = class {
     this.account = address;
     this.#socket = /** @type {WebSocket} */
     new Socket(url, "xmpp");
-    this.#socket.onopen = () => this.send((0, import_chunk_PPWE7WTQ.export_xml)("open", { xmlns: import_chunk_WYRSUOJD.FRAMING, to: (0, import_chunk_PPWE7WTQ.domainOf)(address), version: "1.0" }));
+    this.#socket.onopen = () => this.send((0, import_chunk_RFGHASBJ.export_xml)("open", { xmlns: import_chunk_WYRSUOJD.FRAMING, to: (0, import_chunk_RFGHASBJ.domainOf)(address), version: "1.0" }));
     this.#socket.onmessage = ({ data }) => this.#receive(String(data));
     this.#socket.onclose = this.#socket.onerror = () => this.drop();
     this.#watch();
@@ -6260,8 +6397,8 @@ var Connection = class {
   send(element) {
     if (this.error) return;
     element.attrs.xmlns ??= import_chunk_WYRSUOJD.CLIENT;
-    const text = (0, import_chunk_PPWE7WTQ.serialise)(element);
-    const bytes = (0, import_chunk_PPWE7WTQ.utf8)(text).length;
+    const text = (0, import_chunk_RFGHASBJ.serialise)(element);
+    const bytes = (0, import_chunk_RFGHASBJ.utf8)(text).length;
     if (bytes > this.stanzaBytesMax)
       throw new import_chunk_WYRSUOJD.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
     if (!this.#hasSentClose) this.#socket.send(text);
@@ -6277,7 +6414,7 @@ var Connection = class {
   probe() {
     if (this.#isProbing || !this.fullAddress) return;
     this.#isProbing = true;
-    this.send((0, import_chunk_PPWE7WTQ.export_xml)("r", { xmlns: import_chunk_WYRSUOJD.SM }));
+    this.send((0, import_chunk_RFGHASBJ.export_xml)("r", { xmlns: import_chunk_WYRSUOJD.SM }));
     this.#watch();
   }
   /** Drops the connection unless the server soon sends anything. */
@@ -6293,7 +6430,7 @@ var Connection = class {
   /** Resolves when the server has handled all stanzas so far. Their errors arrive before that. */
   async acknowledged() {
     const { sent } = this.#counts;
-    this.send((0, import_chunk_PPWE7WTQ.export_xml)("r", { xmlns: import_chunk_WYRSUOJD.SM }));
+    this.send((0, import_chunk_RFGHASBJ.export_xml)("r", { xmlns: import_chunk_WYRSUOJD.SM }));
     await this.next((element) => element.is("a", import_chunk_WYRSUOJD.SM) && Number(element.attrs.h) >= sent);
   }
   /**
@@ -6303,8 +6440,8 @@ var Connection = class {
    * @param {string} id
    * @returns {Promise<Element | undefined>}
    */
-  async request(type, payload, to = this.account, id = (0, import_chunk_PPWE7WTQ.randomId)()) {
-    this.send((0, import_chunk_PPWE7WTQ.export_xml)("iq", { type, to, id }, payload));
+  async request(type, payload, to = this.account, id = (0, import_chunk_RFGHASBJ.randomId)()) {
+    this.send((0, import_chunk_RFGHASBJ.export_xml)("iq", { type, to, id }, payload));
     const answer = await this.next(
       ({ name, attrs }) => name === "iq" && attrs.id === id && (attrs.type === "result" || attrs.type === "error")
     );
@@ -6349,7 +6486,7 @@ var Connection = class {
   async close() {
     if (this.fullAddress) this.#acknowledge();
     if (this.fullAddress && !this.waits) {
-      this.send((0, import_chunk_PPWE7WTQ.export_xml)("close", { xmlns: import_chunk_WYRSUOJD.FRAMING }));
+      this.send((0, import_chunk_RFGHASBJ.export_xml)("close", { xmlns: import_chunk_WYRSUOJD.FRAMING }));
       this.#hasSentClose = true;
       await this.next((element) => element.is("close"), 1e3).catch(() => {
       });
@@ -6379,13 +6516,13 @@ var Connection = class {
     this.#watch();
     this.received.emit(element);
     const isAnswer = element.attrs.type === "result" || element.getChild("result", import_chunk_WYRSUOJD.MAM);
-    if (!isAnswer) this.#pushedBytes += (0, import_chunk_PPWE7WTQ.utf8)(frame).length;
+    if (!isAnswer) this.#pushedBytes += (0, import_chunk_RFGHASBJ.utf8)(frame).length;
     if (this.#pushedBytes < CONGESTION_BYTES) return;
     this.#pushedBytes = 0;
     this.congested.emit();
   }
   #acknowledge() {
-    this.send((0, import_chunk_PPWE7WTQ.export_xml)("a", { xmlns: import_chunk_WYRSUOJD.SM, h: this.#counts.received }));
+    this.send((0, import_chunk_RFGHASBJ.export_xml)("a", { xmlns: import_chunk_WYRSUOJD.SM, h: this.#counts.received }));
   }
   #transmittingMs() {
     return Math.max(0, this.#transmittingUntil - performance.now());
@@ -6402,9 +6539,9 @@ function parseFrame(frame) {
       /<!\[CDATA\[(.*?)\]\]>/gs,
       (_, text) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;")
     );
-    return (0, import_chunk_PPWE7WTQ.parse)(plain) ?? (0, import_chunk_PPWE7WTQ.export_xml)("message");
+    return (0, import_chunk_RFGHASBJ.parse)(plain) ?? (0, import_chunk_RFGHASBJ.export_xml)("message");
   } catch {
-    return (0, import_chunk_PPWE7WTQ.export_xml)("message");
+    return (0, import_chunk_RFGHASBJ.export_xml)("message");
   }
 }
 var TOKENS_KEPT = 3;
@@ -6450,10 +6587,10 @@ var Login = class {
     const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
     const resumption = connection.isResumable && { resume: true, max: RESUME_SECONDS };
     const enable = [
-      (0, import_chunk_PPWE7WTQ.export_xml)("enable", { xmlns: import_chunk_WYRSUOJD.CARBONS }),
-      (0, import_chunk_PPWE7WTQ.export_xml)("enable", { xmlns: import_chunk_WYRSUOJD.SM, ...resumption })
+      (0, import_chunk_RFGHASBJ.export_xml)("enable", { xmlns: import_chunk_WYRSUOJD.CARBONS }),
+      (0, import_chunk_RFGHASBJ.export_xml)("enable", { xmlns: import_chunk_WYRSUOJD.SM, ...resumption })
     ];
-    const bind = (0, import_chunk_PPWE7WTQ.export_xml)("bind", { xmlns: import_chunk_WYRSUOJD.BIND }, (0, import_chunk_PPWE7WTQ.export_xml)("tag", {}, tag), enable);
+    const bind = (0, import_chunk_RFGHASBJ.export_xml)("bind", { xmlns: import_chunk_WYRSUOJD.BIND }, (0, import_chunk_RFGHASBJ.export_xml)("tag", {}, tag), enable);
     const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_WYRSUOJD.FAST));
     const features = connection.next((element) => element.is("features"));
     features.catch(() => {
@@ -6494,9 +6631,9 @@ var Login = class {
     for (; ; ) {
       const token = (await this.#device.load())?.tokens.find((one) => !this.#ended.has(one));
       if (!token) return void 0;
-      const proofOf = (side) => (0, import_chunk_PPWE7WTQ.binary)((0, import_chunk_VNMAU4XW.hmac)(import_chunk_VNMAU4XW.sha256, (0, import_chunk_PPWE7WTQ.utf8)(token), (0, import_chunk_PPWE7WTQ.utf8)(side)));
-      const response = `${(0, import_chunk_PPWE7WTQ.binary)((0, import_chunk_PPWE7WTQ.utf8)((0, import_chunk_PPWE7WTQ.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
-      const fast = (0, import_chunk_PPWE7WTQ.export_xml)("fast", { xmlns: import_chunk_WYRSUOJD.FAST, invalidate });
+      const proofOf = (side) => (0, import_chunk_RFGHASBJ.binary)((0, import_chunk_JGKO7X5Y.hmac)(import_chunk_JGKO7X5Y.sha256, (0, import_chunk_RFGHASBJ.utf8)(token), (0, import_chunk_RFGHASBJ.utf8)(side)));
+      const response = `${(0, import_chunk_RFGHASBJ.binary)((0, import_chunk_RFGHASBJ.utf8)((0, import_chunk_RFGHASBJ.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
+      const fast = (0, import_chunk_RFGHASBJ.export_xml)("fast", { xmlns: import_chunk_WYRSUOJD.FAST, invalidate });
       const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
         bind,
         fast
@@ -6526,9 +6663,9 @@ var Login = class {
     if (source === void 0)
       throw new import_chunk_WYRSUOJD.ChatError("credentials-expired", "This device is not logged in.");
     const password = typeof source === "string" ? source : await Promise.race([source(), connection.next(() => false)]);
-    const response = (0, import_chunk_PPWE7WTQ.binary)((0, import_chunk_PPWE7WTQ.utf8)(`\0${(0, import_chunk_PPWE7WTQ.userOf)(connection.account)}\0${password}`));
+    const response = (0, import_chunk_RFGHASBJ.binary)((0, import_chunk_RFGHASBJ.utf8)(`\0${(0, import_chunk_RFGHASBJ.userOf)(connection.account)}\0${password}`));
     const wantsToken = offersTokens && typeof source === "string";
-    const request = wantsToken && (0, import_chunk_PPWE7WTQ.export_xml)("request-token", { xmlns: import_chunk_WYRSUOJD.FAST, mechanism: TOKEN_MECHANISM });
+    const request = wantsToken && (0, import_chunk_RFGHASBJ.export_xml)("request-token", { xmlns: import_chunk_WYRSUOJD.FAST, mechanism: TOKEN_MECHANISM });
     const earlier = (await this.#device.load())?.tokens ?? [];
     this.#unanswered++;
     const answer = await this.#authenticate(connection, "PLAIN", response, [
@@ -6558,15 +6695,15 @@ var Login = class {
    */
   #authenticate(connection, mechanism, response, requests) {
     const { software = "eider-client", name } = this.#names ?? {};
-    const agent = (0, import_chunk_PPWE7WTQ.export_xml)(
+    const agent = (0, import_chunk_RFGHASBJ.export_xml)(
       "user-agent",
       { id: this.#device.get()?.id },
-      (0, import_chunk_PPWE7WTQ.export_xml)("software", {}, software),
-      (0, import_chunk_PPWE7WTQ.export_xml)("device", {}, name)
+      (0, import_chunk_RFGHASBJ.export_xml)("software", {}, software),
+      (0, import_chunk_RFGHASBJ.export_xml)("device", {}, name)
     );
-    const initial = (0, import_chunk_PPWE7WTQ.export_xml)("initial-response", {}, btoa(response));
+    const initial = (0, import_chunk_RFGHASBJ.export_xml)("initial-response", {}, btoa(response));
     connection.send(
-      (0, import_chunk_PPWE7WTQ.export_xml)("authenticate", { xmlns: import_chunk_WYRSUOJD.SASL, mechanism }, initial, agent, requests)
+      (0, import_chunk_RFGHASBJ.export_xml)("authenticate", { xmlns: import_chunk_WYRSUOJD.SASL, mechanism }, initial, agent, requests)
     );
     return connection.next((element) => element.getNS() === import_chunk_WYRSUOJD.SASL);
   }
@@ -6582,7 +6719,7 @@ var STABLE_MS = 5e3;
 var FLUSH_MS = 3e3;
 var PAUSED = { code: "paused", message: "The app has paused the connection." };
 var Session = class {
-  status = new import_chunk_PPWE7WTQ.Value(
+  status = new import_chunk_RFGHASBJ.Value(
     /** @type {Status} */
     { state: "connecting" }
   );
@@ -6596,13 +6733,13 @@ var Session = class {
   savers = [];
   cache = new RequestCache();
   /** @type {Signal<Connection>} */
-  online = new import_chunk_PPWE7WTQ.Signal();
+  online = new import_chunk_RFGHASBJ.Signal();
   /** Incoming stanzas. They wait for the loaders, so that a change is applied after the state. @type {Signal<Element>} */
-  stanzas = new import_chunk_PPWE7WTQ.Signal();
+  stanzas = new import_chunk_RFGHASBJ.Signal();
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** The features that it announces. The other entry points add theirs before the first connection. */
-  features = import_chunk_G4KOXLFT.OWN_FEATURES;
+  features = import_chunk_ZROR3XJK.OWN_FEATURES;
   /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
   handlers = /* @__PURE__ */ new Map();
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -6648,7 +6785,7 @@ var Session = class {
   /** Waits a limited time for a connection. */
   async connected() {
     const isDecided = () => Boolean(this.connection) || this.isStopped;
-    if (!isDecided()) await (0, import_chunk_PPWE7WTQ.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
+    if (!isDecided()) await (0, import_chunk_RFGHASBJ.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
     this.assertRunning();
     if (!this.connection) throw (0, import_chunk_WYRSUOJD.offline)();
     return this.connection;
@@ -6663,11 +6800,11 @@ var Session = class {
   }
   sendPresence(connection = this.connection) {
     connection?.send(
-      (0, import_chunk_PPWE7WTQ.export_xml)(
+      (0, import_chunk_RFGHASBJ.export_xml)(
         "presence",
         {},
-        (0, import_chunk_G4KOXLFT.capabilities)(this.features),
-        this.show && (0, import_chunk_PPWE7WTQ.export_xml)("show", {}, this.show)
+        (0, import_chunk_ZROR3XJK.capabilities)(this.features),
+        this.show && (0, import_chunk_RFGHASBJ.export_xml)("show", {}, this.show)
       )
     );
   }
@@ -6691,7 +6828,7 @@ var Session = class {
     const { outbox, marks, flags } = this.storage;
     await this.prepared.then(() => this.storage.load()).catch(import_chunk_WYRSUOJD.logUnexpected);
     const isDone = () => !["connecting", "online"].includes(this.status.get().state) || outbox.get().every(({ failure }) => failure) && marks.get().length + flags.get().length === 0;
-    await (0, import_chunk_PPWE7WTQ.until)(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
+    await (0, import_chunk_RFGHASBJ.until)(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
   }
   #closeAll() {
     const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
@@ -6781,7 +6918,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_G4KOXLFT.findServices)(connection);
+    const services = await (0, import_chunk_ZROR3XJK.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -6795,7 +6932,7 @@ var Session = class {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
       const handler = isRequest && this.handlers.get(element.getChildElements()[0]?.getNS());
       if (handler) return handler(element, connection);
-      if (isRequest) connection.send((0, import_chunk_G4KOXLFT.answerTo)(element, this.account, this.features));
+      if (isRequest) connection.send((0, import_chunk_ZROR3XJK.answerTo)(element, this.account, this.features));
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -6807,15 +6944,15 @@ var Session = class {
       const discovery = this.#discover(connection);
       if (this.services) discovery.catch(import_chunk_WYRSUOJD.logUnexpected);
       else await discovery;
-      const ownCarbons = (0, import_chunk_PPWE7WTQ.export_xml)(
+      const ownCarbons = (0, import_chunk_RFGHASBJ.export_xml)(
         "enable",
         { xmlns: import_chunk_WYRSUOJD.CARBONS },
-        (0, import_chunk_PPWE7WTQ.export_xml)("own", { xmlns: import_chunk_WYRSUOJD.EIDER_CARBONS })
+        (0, import_chunk_RFGHASBJ.export_xml)("own", { xmlns: import_chunk_WYRSUOJD.EIDER_CARBONS })
       );
       const preparations = [
         connection.request("set", ownCarbons).catch(import_chunk_WYRSUOJD.ignoreRefusal),
-        connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("skip-replay", { xmlns: import_chunk_WYRSUOJD.EIDER_MUCSUB })).catch(import_chunk_WYRSUOJD.ignoreRefusal),
-        connection.request("set", (0, import_chunk_PPWE7WTQ.export_xml)("skip-fetch", { xmlns: import_chunk_WYRSUOJD.EIDER_OFFLINE })).catch(import_chunk_WYRSUOJD.ignoreRefusal),
+        connection.request("set", (0, import_chunk_RFGHASBJ.export_xml)("skip-replay", { xmlns: import_chunk_WYRSUOJD.EIDER_MUCSUB })).catch(import_chunk_WYRSUOJD.ignoreRefusal),
+        connection.request("set", (0, import_chunk_RFGHASBJ.export_xml)("skip-fetch", { xmlns: import_chunk_WYRSUOJD.EIDER_OFFLINE })).catch(import_chunk_WYRSUOJD.ignoreRefusal),
         this.clock.synchronise(connection)
       ];
       this.sendPresence(connection);
@@ -6851,8 +6988,8 @@ function createChat(options) {
   const flags = new PendingFlags(parts, list);
   const summaries = withUnsent(flags.summaries, parts.outbox.entries);
   const search = new Search(parts);
-  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_PPWE7WTQ.normalise)(conversation), onDevice);
-  const hasPush = new import_chunk_PPWE7WTQ.Value(
+  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_RFGHASBJ.normalise)(conversation), onDevice);
+  const hasPush = new import_chunk_RFGHASBJ.Value(
     /** @type {boolean | undefined} */
     void 0
   );
@@ -6860,13 +6997,13 @@ function createChat(options) {
   waitInRemoteGroups(parts, hasPush);
   let loadCalls;
   session.prepare = async () => {
-    loadCalls = (0, import_chunk_G4KOXLFT.followCalls)(parts, await options.calls);
+    loadCalls = (0, import_chunk_ZROR3XJK.followCalls)(parts, await options.calls);
     const extension = (
       /** @type {import('./cipher.js').Extension | undefined} */
       await options.encryption
     );
     session.cipher = await extension?.attach(parts, {
-      Archive: import_chunk_G4KOXLFT.Archive,
+      Archive: import_chunk_ZROR3XJK.Archive,
       ChatError: import_chunk_WYRSUOJD.ChatError,
       Job: import_chunk_WYRSUOJD.Job,
       expectReturn: import_chunk_WYRSUOJD.expectReturn,
@@ -6885,27 +7022,18 @@ function createChat(options) {
     conversations: summaries,
     summary: (address) => summaries.get()?.find((one) => one.address === address) ?? list.unlistedGroup(address),
     isListCurrent: list.isCurrent,
-    unread: (0, import_chunk_PPWE7WTQ.derive)(
+    unread: (0, import_chunk_RFGHASBJ.derive)(
       summaries,
       (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0
     ),
-    unsent: (0, import_chunk_PPWE7WTQ.derive)(
-      parts.outbox.entries,
-      (entries) => entries.map(({ to, failure }) => ({
-        conversation: to,
-        ...failure ?? { state: (
-          /** @type {const} */
-          "queued"
-        ) }
-      }))
-    ),
+    unsent: parts.outbox.unsent,
     conversation(given) {
-      const address = (0, import_chunk_PPWE7WTQ.normalise)(given);
+      const address = (0, import_chunk_RFGHASBJ.normalise)(given);
       const conversation = conversations.get(address) ?? new Conversation(parts, flags, address);
       conversations.set(address, conversation);
       return conversation;
     },
-    onMessage: announceMessages(feed),
+    ...announceMessages(feed),
     onRetraction: (listener) => feed.arrived.on(
       ({ record }) => record.kind === "retraction" && listener(record.conversation)
     ),
@@ -6922,11 +7050,11 @@ function createChat(options) {
       return loadCalls();
     },
     async ping() {
-      await session.request("get", (0, import_chunk_PPWE7WTQ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }));
+      await session.request("get", (0, import_chunk_RFGHASBJ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }));
     },
     async request(type, payload, to) {
-      const result = await session.request(type, (0, import_chunk_PPWE7WTQ.fromPlain)(payload), to && (0, import_chunk_PPWE7WTQ.normalise)(to));
-      return result && (0, import_chunk_PPWE7WTQ.toPlain)(result);
+      const result = await session.request(type, (0, import_chunk_RFGHASBJ.fromPlain)(payload), to && (0, import_chunk_RFGHASBJ.normalise)(to));
+      return result && (0, import_chunk_RFGHASBJ.toPlain)(result);
     },
     pause: () => session.pause(),
     reconnect: () => session.reconnect(),

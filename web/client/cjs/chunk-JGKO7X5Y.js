@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_VNMAU4XW_exports = {};
-__export(chunk_VNMAU4XW_exports, {
+var chunk_JGKO7X5Y_exports = {};
+__export(chunk_JGKO7X5Y_exports, {
   eventOf: () => eventOf,
   hkdf: () => hkdf,
   hmac: () => hmac,
@@ -27,10 +27,10 @@ __export(chunk_VNMAU4XW_exports, {
   readPrivate: () => readPrivate,
   sha256: () => sha256
 });
-module.exports = __toCommonJS(chunk_VNMAU4XW_exports);
-var import_chunk_PPWE7WTQ = require("./chunk-PPWE7WTQ.js");
+module.exports = __toCommonJS(chunk_JGKO7X5Y_exports);
+var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
-var pubsub = (...children) => (0, import_chunk_PPWE7WTQ.export_xml)("pubsub", { xmlns: import_chunk_WYRSUOJD.PUBSUB }, children);
+var pubsub = (...children) => (0, import_chunk_RFGHASBJ.export_xml)("pubsub", { xmlns: import_chunk_WYRSUOJD.PUBSUB }, children);
 function eventOf(stanza, node) {
   const items = stanza.getChild("event", import_chunk_WYRSUOJD.EVENT)?.getChild("items");
   return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
@@ -40,12 +40,12 @@ async function itemsOf(request) {
 }
 async function readPrivate(connection, node, id) {
   const items = await itemsOf(
-    connection.request("get", pubsub((0, import_chunk_PPWE7WTQ.export_xml)("items", { node }, (0, import_chunk_PPWE7WTQ.export_xml)("item", { id }))))
+    connection.request("get", pubsub((0, import_chunk_RFGHASBJ.export_xml)("items", { node }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }))))
   );
   return items.find(({ attrs }) => attrs.id === id);
 }
 async function publishPrivate(connection, node, item) {
-  const options = (0, import_chunk_PPWE7WTQ.form)({
+  const options = (0, import_chunk_RFGHASBJ.form)({
     FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#publish-options`,
     "pubsub#persist_items": "true",
     "pubsub#max_items": "max",
@@ -54,7 +54,7 @@ async function publishPrivate(connection, node, item) {
   });
   await connection.request(
     "set",
-    pubsub((0, import_chunk_PPWE7WTQ.export_xml)("publish", { node }, item), (0, import_chunk_PPWE7WTQ.export_xml)("publish-options", {}, options))
+    pubsub((0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, item), (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, options))
   );
 }
 function isBytes(a) {
