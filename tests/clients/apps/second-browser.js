@@ -78,7 +78,11 @@ await step("Chromium sends its history to WebKit", async () => {
   await webkit.inspect("get-history");
   await first.press("It matches, send");
   await first.sees(".fingerprint", "This browser");
-  await webkit.sees("dialog", "A device has sent you its history", await first.page.evaluate(shownFingerprint));
+  await webkit.sees(
+    "dialog",
+    "A device has sent you its history",
+    await first.page.evaluate(shownFingerprint),
+  );
   await webkit.press("It matches");
   await first.press("Close");
   for (const text of ["Secret answer", "Secret news"]) await webkit.sees(MESSAGES, text, LOCK);
