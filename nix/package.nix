@@ -20,6 +20,8 @@ rustPlatform.buildRustPackage {
       ../Cargo.toml
       (lib.fileset.fileFilter (file: !file.hasExt "md") ../raft-store)
       ../server
+      # Unit tests include these.
+      ../tests/cases
       ../web/chat
       ../web/client
       ../web/converse
