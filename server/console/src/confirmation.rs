@@ -1,4 +1,4 @@
-//! What the form of a destructive operation tells about its subject, beyond the operation's own warning.
+//! Describes the subject of a destructive operation in its form, in addition to the operation's own warning.
 
 use eider_admin::operations::Request;
 use eider_admin::operations::erasure::UserErase;

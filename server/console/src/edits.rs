@@ -21,7 +21,7 @@ fn normal<'a>(values: impl IntoIterator<Item = &'a str>) -> Values {
     filled.map(|value| value.replace("\r\n", "\n")).collect()
 }
 
-/// What a browser submits for a field that its user has not touched.
+/// The values that a browser submits for a field that its user has not touched.
 fn untouched(field: &Field) -> Values {
     let mut selected = field.choices.iter().filter(|choice| choice.is_selected);
     match field.control {

@@ -60,7 +60,7 @@ pub struct Submission {
     pub interruption: Option<Failure>,
 }
 
-/// What a repeat of a form gets.
+/// The response to a repeat of a form.
 #[derive(Serialize, Deserialize)]
 enum Stored {
     Redirect(String),

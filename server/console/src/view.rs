@@ -122,7 +122,7 @@ impl Notice {
         Self::new("bad", &Self::sentence(failure))
     }
 
-    /// What has failed, with the hint if it suits the console.
+    /// The failure's message, with the hint if it suits the console.
     pub fn sentence(failure: &Failure) -> String {
         let mut what = failure.what.trim_end_matches('.').to_owned();
         if failure.kind == FailureKind::Database {

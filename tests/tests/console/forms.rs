@@ -327,6 +327,8 @@ async fn interrupted_qr_codes_are_all_printed_by_sending_the_form_again() -> Res
         "{page}"
     );
     // Once the cards have been shown, they are kept.
-    form.with(&[("language", "de")]).send(&admin, 400).await?;
+    let edited = form.with(&[("language", "de")]);
+    let page = edited.send(&admin, 422).await?.body;
+    ensure!(page.contains("who needs a code has a valid one"), "{page}");
     Ok(())
 }

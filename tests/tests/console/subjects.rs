@@ -1,4 +1,4 @@
-//! What the console shows and changes about sizes, files, the rooms of groups, the selected host and the audit log.
+//! The console's pages and forms for sizes, files, the rooms of groups, the selected host and the audit log.
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Kind, Server};
