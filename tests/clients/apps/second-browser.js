@@ -79,7 +79,7 @@ await step("Chromium sends its history to WebKit", async () => {
   await first.press("It matches, send");
   await first.sees(".fingerprint", "This browser");
   await webkit.sees(
-    "dialog",
+    ".form",
     "A device has sent you its history",
     await first.page.evaluate(shownFingerprint),
   );
@@ -106,7 +106,7 @@ await step("WebKit sends the history to that Chromium, which Dino then reads", a
   await webkit.sees(".fingerprint", await third.page.evaluate(shownFingerprint));
   await webkit.inspect("send-history");
   await webkit.press("It matches, send");
-  await webkit.sees("dialog", "Your history was sent");
+  await webkit.sees(".encryption-text", "Your history was sent");
   await third.sees(".fingerprint", await webkit.evaluate(shownFingerprint));
   await third.press("It matches");
   await webkit.press("Close");

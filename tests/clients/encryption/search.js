@@ -37,6 +37,16 @@ function patternOf(keys) {
   return new RegExp(["eider-message-keys", ...forms].join("|"));
 }
 
+/** The server removes a deleted upload in the background, so a listed file can be gone. */
+function contentOf(path) {
+  try {
+    return readFileSync(path, "latin1");
+  } catch (error) {
+    if (error.code === "ENOENT") return "";
+    throw error;
+  }
+}
+
 /**
  * Checks that no file has `secrets`, one of the message `keys` or a photo.
  * The same search must find the `unencrypted` text, and `account` in the log.
@@ -48,8 +58,7 @@ export async function assertServerLacks(secrets, { unencrypted, account, keys })
     (entry) => entry.isFile(),
   );
   const paths = files.map(({ parentPath, name }) => `${parentPath}/${name}`);
-  const having = (pattern) =>
-    paths.filter((path) => pattern.test(path + readFileSync(path, "latin1")));
+  const having = (pattern) => paths.filter((path) => pattern.test(path + contentOf(path)));
   assert.match(having(unencrypted).join(), /export/);
   assert.match(having(new RegExp(account)).join(), /\/log\b/);
   assert.deepEqual(
