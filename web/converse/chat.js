@@ -40,16 +40,13 @@ else signIn.remove();
  * @param {string} content
  */
 function replace(name, content) {
-    customElements.define(
-        name,
-        class extends HTMLElement {
-            connectedCallback() {
-                this.replaceChildren(document.getElementById(content).content.cloneNode(true));
-                this.querySelectorAll('[data-domain]').forEach((one) => one.append(server.domain));
-                this.querySelector(`[data-omemo="${!server.omemo}"]`)?.remove();
-            }
-        },
-    );
+    customElements.define(name, class extends HTMLElement {
+        connectedCallback() {
+            this.replaceChildren(document.getElementById(content).content.cloneNode(true));
+            this.querySelectorAll('[data-domain]').forEach((one) => one.append(server.domain));
+            this.querySelector(`[data-omemo="${!server.omemo}"]`)?.remove();
+        }
+    });
 }
 
 replace('converse-brand-logo', 'heading');
@@ -104,10 +101,7 @@ converse.plugins.add('private-groups', {
         ChatRoom: {
             async onOwnPresence(presence) {
                 if (presence.codes.includes('201')) {
-                    this.set({
-                        auto_configure: true,
-                        roomconfig: { ...NEW_GROUP, ...this.get('roomconfig') },
-                    });
+                    this.set({ auto_configure: true, roomconfig: { ...NEW_GROUP, ...this.get('roomconfig') } });
                 }
                 await this.__super__.onOwnPresence.call(this, presence);
                 if (!presence.codes.includes('201')) return;
@@ -149,14 +143,10 @@ converse.plugins.add('eider', {
 });
 
 // The keyboards of phones add a space after a completed word.
-document.addEventListener(
-    'submit',
-    (event) => {
-        const name = event.target.querySelector('#converse-login-jid');
-        if (name) name.value = name.value.trim();
-    },
-    { capture: true },
-);
+document.addEventListener('submit', (event) => {
+    const name = event.target.querySelector('#converse-login-jid');
+    if (name) name.value = name.value.trim();
+}, { capture: true });
 
 converse.initialize({
     allow_registration: server.registration,
