@@ -1,4 +1,4 @@
-//! What a room hides of its people. The senders of earlier messages stay anonymous when it starts to show real JIDs.
+//! Hides a room's members. The senders of earlier messages stay anonymous when it starts to show real JIDs.
 
 use eider_storage::Position;
 use eider_xep::archive::{KeptSenders, Senders};

@@ -1,4 +1,4 @@
-//! What has become of a chat's calls (XEP-0353).
+//! The outcomes of a chat's calls (XEP-0353).
 //!
 //! A `Scan` passes its rows to `Calls`, from the newest to the oldest, so the answer to a call comes before its proposal. The
 //! library's `withOutcome` applies the same rules to a timeline.
@@ -39,7 +39,7 @@ struct Steps {
     is_superseded: bool,
 }
 
-/// What is known about a row. The default is for one that proposes no call, or a call that may still ring.
+/// The call that a row proposes. The default is for a row that proposes no call, or a call that may still ring.
 #[derive(Default)]
 pub(super) struct Call {
     pub outcome: Option<CallOutcome>,
