@@ -211,6 +211,9 @@ export const ENGLISH = {
     rejoin: 'Join again',
     groupAddress: 'Address of the group',
     nameInGroup: 'Your name in this group',
+    neutralName: 'This group is public, so you appear as “{name}”.',
+    chooseName: 'Choose name',
+    publicName: 'Anybody who joins can see this name',
     noSuchGroup: 'There is no group with this address.',
     needsPassword: 'Enter this group’s password.',
     groupInfo: 'Group info',
@@ -258,7 +261,9 @@ export const ENGLISH = {
     publicGroup: 'Anybody with the address can join',
     makePublic: 'Make group public',
     makePublicHint:
-        'Anybody with the address can then join, and read what is written from now on, without end-to-end encryption. They see the names of admins and of those who write or react. Only admins see addresses and the other members. Only mentions will notify.',
+        'Anybody with the address can then join, and read what is written from now on, without end-to-end encryption. {names} Only admins see addresses and the other members. Only mentions will notify.',
+    namesShown: 'They see the names of admins and of those who write or react.',
+    namesHidden: 'Members get a neutral name until they choose one.',
     makePrivate: 'Make group private',
     makePrivateHint:
         'People who joined while the group was public may need a new invitation. If it was private before, its members see each other’s addresses again.',
