@@ -1,7 +1,5 @@
 // Decides who may ring: contacts, and the members of the user's private groups.
 
-import { bare, domainOf } from '../src/protocol/address.js';
-
 /** @import { Tools } from '../src/calls.js' */
 /** @import { Parts } from '../src/chat.js' */
 /** @import { Group } from '../src/groups/group.js' */
@@ -32,12 +30,6 @@ export class Callers {
         const isPresent = ({ info, isPublic, occupants }) =>
             info && !isPublic && [...occupants.values()].some((one) => one.address === address);
         return this.#parts.contacts.has(address) || this.#groups().some(isPresent);
-    }
-
-    /** @param {string} address That of a person, or of a device. */
-    isBlocked(address) {
-        const entries = [address, bare(address), domainOf(address)];
-        return this.#parts.contacts.blocked.get().some((one) => entries.includes(one));
     }
 
     /** Whether the user is known to be allowed to ring at somebody's devices. @param {string} address */

@@ -31,6 +31,7 @@ const keyOf = (peer, id) => `${peer} ${id}`;
 export class Inbox {
     #session;
     #callers;
+    #contacts;
     #listener;
     /** The calls that have rung, or that must not ring any more. @type {Set<string>} */
     #settled = new Set();
@@ -43,6 +44,7 @@ export class Inbox {
     constructor(parts, callers, listener) {
         this.#session = parts.session;
         this.#callers = callers;
+        this.#contacts = parts.contacts;
         this.#listener = listener;
         // A page that has just been opened learns of its groups one by one.
         for (const { on } of [parts.groups.changed, parts.groups.listed])
@@ -139,7 +141,7 @@ export class Inbox {
     #ring(proposal) {
         this.#settle(keyOf(bare(proposal.from), proposal.id));
         // The archive still has the proposals from before the block.
-        if (this.#callers.isBlocked(proposal.from)) return;
+        if (this.#contacts.isBlocked(proposal.from)) return;
         if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
         if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - RING_MS;
     }

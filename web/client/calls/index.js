@@ -102,7 +102,8 @@ class Calls {
         // No message passes a block, so nothing else would end the call.
         contacts.blocked.subscribe(() => {
             const call = this.#ongoing;
-            if (call && callers.isBlocked(call.device ?? call.peer)) this.#apply({ type: 'leave' });
+            if (call && contacts.isBlocked(call.device ?? call.peer))
+                this.#apply({ type: 'leave' });
         });
         this.#noteAttached();
     }

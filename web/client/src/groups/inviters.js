@@ -4,7 +4,6 @@
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal } from '../errors.js';
 import { collect } from '../messages/archive.js';
-import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { form } from '../protocol/xml.js';
 import { Job } from '../tasks.js';
@@ -29,10 +28,6 @@ export function followInviters({ session, groups, contacts, entries }) {
         if (entries.isCurrent) listedAtStart ??= new Set(entries.addresses());
     });
 
-    /** @param {string} address */
-    const isBlocked = (address) =>
-        contacts.blocked.get().some((one) => one === address || one === domainOf(address));
-
     /**
      * An invitation by a command or the API names the group itself. Without one, only the room's record shows an operator.
      * @param {Group} group
@@ -40,7 +35,7 @@ export function followInviters({ session, groups, contacts, entries }) {
     function isTrusted(group) {
         const invitation = invitations.get(group);
         const inviter = inviterOf(group, invitation);
-        if (isBlocked(inviter)) return false;
+        if (contacts.isBlocked(inviter)) return false;
         if (inviter === group.address) {
             const isInvited = Boolean(invitation && !invitation.isDirect);
             return group.isAddedByOperator || (isInvited && !group.isAddedByUser);
@@ -61,7 +56,13 @@ export function followInviters({ session, groups, contacts, entries }) {
         const isNew = listedAtStart && !listedAtStart.has(group.address);
         // If another device has received the invitation, the user needs it here too.
         const missing = archived ?? (isNew ? undefined : questionFor(group));
-        if (!missing || stored || group.membership !== 'invited' || isBlocked(missing.from)) return;
+        if (
+            !missing ||
+            stored ||
+            group.membership !== 'invited' ||
+            contacts.isBlocked(missing.from)
+        )
+            return;
         await groups.addInvitation(missing);
         // A bookmark that has arrived meanwhile has found no invitation to remove.
         if (group.bookmark) await groups.removeInvitation(group.address);

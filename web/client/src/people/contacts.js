@@ -3,7 +3,7 @@
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal } from '../errors.js';
 import { reuse, Signal, Value } from '../live.js';
-import { bare } from '../protocol/address.js';
+import { bare, domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
 /** @import { Contact } from '../../api.js' */
@@ -55,6 +55,12 @@ export class Contacts {
     /** @param {string} address */
     has(address) {
         return this.items.has(address);
+    }
+
+    /** An entry also blocks what belongs to it: a domain its users, and a person her devices. @param {string} address */
+    isBlocked(address) {
+        const entries = [address, bare(address), domainOf(address)];
+        return this.blocked.get().some((one) => entries.includes(one));
     }
 
     /** @param {string} address */
