@@ -291,7 +291,7 @@ test("a photo of an unknown format is refused if it has GPS data", async (t) => 
   await anna.with(bert).send(raw("pixels"), { waitUntilStored: true });
 });
 
-test("a page with the default store asks before it drops unsent work", async (t) => {
+test("a page whose store is in memory asks before it drops unsent work", async (t) => {
   // Node.js has no window.
   const page = new EventTarget();
   for (const name of ["addEventListener", "removeEventListener"]) {
@@ -300,17 +300,19 @@ test("a page with the default store asks before it drops unsent work", async (t)
   }
   const asks = () => !page.dispatchEvent(new Event("beforeunload", { cancelable: true }));
   const address = await server.addUser("forgetful");
-  const anna = await (await deviceOf(t, { server, address }, { store: undefined })).online();
+  for (const store of [undefined, library.memoryStore()]) {
+    const anna = await (await deviceOf(t, { server, address }, { store })).online();
 
-  await anna.chat.pause();
-  await anna.with(address).send({ text: "later" });
-  assert.equal(asks(), true);
-  anna.chat.reconnect();
-  await anna.drained();
-  assert.equal(asks(), false);
+    await anna.chat.pause();
+    await anna.with(address).send({ text: "later" });
+    assert.equal(asks(), true);
+    anna.chat.reconnect();
+    await anna.drained();
+    assert.equal(asks(), false);
 
-  await anna.chat.pause();
-  await anna.with(address).send({ text: "never" });
-  await anna.chat.close();
-  assert.equal(asks(), false);
+    await anna.chat.pause();
+    await anna.with(address).send({ text: "never" });
+    await anna.chat.close();
+    assert.equal(asks(), false);
+  }
 });

@@ -58,9 +58,6 @@ function Messenger() {
     useEvent(window, 'online', client().reconnect);
     useEvent(window, 'offline', doubtConnection);
     useEvent(document, 'visibilitychange', () => document.hidden || client().reconnect());
-    useEvent(window, 'beforeunload', (event) => {
-        if (!session.get()?.isTrusted && client().unsent.get().length > 0) event.preventDefault();
-    });
 
     // A chat waits for the server's unread count. Without a connection, it can still show its draft and waiting messages.
     const isReady = useRef(false);

@@ -1,10 +1,17 @@
 // The default store.
 
+/** @type {WeakSet<import('../../api.js').Store>} */
+const stores = new WeakSet();
+
+/** @param {import('../../api.js').Store | undefined} store The option. */
+export const isInMemory = (store) => !store || stores.has(store);
+
 /** @type {typeof import('../../api.js').memoryStore} */
 export function memoryStore() {
     /** @type {Map<string, Uint8Array>} */
     const values = new Map();
-    return {
+    /** @type {import('../../api.js').Store} */
+    const store = {
         get: async (key) => values.get(key),
         async update(key, change) {
             const value = change(values.get(key));
@@ -12,4 +19,6 @@ export function memoryStore() {
             else values.delete(key);
         },
     };
+    stores.add(store);
+    return store;
 }
