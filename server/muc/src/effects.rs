@@ -159,7 +159,11 @@ impl Task {
             let (shared, id) = (self.shared.clone(), room.id());
             let hidden = room.hidden_up_to(&input.from.bare, room.is_inside(&input));
             let kept = room.kept_senders(&input.from.bare);
-            let work = async move { shared.read_archive(&input, id, senders, kept, hidden).await };
+            let encryption = room.hidden_encryption(&input);
+            let work = async move {
+                let read = shared.read_archive(&input, id, senders, kept, hidden, encryption);
+                read.await;
+            };
             spawn_job(work, done);
         }
     }

@@ -1,13 +1,15 @@
 //! Applies `Access::history` to what a loaded room sends: its archive, the history on joining, and the subject.
 
 use eider_storage::{Position, Timestamp};
+use eider_xep::archive::HiddenEncryption;
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::muc::{Affiliation, HistoryWanted};
+use eider_xmpp::payload::muc::{Affiliation, HistoryWanted, Role};
 use eider_xmpp::stanza::Stanza;
 
 use crate::access::History;
 use crate::history::Place;
-use crate::room::Room;
+use crate::role;
+use crate::room::{Incoming, Room};
 
 impl Room {
     /// The position up to which the archive is hidden from an account. `is_inside` is true for occupants and subscribers.
@@ -16,6 +18,24 @@ impl Room {
             History::All => None,
             History::After(start) => Some(start),
             History::Hidden => Some(Position(self.live_position().position)),
+        }
+    }
+
+    /// Whether the sender of an archive query learns that the hidden messages are encrypted. A member can ask before she joins.
+    pub(crate) fn hidden_encryption(&self, input: &Incoming) -> HiddenEncryption {
+        if !self.config.members_only || !self.config.shows_jids {
+            return HiddenEncryption::Irrelevant;
+        }
+        let account = &input.from.bare;
+        let role = match self.participant(input) {
+            Ok(participant) => participant.role,
+            Err(_) if self.affiliations.is_muted(account) => Role::Visitor,
+            Err(_) => role::initial(self.affiliations.of(account), &self.config),
+        };
+        if role >= Role::Participant {
+            HiddenEncryption::Told
+        } else {
+            HiddenEncryption::Withheld
         }
     }
 

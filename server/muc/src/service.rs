@@ -21,7 +21,7 @@ use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spec::{Component, Target};
 use eider_services::messages::Post;
 use eider_storage::{AccountId, Position, RoomRecord, RoomSettings, RoomsListed, Storage};
-use eider_xep::archive::{ArchiveRequest, Archives, KeptSenders, Senders};
+use eider_xep::archive::{ArchiveRequest, Archives, HiddenEncryption, KeptSenders, Senders};
 use eider_xep::{Access, Answer, DeferredWork, Request, Route, Routes, handler, request_kind};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -447,6 +447,7 @@ impl Shared {
         senders: Senders,
         kept_senders: KeptSenders,
         hidden_up_to: Option<Position>,
+        hidden_encryption: HiddenEncryption,
     ) {
         let payload = input.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(jid)) = (payload, input.stanza.to().map(Jid::bare)) else {
@@ -465,6 +466,7 @@ impl Shared {
             senders: Some(senders),
             kept_senders,
             hidden_up_to,
+            hidden_encryption,
         };
         let set = request_kind(&input.stanza).unwrap_or_default();
         let answer = self.archives.answer(&asked, &payload, set).await;

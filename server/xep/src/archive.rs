@@ -1,6 +1,7 @@
 //! XEP-0313: Message Archive Management, with full-text search (XEP-0431) and preferences (XEP-0441).
 
 mod deleted;
+mod encryption;
 mod ids;
 mod readers;
 mod senders;
@@ -33,6 +34,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use self::deleted::Deleted;
+pub use self::encryption::HiddenEncryption;
 pub use self::ids::metadata;
 use self::ids::{named_ids, row_id};
 use self::senders::sender;
@@ -93,6 +95,7 @@ pub struct ArchiveRequest<'a> {
     pub kept_senders: KeptSenders,
     /// Messages up to this position are hidden from the requester.
     pub hidden_up_to: Option<Position>,
+    pub hidden_encryption: HiddenEncryption,
 }
 
 /// Queries, preferences and metadata of archives.
@@ -170,6 +173,7 @@ impl Archives {
             senders: None,
             kept_senders: KeptSenders::None,
             hidden_up_to: None,
+            hidden_encryption: HiddenEncryption::Told,
         };
         self.answer(&own_archive, &request.payload, request.set)
             .await
@@ -264,27 +268,32 @@ impl Archives {
             filter.after = filter.after.max(Some(boundary));
         }
         let with = filter.with.as_ref().map(|(with, _)| with.as_str());
-        filter.after = filter
-            .after
-            .max(request.hidden_up_to)
-            .max(deleted.up_to(with));
+        let hidden = request.hidden_up_to.max(deleted.up_to(with));
+        filter.after = filter.after.max(hidden);
         let requester = request.session.account.unwrap_or(request.owner);
         let _turn = self
             .turn(request.config, requester, request.archive.as_str())
             .await?;
-        if readers::is_requested(request, &query) {
+        let (found, addition) = if readers::is_requested(request, &query) {
             let found = readers::query(self, request, &filter, page).await;
             let (found, readers) = found.map_err(|error| storage_error(&error))?;
-            let fin = self.send(request, &query, &page, found, deleted);
-            return Ok(Some(fin.with_child(readers)));
-        }
-        let found = self.read(request.owner, &query, &filter, page).await;
-        let found = found.map_err(|error| storage_error(&error))?;
+            (found, Some(readers))
+        } else {
+            let found = self.read(request.owner, &query, &filter, page).await;
+            let found = found.map_err(|error| storage_error(&error))?;
+            let whole_words = whole_words_beyond(&found, page.direction)
+                .map(|last| mam::whole_words(self.ids.encode(request.owner, last.0)));
+            (found.page, whole_words)
+        };
 
-        let whole_words = whole_words_beyond(&found, page.direction)
-            .map(|last| mam::whole_words(self.ids.encode(request.owner, last.0)));
-        let fin = self.send(request, &query, &page, found.page, deleted);
-        Ok(Some(fin.with_children(whole_words)))
+        let encryption = match hidden {
+            Some(hidden) if query.wants_hidden_encryption && found.complete => {
+                encryption::report(self, request, with, hidden).await
+            }
+            _ => None,
+        };
+        let fin = self.send(request, &query, &page, found, deleted);
+        Ok(Some(fin.with_children(addition).with_children(encryption)))
     }
 
     async fn read(

@@ -14,6 +14,7 @@ use eider_storage::{
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
+use eider_xmpp::payload::mam::EIDER_MAM;
 use eider_xmpp::payload::{retraction, searchable};
 use eider_xmpp::stanza::{Child, Fragment, Stanza};
 use futures_util::future::BoxFuture;
@@ -84,11 +85,25 @@ fn file_marks(message: &Stanza) -> Vec<Element> {
     Vec::from_iter(ids.iter().map(|id| mark().with_attr("hash", file_hash(id))))
 }
 
+/// Whether a message has a text that is encrypted with OMEMO 0.3, or is the tombstone of such a message in a deleted chat.
+pub fn was_encrypted(message: &Stanza) -> bool {
+    let has = |name, ns, inner, inner_ns| {
+        let child = message.child(name, ns);
+        child.is_some_and(|child| child.has(inner, inner_ns))
+    };
+    has("encrypted", ns::OMEMO_OLD, "payload", ns::OMEMO_OLD)
+        || has("retracted", ns::RETRACTION, "encrypted", EIDER_MAM)
+}
+
 /// The tombstone of a message in a deleted chat. That of a sent message records its files, because the contact still has them.
+/// Encryption is recorded too, so that a new device does not continue the chat in plain text.
 fn deleted_tombstone(owner: AccountId, message: &Version, is_sent: bool) -> Tombstone {
     let mut retracted = retraction::retracted(None, eider_base::clock::timestamp().0, None);
     if is_sent {
         retracted = retracted.with_children(file_marks(&message.stanza));
+    }
+    if was_encrypted(&message.stanza) {
+        retracted.push(Element::new("encrypted", EIDER_MAM));
     }
     Tombstone {
         owner,

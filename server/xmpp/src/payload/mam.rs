@@ -18,6 +18,8 @@ const CHANGES_OF: &str = "{urn:eider:mam:0}changes-of";
 const ONLY_FILES: &str = "{urn:eider:mam:0}only-files";
 /// The namespace of Eider's additions.
 pub const EIDER_MAM: &str = "urn:eider:mam:0";
+/// Eider's own element in a query and in its `<fin/>`: whether the history that the requester cannot read is encrypted.
+pub const HIDDEN_ENCRYPTION: &str = "hidden-encryption";
 
 /// The most ids that one query may name.
 pub const MAX_IDS: usize = 256;
@@ -51,6 +53,8 @@ pub struct Query {
     pub omits_markers: bool,
     /// Whether a room's markers are replaced by a list of readers. It is an element and not a field, so other servers ignore it.
     pub wants_readers: bool,
+    /// Whether the query has [`HIDDEN_ENCRYPTION`].
+    pub wants_hidden_encryption: bool,
     /// Whether only the messages that may have, describe or change a file are wanted.
     pub is_only_files: bool,
     /// Only the corrections, retractions and reactions that name one of these ids.
@@ -85,6 +89,7 @@ impl Query {
             query_id: query.attr("queryid").map(str::to_owned),
             node: query.attr("node").map(str::to_owned),
             wants_readers: query.has("readers", EIDER_MAM),
+            wants_hidden_encryption: query.has(HIDDEN_ENCRYPTION, EIDER_MAM),
             flip: query.has("flip-page", ns::MAM),
             set: query.child("set", ns::RSM).cloned(),
             ..Query::default()
