@@ -130,7 +130,7 @@ export const ENGLISH = {
     markUnread: 'Mark as unread',
     deleteChat: 'Delete chat',
     deleteChatHint:
-        'The chat “{name}” will be deleted on all your devices, for good. Others keep their copy.',
+        'The chat “{name}” will be deleted on the server and in this app on all your devices, for good. Other apps and people keep their copy.',
     chatChanged: 'A new message has arrived, so the chat was not deleted.',
     search: 'Search',
     searchChat: 'Search this chat',
