@@ -242,7 +242,8 @@ export const ENGLISH = {
     lastOwner: 'Choose another owner first, or delete the group.',
     onlyMember: 'You are the only member.',
     deleteGroup: 'Delete group',
-    deleteGroupHint: '“{name}” and all its messages will be deleted for everybody, for good.',
+    deleteGroupHint:
+        '“{name}” and all its messages will be deleted for everybody, for good. Other apps may keep a copy.',
     memberJoined: '{name} was added',
     membersJoined: '{count} people were added',
     memberChanges: '{count} changes of members',
