@@ -7,8 +7,10 @@ use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::Stanza;
 
 use crate::access::is_of_same_host;
+use crate::affiliation::Entry;
 use crate::change::{Change, Update};
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
+use crate::nick;
 use crate::occupant::PresenceDetails;
 use crate::room::{Effect, Effects, Incoming, Room};
 
@@ -63,6 +65,28 @@ impl Room {
             && is_of_same_host(&self.jid, &author)
             && self.subscription(author.as_str()).is_some();
         (self.config.shows_jids || is_named).then_some(author)
+    }
+
+    /// Moves occupants to their reserved nicknames, if an anonymous room enforces those. A sleeping app would keep its old one.
+    pub(crate) fn impose_reserved_nicks(&mut self, out: &mut Effects) {
+        if !self.config.reserved_nicks || self.config.shows_jids {
+            return;
+        }
+        let mut moves = Vec::new();
+        for (key, occupant) in self.occupants.iter() {
+            let account = occupant.account.as_str();
+            let entry = self.affiliations.get(account);
+            if let Some(reserved) = entry.and_then(Entry::reserved_nick)
+                && let Some(new_key) = nick::key(reserved)
+                && new_key != *key
+                && self.is_nick_free(account, &new_key)
+            {
+                moves.push((key.clone(), reserved.to_owned()));
+            }
+        }
+        for (key, nick) in moves {
+            self.impose_nick(&key, &nick, out);
+        }
     }
 
     /// Gives every occupant the id that [`Room::occupant_id`] now computes.

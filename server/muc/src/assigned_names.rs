@@ -247,7 +247,11 @@ impl Task {
         let Event::Received(input, _) = event else {
             return None;
         };
-        let error = match self.hold_to_assigned_name(input).await {
+        let prepared = match self.recall_pseudonyms(input).await {
+            Ok(()) => self.hold_to_assigned_name(input).await,
+            failed => failed,
+        };
+        let error = match prepared {
             Ok(()) => self.check_wanted_nick(input).await?,
             Err(error) => error,
         };

@@ -23,6 +23,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 use crate::access::{Refusal, check_affiliation};
 use crate::affiliation::Entry;
 use crate::config::RoomConfig;
+use crate::earlier_pseudonyms::hide_jids_beside_nicks;
 use crate::hats::HatChange;
 use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::presence::NOT_AN_OCCUPANT;
@@ -81,6 +82,8 @@ pub enum Update {
     Hats(Box<HatChange>),
     /// A new subject: the message to broadcast now, a copy with a `<delay/>` for clients that join later, and the request.
     Subject(Stanza, Stanza, Incoming),
+    /// The same subject, with the room as its author.
+    AnonymousSubject(Stanza),
     /// The room has been destroyed.
     Destroyed {
         /// The reason and the alternative room to announce.
@@ -95,7 +98,7 @@ impl Update {
     pub fn by(&self) -> Option<&Incoming> {
         match self {
             Update::RankChanges(ranks) | Update::Config(_, ranks) => ranks.by.as_ref(),
-            Update::Boundaries(..) => None,
+            Update::Boundaries(..) | Update::AnonymousSubject(_) => None,
             Update::Hats(hat_change) => Some(&hat_change.by),
             Update::Subject(.., by) => Some(by),
             Update::Destroyed { by, .. } => by.as_ref(),
@@ -123,6 +126,9 @@ impl Room {
                 if let Change::Set(Some(settings), _) = change {
                     *settings = config.stored(self.subject.as_ref());
                 }
+                if self.exposes_authors(&self.config, config) {
+                    self.end_reserved_pseudonyms(&mut ranks.affiliations);
+                }
                 (&**config, ranks)
             }
             _ => return,
@@ -149,25 +155,7 @@ impl Room {
         let messages = self.membership_messages(&update);
         match update {
             Update::RankChanges(ranks) => self.apply_ranks(ranks, NO_LONGER_MEMBER, out),
-            Update::Config(config, ranks) => {
-                let before = std::mem::replace(&mut self.config, *config);
-                if self.config.opens(&before) {
-                    self.history.note_start();
-                }
-                // Occupant ids change whenever an unlocked room starts or stops showing real JIDs.
-                let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
-                if has_new_ids {
-                    self.renew_occupant_ids();
-                }
-                // If the room was already members-only, a removed occupant has lost the membership (321). Otherwise, the cause is
-                // that the room has just become members-only (322).
-                self.apply_ranks(ranks, if before.members_only { 321 } else { 322 }, out);
-                self.follow_channel(&before, out);
-                self.announce_config(&before, out);
-                if has_new_ids {
-                    self.send_own_ids(out);
-                }
-            }
+            Update::Config(config, ranks) => self.apply_config(*config, ranks, out),
             Update::Boundaries(anonymous_up_to, past) => {
                 self.config.anonymous_up_to = anonymous_up_to;
                 self.config.past = past;
@@ -181,11 +169,46 @@ impl Room {
                 self.config.past.has_private_subject = false;
                 out.broadcast(reflected);
             }
+            Update::AnonymousSubject(subject) => self.subject = Some(subject),
             Update::Destroyed { destroy, by } => {
                 self.announce_destruction(destroy.as_ref(), by.as_ref(), out)
             }
         }
         out.0.extend(messages);
+    }
+
+    fn apply_config(&mut self, config: RoomConfig, ranks: RankChanges, out: &mut Effects) {
+        let before = std::mem::replace(&mut self.config, config);
+        if self.config.opens(&before) {
+            self.history.note_start();
+        }
+        // If the room was already members-only, a removed occupant has lost the membership (321). Otherwise, the cause is that the
+        // room has just become members-only (322).
+        let mut of_ranks = Effects::default();
+        let code = if before.members_only { 321 } else { 322 };
+        self.apply_ranks(ranks, code, &mut of_ranks);
+        let is_exposing = self.exposes_authors(&before, &self.config);
+        if is_exposing {
+            hide_jids_beside_nicks(&mut of_ranks);
+        }
+        out.0.append(&mut of_ranks.0);
+
+        let renamed = is_exposing.then(|| self.rename_pseudonymous_occupants(out));
+        // Occupant ids change whenever an unlocked room starts or stops showing real JIDs.
+        let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
+        if has_new_ids {
+            self.renew_occupant_ids();
+        }
+        for key in renamed.into_iter().flatten() {
+            if let Some(occupant) = self.occupants.get(&key) {
+                self.announce_presence(&key, occupant.role, None, out);
+            }
+        }
+        self.follow_channel(&before, out);
+        self.announce_config(&before, out);
+        if has_new_ids {
+            self.send_own_ids(out);
+        }
     }
 
     /// §8.2, §9.1: applies affiliations and roles. Removed occupants are notified first, then the requester, then the others.
@@ -257,6 +280,7 @@ impl Room {
         for (jid, affiliation) in unannounced {
             self.announce_affiliation(jid, affiliation, out);
         }
+        self.impose_reserved_nicks(out);
         out.0.extend(published.into_iter().chain(ranks.then));
         self.destroy_if_abandoned(out);
     }

@@ -23,12 +23,17 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::retraction::{self, Moderated};
 use eider_xmpp::payload::stanza_id;
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::stanza::{Child, Stanza};
 use tokio::sync::oneshot;
 
 use crate::bulk_retraction::Outcome;
-use crate::moderation::Redaction;
+use crate::change::{Change, Update};
+use crate::moderation::{Redaction, has_occupant_id};
+use crate::room::{Effect, Effects, Room, occupant_id};
 use crate::task::Task;
+
+/// The number of an account's latest occupant ids that a subject's is compared with.
+const IDS_MAX: usize = 1_000;
 
 /// The moderator's address in the element `name`, and that element's id (XEP-0425 §3.1, §4). An announcement has `retract`, with
 /// the id of the moderated message. A tombstone has `retracted`, with the id of the announcement.
@@ -49,6 +54,17 @@ fn announced(message: &Stanza) -> Option<(Mark, String)> {
     Some(((by, message.id().unwrap_or_default().into_owned()), target))
 }
 
+impl Room {
+    /// The subject, if this account has set it. Its occupant id may be from before a change of `whois`.
+    fn subject_by(&self, account: &BareJid) -> Option<&Stanza> {
+        let subject = self.subject.as_ref()?;
+        let changes = (0..=self.config.anonymity_changes).rev().take(IDS_MAX);
+        let mut ids = changes.map(|at| occupant_id(&self.ids.occupants, self.id, at, account));
+        ids.any(|id| has_occupant_id(subject, &id))
+            .then_some(subject)
+    }
+}
+
 impl Task {
     /// Erases one page of the archive. `rows` must be the oldest rows that still have `sender` as their peer. `reply` is dropped
     /// unless the change is known to be stored.
@@ -62,6 +78,7 @@ impl Task {
             return reply.send((0, None)).ok();
         };
         self.erase_rows(&sender, rows).await?;
+        self.erase_subject_author(&sender).await?;
 
         let room = self.room()?;
         let (owner, to_archive, notice) = (room.id(), room.may_archive(), room.history_notice());
@@ -96,6 +113,21 @@ impl Task {
             }
         });
         Some(())
+    }
+
+    /// Makes the room the author of a subject that `sender` has set. Returns `None` unless that is known to be stored.
+    async fn erase_subject_author(&mut self, sender: &BareJid) -> Option<()> {
+        let room = self.room()?;
+        let Some(subject) = room.subject_by(sender) else {
+            return Some(());
+        };
+        let is_id = |child: &Child<'_>| child.is("occupant-id", ns::OCCUPANT_ID);
+        let subject = subject.rewrite().from(room.jid.clone());
+        let subject = subject.strip(&is_id).build();
+        let change = Change::Set(Some(room.config.stored(Some(&subject))), Vec::new());
+        let store = Effect::Store(change, Box::new(Update::AnonymousSubject(subject)));
+        self.run_all_effects(Effects(vec![store]), &mut None).await;
+        self.room()?.subject_by(sender).is_none().then_some(())
     }
 
     /// Replaces the stanzas of these rows. Returns `None` unless that is known to be stored.

@@ -14,7 +14,7 @@ use crate::affiliation::Entry;
 use crate::channel::{ADMINS_WRITE, EVERYBODY};
 use crate::config::HIDE_HISTORY;
 use crate::room::{AccountRequest, Effect, Effects, Incoming, Room};
-use crate::{nick, pseudonyms, refuse};
+use crate::{pseudonyms, refuse};
 
 impl Room {
     /// Handles an IQ to the room or to an occupant.
@@ -114,8 +114,7 @@ impl Room {
                 StanzaCondition::NotAcceptable
             }));
         };
-        let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
-        let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        let target = self.addressee(input, nick)?;
         // XEP-0410 §3.3: the room answers a self-ping itself.
         if query.is("ping", ns::PING) && target.account == input.from.bare {
             out.result(input, None);
@@ -274,6 +273,7 @@ impl Room {
         }
         for (var, is_on) in [
             (HIDE_HISTORY, config.hides_history),
+            ("x-muc#roomconfig_reservednick", config.reserved_nicks),
             (ADMINS_WRITE, config.admins_write),
             (EVERYBODY, config.includes_everybody),
         ] {

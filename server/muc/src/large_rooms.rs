@@ -16,7 +16,7 @@ use eider_xmpp::payload::muc::Role;
 use eider_xmpp::stanza::Stanza;
 
 use crate::delivery::is_unavailable_presence;
-use crate::occupant::{Client, Occupant, PresenceDetails};
+use crate::occupant::{Client, Forms, Occupant, PresenceDetails};
 use crate::read_position::DeliveryState;
 use crate::room::{Effect, Effects, Incoming, Room};
 
@@ -271,5 +271,13 @@ impl Occupant {
         let real = &self.newest().handle.full;
         let forms = self.forms(&self.unavailable_presence(), real, &details);
         forms.without_jid
+    }
+
+    /// The same for a broadcast that shows nobody the real JID.
+    pub(crate) fn anonymous_departure(&self) -> Forms {
+        Forms {
+            with_jid: self.departure(),
+            without_jid: self.departure(),
+        }
     }
 }

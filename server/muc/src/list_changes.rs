@@ -27,7 +27,10 @@ impl Room {
             Update::RankChanges(ranks) => (Some(ranks), false),
             Update::Config(config, ranks) => (Some(ranks), **config != self.config),
             Update::Destroyed { .. } => (None, true),
-            Update::Boundaries(..) | Update::Hats(_) | Update::Subject(..) => (None, false),
+            Update::Boundaries(..)
+            | Update::Hats(_)
+            | Update::Subject(..)
+            | Update::AnonymousSubject(_) => (None, false),
         };
 
         let mut jids = BTreeSet::new();

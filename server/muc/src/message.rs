@@ -256,8 +256,7 @@ impl Room {
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let speaker = self.speaker(input)?;
-        let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
-        let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        let target = self.addressee(input, nick)?;
         if !self.config.private_messages.has(speaker.role) {
             return Err(refuse(StanzaCondition::Forbidden));
         }
@@ -268,6 +267,7 @@ impl Room {
         let mut clients: SmallVec<_, 1> = target.clients.iter().map(|c| c.handle.clone()).collect();
         // The message is delivered to one client, a connected one if possible. The others get copies.
         clients.sort_by_key(|handle| !handle.has_stream());
+        let parties = self.parties_by_nick(input, target, clients[0].full.clone());
         for client in &clients {
             self.recent_private.note(client.key, &input.stanza);
         }
@@ -280,9 +280,10 @@ impl Room {
             by: Some(input.clone()),
             own,
             // The block lists and other rules of the real sender and recipient apply to the delivery.
-            parties: Some(self.parties_by_nick(input, target, first.full.clone())),
+            parties: Some(parties),
         };
         out.0.push(Effect::Post(Box::new(notification)));
+        self.note_private_message(input, &first.bare);
         Ok(())
     }
 

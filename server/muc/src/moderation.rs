@@ -76,7 +76,7 @@ pub(crate) fn tombstone(message: &Stanza, room: &str, retracted: &[Fragment]) ->
     stripped.build()
 }
 
-fn has_occupant_id(message: &Stanza, id: &Fragment) -> bool {
+pub(crate) fn has_occupant_id(message: &Stanza, id: &Fragment) -> bool {
     message
         .children()
         .any(|child| child.bytes == id.as_str().as_bytes())

@@ -135,8 +135,12 @@ pub fn change_stored(
 ) -> Result<(RoomSettings, Vec<RoomAffiliation>), String> {
     let text = |error: StanzaError| error.text.unwrap_or_default();
     let before = serde_json::from_slice(&settings.config).unwrap_or_default();
-    let result = apply_change(&before, &Affiliations::new(known), change, archives);
-    let (config, affiliations) = result.map_err(text)?;
+    let known = Affiliations::new(known);
+    let result = apply_change(&before, &known, change, archives);
+    let (config, mut affiliations) = result.map_err(text)?;
+    if config.reveals_jids(&before) {
+        known.end_pseudonyms(&mut affiliations, |_, _| true);
+    }
     let subject = Stanza::parse_stored(settings.subject.clone()).ok();
     Ok((config.stored(subject.as_ref()), affiliations))
 }
@@ -151,18 +155,19 @@ impl Room {
         self.regroup(accounts, Vec::new(), out);
     }
 
-    /// Makes the unaffiliated among `joined` members, and removes the plain members among `left`. Only the room can decide that
+    /// Makes the unaffiliated among `joined` members, and removes the members and admins among `left`. Only the room can decide that
     /// without overwriting a concurrent ban or promotion.
     pub(crate) fn regroup(&self, joined: Vec<String>, left: Vec<String>, out: &mut Effects) {
         let mut change = RoomChange::default();
         for (accounts, before, after) in [
-            (joined, Affiliation::None, Affiliation::Member),
-            (left, Affiliation::Member, Affiliation::None),
+            (&joined, Affiliation::None, Affiliation::Member),
+            (&left, Affiliation::Member, Affiliation::None),
+            (&left, Affiliation::Admin, Affiliation::None),
         ] {
             for account in accounts {
-                if self.affiliations.own(&account) == before {
+                if self.affiliations.own(account) == before {
                     let after = after.as_str().to_owned();
-                    change.affiliations.push((account, after));
+                    change.affiliations.push((account.clone(), after));
                 }
             }
         }

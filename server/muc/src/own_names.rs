@@ -29,7 +29,7 @@ pub(crate) struct NamedSender {
 }
 
 /// Whether a stanza can choose or use a nickname.
-fn involves_nick(stanza: &Stanza) -> bool {
+pub(crate) fn involves_nick(stanza: &Stanza) -> bool {
     match stanza.kind() {
         Kind::Presence => stanza.presence_type() == Ok(PresenceType::Available),
         Kind::Message => !stanza.is_error(),
@@ -58,8 +58,12 @@ impl Room {
 
     /// The nickname that the room has chosen for a presence, and its key.
     pub(crate) fn given_nick(&self, input: &Incoming) -> Option<(String, String)> {
-        let given = self.named(input)?.given_nick.as_deref()?;
-        Some((given.to_owned(), nick::key(given)?))
+        let given = match self.named(input) {
+            Some(sender) => sender.given_nick.clone()?,
+            None => self.instead_of_pseudonym(input, input.stanza.to()?.resource()?)?,
+        };
+        let key = nick::key(&given)?;
+        Some((given, key))
     }
 
     /// The nickname that the sender's own registration, subscription or affiliation gets if it asks for `wanted`.
@@ -72,7 +76,10 @@ impl Room {
             Some(sender) if !sender.account.may_show(wanted) => {
                 self.own_nick(&sender.account, None)
             }
-            _ => Ok(wanted.to_owned()),
+            Some(_) => Ok(wanted.to_owned()),
+            None => Ok(self
+                .instead_of_pseudonym(input, wanted)
+                .unwrap_or_else(|| wanted.to_owned())),
         }
     }
 

@@ -384,13 +384,21 @@ impl Room {
         else {
             return;
         };
+        self.move_clients(&before, nick, out);
+        self.announce_presence(&key, before.role, None, out);
+    }
 
+    /// Like [`Room::impose_nick`], but does not announce the new nickname.
+    pub(crate) fn move_clients(&mut self, before: &Occupant, nick: &str, out: &mut Effects) {
+        let Some(key) = nick::key(nick) else {
+            return;
+        };
         for client in &before.clients {
             let input = Incoming {
                 from: client.handle.clone(),
                 stanza: client.last_presence(),
             };
-            self.rename(&input, &before, nick, out);
+            self.rename(&input, before, nick, out);
             self.add_client(&input, nick, &key, Some(before.role));
             self.set_delivery_state(input.from.key, client.delivery_state);
             let had = Acquaintance {
@@ -399,7 +407,6 @@ impl Room {
             };
             self.occupants.restore_acquaintance(input.from.key, had);
         }
-        self.announce_presence(&key, before.role, None, out);
     }
 
     /// Takes a client out of its old nickname. If it was the last, the change is broadcast (status 303). Otherwise returns the

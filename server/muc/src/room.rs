@@ -31,8 +31,10 @@ use crate::blocking::Parties;
 use crate::change::{Change, Update};
 use crate::config::RoomConfig;
 use crate::contact_policies::PolicyCheck;
+use crate::earlier_pseudonyms::EarlierPseudonyms;
 use crate::forwarded_requests::ForwardedRequests;
 use crate::granted_roles::GrantedRoles;
+use crate::hidden_members::ShownNicks;
 use crate::history::{History, delayed};
 use crate::large_rooms::Audience;
 use crate::message::RecentPrivate;
@@ -327,7 +329,9 @@ pub struct Room {
     pub(crate) forwarded: ForwardedRequests,
     pub(crate) recent_private: RecentPrivate,
     pub(crate) muted_nicks: MutedNicks,
+    pub(crate) shown_nicks: ShownNicks,
     pub(crate) named_sender: Option<NamedSender>,
+    pub(crate) earlier_pseudonyms: Option<EarlierPseudonyms>,
     /// When the cached presences were last dropped.
     caches_dropped_at: Timestamp,
     /// `None` if the occupants' contact policies must be checked before the next stanza.
@@ -373,7 +377,9 @@ impl Room {
             forwarded: ForwardedRequests::default(),
             recent_private: RecentPrivate::default(),
             muted_nicks: MutedNicks::default(),
+            shown_nicks: ShownNicks::default(),
             named_sender: None,
+            earlier_pseudonyms: None,
             caches_dropped_at: Timestamp::default(),
             policies_checked: None,
             followers_checked: false,

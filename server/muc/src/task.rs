@@ -441,6 +441,7 @@ impl Task {
         if let Some(refusal) = self.check_assigned_name(&event).await {
             return self.run_effects(refusal, done).await;
         }
+        self.look_up_addressee(&event).await;
         // On a join, record whether the client blocks anyone, so that broadcasts can skip the check if it does not.
         let mut joiner = None;
         if let Event::Received(input, _) = &event

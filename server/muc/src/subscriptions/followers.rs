@@ -51,7 +51,7 @@ pub enum FollowerJob {
 
 /// An event for followers.
 pub struct Publication {
-    pub(super) node: Node,
+    pub(crate) node: Node,
     /// The event for those who see real JIDs.
     pub(super) with_jid: Stanza,
     /// The event for all others; `None` if they get no event.

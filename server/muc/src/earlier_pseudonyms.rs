@@ -1,0 +1,236 @@
+//! Keeps a room that starts to show real JIDs from showing them beside the nicknames under which people wrote anonymously.
+//!
+//! A *pseudonym* is a nickname that is neither the account's address nor its user name. At the change, occupants and subscribers
+//! get their address as their nickname, and reservations end. Apps remember a nickname, so later requests for one are compared
+//! with the sender's messages from the anonymous time.
+
+use std::collections::HashSet;
+
+use eider_base::errors::storage_error;
+use eider_core::messages::recent::RecentMessages;
+use eider_storage::{Error, Position, RoomAffiliation};
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::muc::sub::Node;
+use eider_xmpp::stanza::{Kind, Stanza};
+
+use crate::affiliation::{Affiliations, Entry};
+use crate::config::RoomConfig;
+use crate::muted_nicks::MutedNicks;
+use crate::nick;
+use crate::own_names::involves_nick;
+use crate::room::{Effect, Effects, Incoming, Room};
+use crate::task::{RoomState, Task};
+
+/// The number of a sender's last anonymous messages whose nicknames are withheld.
+const MESSAGES_MAX: usize = 100;
+
+/// The keys of the nicknames that the sender of the stanza that the room is handling must not get.
+pub(crate) struct EarlierPseudonyms {
+    session: u64,
+    keys: HashSet<String>,
+}
+
+fn is_pseudonym(nick: &str, account: &BareJid) -> bool {
+    let mut own = account.localpart().into_iter().chain([account.as_str()]);
+    own.all(|own| nick::key(own) != nick::key(nick))
+}
+
+fn nick_key_of(message: &Stanza) -> Option<String> {
+    nick::key(message.from()?.resource()?)
+}
+
+/// An account's address as a nickname, with a number if somebody else has taken that. Unlike a user name, it cannot be mistaken
+/// for another person.
+fn address_nick(account: &BareJid, is_free: impl Fn(&str) -> bool) -> String {
+    let fits = account.with_resource(&format!("{account} ({})", u32::MAX));
+    let name = fits.map_or("User", |_| account.as_str());
+    let numbered = (2..=u32::MAX).map(|number| format!("{name} ({number})"));
+    let mut nicks = [name.to_owned()].into_iter().chain(numbered);
+    let free = nicks.find(|nick| nick::key(nick).is_some_and(|key| is_free(&key)));
+    free.expect("a room has fewer nicknames than there are numbers")
+}
+
+/// Edits the announcements about those whom the change of configuration removes or promotes, who still have their pseudonyms.
+pub(crate) fn hide_jids_beside_nicks(out: &mut Effects) {
+    out.0.retain_mut(|effect| match effect {
+        Effect::Broadcast(frame) => {
+            frame.forms.with_jid = frame.forms.without_jid.clone();
+            true
+        }
+        Effect::Publish(publication) => publication.node != Node::Subscribers,
+        _ => true,
+    });
+}
+
+impl RoomConfig {
+    /// Whether this configuration starts to show the real JIDs that an unlocked room hid under `before`.
+    pub(crate) fn reveals_jids(&self, before: &RoomConfig) -> bool {
+        before.is_open && self.shows_jids && !before.shows_jids
+    }
+}
+
+impl Affiliations {
+    /// Adds the end of all reserved pseudonyms to the rows of a change, unless that change itself reserves them. `is_unused`
+    /// tells whether no occupant of another account has the nickname with a key.
+    pub(crate) fn end_pseudonyms(
+        &self,
+        rows: &mut Vec<RoomAffiliation>,
+        is_unused: impl Fn(&BareJid, &str) -> bool,
+    ) {
+        let mut changed = self.clone();
+        rows.iter().for_each(|row| changed.set(row));
+
+        let mut ended = Vec::new();
+        for (jid, old) in self.notified() {
+            let (Ok(account), Some(nick)) = (BareJid::parse(jid), old.reserved_nick()) else {
+                continue;
+            };
+            let kept = changed.get(jid);
+            let Some(kept) = kept.filter(|entry| entry.reserved_nick() == Some(nick)) else {
+                continue;
+            };
+            if !is_pseudonym(nick, &account) {
+                continue;
+            }
+
+            let is_free = |key: &str| changed.holder(key).is_none() && is_unused(&account, key);
+            let entry = Entry {
+                nick: kept.subscription.map(|_| address_nick(&account, is_free)),
+                ..kept.clone()
+            };
+            let row = entry.stored(jid);
+            changed.set(&row);
+            ended.push(row);
+        }
+
+        let jids: HashSet<&str> = ended.iter().map(|row| row.jid.as_str()).collect();
+        rows.retain(|row| !jids.contains(row.jid.as_str()));
+        rows.extend(ended);
+    }
+}
+
+impl Room {
+    /// Whether a change between these configurations could identify the authors of earlier messages.
+    pub(crate) fn exposes_authors(&self, before: &RoomConfig, after: &RoomConfig) -> bool {
+        after.reveals_jids(before) && self.live_position().position > 0
+    }
+
+    pub(crate) fn end_reserved_pseudonyms(&self, rows: &mut Vec<RoomAffiliation>) {
+        self.affiliations.end_pseudonyms(rows, |account, key| {
+            self.is_nick_free(account.as_str(), key)
+        });
+    }
+
+    fn address_nick(&self, account: &BareJid) -> String {
+        address_nick(account, |key| self.is_nick_free(account.as_str(), key))
+    }
+
+    /// Gives the occupants with pseudonyms their addresses as nicknames. The others only see them leave. Returns the keys of the
+    /// new nicknames, in an order that says nothing about the old ones, to be announced once the occupant ids have changed.
+    pub(crate) fn rename_pseudonymous_occupants(&mut self, out: &mut Effects) -> Vec<String> {
+        self.muted_nicks = MutedNicks::default();
+        let mut renamed = Vec::new();
+        for (key, occupant) in self.occupants.iter() {
+            if is_pseudonym(occupant.nick(), &occupant.account) {
+                renamed.push((occupant.account.clone(), key.clone()));
+            }
+        }
+
+        let mut new_keys = Vec::new();
+        for (account, key) in renamed {
+            let nick = self.address_nick(&account);
+            let mut effects = Effects::default();
+            let Some(before) = self.occupants.get(&key).cloned() else {
+                continue;
+            };
+            self.move_clients(&before, &nick, &mut effects);
+            // The broadcast of a nickname change would name both nicknames.
+            effects.0.retain(|effect| effect.frame().is_none());
+            out.0.append(&mut effects.0);
+            if self.config.broadcast.has(before.role) {
+                out.broadcast_presence(before.anonymous_departure(), &before);
+            }
+            new_keys.extend(nick::key(&nick));
+        }
+        new_keys.sort();
+        new_keys.dedup();
+        new_keys
+    }
+
+    /// The nickname that the sender gets instead of `wanted`, if that is one of her earlier pseudonyms.
+    pub(crate) fn instead_of_pseudonym(&self, input: &Incoming, wanted: &str) -> Option<String> {
+        let earlier = self.earlier_pseudonyms.as_ref()?;
+        if earlier.session != input.from.key || !earlier.keys.contains(&nick::key(wanted)?) {
+            return None;
+        }
+        let joined = self.occupants.of(input.from.key).map(|one| one.nick());
+        Some(joined.map_or_else(|| self.address_nick(&input.from.bare), str::to_owned))
+    }
+
+    /// Whether a stanza can ask for a nickname under which its sender wrote anonymously.
+    fn may_ask_for_pseudonym(&self, input: &Incoming) -> bool {
+        let is_new_pseudonym = || {
+            let wanted = input.stanza.to().and_then(Jid::resource);
+            wanted.is_some_and(|nick| is_pseudonym(nick, &input.from.bare))
+                && self.wanted_nick(input).is_some()
+        };
+        self.config.shows_jids
+            && self.config.anonymity_changes > 0
+            && self.config.anonymous_up_to > 0
+            && involves_nick(&input.stanza)
+            && (input.stanza.kind() == Kind::Iq || is_new_pseudonym())
+    }
+}
+
+impl Task {
+    /// Prepares the room for a stanza whose sender may have written in it under a pseudonym.
+    pub(crate) async fn recall_pseudonyms(&mut self, input: &Incoming) -> Result<(), StanzaError> {
+        let RoomState::Room(room) = &mut self.state else {
+            return Ok(());
+        };
+        room.earlier_pseudonyms = None;
+        if !room.may_ask_for_pseudonym(input) {
+            return Ok(());
+        }
+
+        let account = &input.from.bare;
+        let sent =
+            RecentMessages::archived(&*self.shared.storage, room.id, account.as_str(), false);
+        let reading = anonymous_nicks(sent, room.config.anonymous_up_to);
+        let mut keys = Box::pin(reading)
+            .await
+            .map_err(|error| storage_error(&error))?;
+
+        // The change has ended the reservations, so an admin has made this one since.
+        let entry = room.affiliations.get(account.as_str());
+        let reserved = entry.and_then(Entry::reserved_nick).and_then(nick::key);
+        keys.retain(|key| Some(key) != reserved.as_ref() && is_pseudonym(key, account));
+        room.earlier_pseudonyms = Some(EarlierPseudonyms {
+            session: input.from.key,
+            keys,
+        });
+        Ok(())
+    }
+}
+
+/// The keys of the nicknames in a sender's last messages up to `boundary`, except that of a newest message that shows her address.
+async fn anonymous_nicks(
+    sent: RecentMessages<'_>,
+    boundary: i64,
+) -> Result<HashSet<String>, Error> {
+    let mut keys = HashSet::new();
+    let Some((position, message)) = sent.clone().older().await? else {
+        return Ok(keys);
+    };
+    let known = nick_key_of(&message).filter(|_| position.0 > boundary);
+
+    let mut earlier = sent.before(Position(boundary.saturating_add(1)));
+    for _ in 0..MESSAGES_MAX {
+        let Some((_, message)) = earlier.older().await? else {
+            break;
+        };
+        keys.extend(nick_key_of(&message).filter(|key| Some(key) != known.as_ref()));
+    }
+    Ok(keys)
+}
