@@ -18,6 +18,7 @@ const DEEP_PAGE_ROWS: [u32; 29] = {
 const PAGE_BYTES: u64 = 1 << 20;
 
 /// The messages that one side of a conversation has sent, newest first.
+#[derive(Clone)]
 pub struct RecentMessages<'a> {
     storage: &'a dyn Storage,
     owner: AccountId,

@@ -38,6 +38,8 @@ pub struct Retraction {
     target: String,
     /// The occupant id of its sender, if a room has passed it on as a private message.
     occupant: Option<String>,
+    /// Whether that room is on this server, so that it passes a refusal on to the sender.
+    is_from_local_room: bool,
     parties: Vec<(BareJid, Party)>,
 }
 
@@ -98,6 +100,7 @@ impl Retraction {
             id: message.stanza.id().map(String::from),
             target,
             occupant: versions::private_sender(&message.stanza),
+            is_from_local_room: config.host_of_room(from.bare_str()).is_some(),
             parties,
         })
     }
@@ -183,7 +186,18 @@ impl Retraction {
             recent = recent.before(position);
         }
         let occupant = self.occupant.as_deref().filter(|_| !party.is_sender);
-        let mut found = versions::by_sender_id(recent.of_occupant(occupant), &self.target).await?;
+        let own = recent.clone().of_occupant(occupant);
+        let mut found = versions::by_sender_id(own, &self.target).await?;
+        // A room replaces its occupant ids when `whois` changes. A message under another id may therefore be the sender's own, and
+        // she must not believe that it is gone.
+        if occupant.is_some()
+            && self.is_from_local_room
+            && found.as_ref().is_ok_and(Vec::is_empty)
+            && let Ok(others) = versions::by_sender_id(recent, &self.target).await?
+            && others.iter().any(|one| !one.is_retracted())
+        {
+            return Ok(Err(BeyondSearch));
+        }
         if let Ok(found) = &mut found
             && !party.is_sender
             && occupant.is_none()
@@ -231,6 +245,7 @@ pub fn apply_stored<'a>(
             id: stanza.id().map(String::from),
             target,
             occupant: versions::private_sender(&stanza),
+            is_from_local_room: false,
             parties: Vec::new(),
         };
         // Beyond the search, a new retraction would be refused, and so remove nothing either.
