@@ -186,9 +186,12 @@ export async function party(name, page, { isTrusted = true } = {}) {
         [1440, 900],
       ]) {
         await page.setViewport({ width, height });
-        await page.waitForFunction(() => document.documentElement.scrollHeight <= innerHeight, {
-          polling: 50,
-        });
+        // The page takes its new height at the next frame's resize event.
+        await page.waitForFunction(
+          (height) => document.body.offsetHeight === height,
+          { polling: 50 },
+          height,
+        );
         await screenshot(page, `call-${screen}-${width}x${height}`);
         const problems = [...(await page.evaluate(findHidden, CALL)), ...(await problemsOf(page))];
         assert.deepEqual(problems, [], `${screen} at ${width}x${height}: ${problems}`);
