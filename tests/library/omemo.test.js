@@ -215,6 +215,76 @@ describe("encryption", { concurrency: 3 }, () => {
     });
   });
 
+  test("a new member encrypts, although the group's encrypted messages are hidden from him", async (t) => {
+    const [anna, bert, carl, dora] = await people(t, "anna", "bert", "carl", "dora");
+    const create = (name) => anna.chat.groups.create({ name, members: [bert.address] });
+    const [group, plain] = [await create("Secret"), await create("Plain")];
+    await anna.omemo.setEncrypted(group, true);
+    for (const address of [group, plain]) {
+      await anna.say(address, "before");
+      for (const member of [carl, dora]) {
+        await anna.chat.groups.invite(address, member.address);
+        await member.chat.groups.join(address);
+      }
+    }
+
+    // He writes without having opened the group.
+    await carl.with(group).send({ text: "secret hello" });
+    assert.ok((await anna.sees(group, "secret hello")).encryption);
+    assert.ok(!carl.sent.join().includes("secret hello"));
+    assert.equal((await carl.say(plain, "plain hello")).encryption, undefined);
+    assert.equal(carl.timeline(plain).get().hiddenHistory, undefined);
+
+    // A client without keys can ask its user.
+    const keyless = await deviceOf(t, dora);
+    await keyless.online();
+    await equals(() => keyless.timeline(group).get().hiddenHistory, "encrypted");
+
+    // Whoever joins after the group has become public learns nothing about its past.
+    await anna.chat.groups.setPublic(group, true);
+    const [stranger] = await plainPeople(t, server, "stranger");
+    await stranger.chat.groups.join(group);
+    await stranger.say(group, "hello");
+    await equals(() => stranger.timeline(group).get().isLoading, false);
+    assert.equal(stranger.timeline(group).get().hiddenHistory, undefined);
+  });
+
+  test("a member who may not write is told of hidden encryption only once she may", async (t) => {
+    const [anna, bert, carl] = await people(t, "anna", "bert", "carl");
+    const group = await anna.chat.groups.create({ name: "News", members: [bert.address] });
+    await anna.omemo.setEncrypted(group, true);
+    await anna.say(group, "before");
+    await server.command("room", "set", group, "onlyadminswrite=1");
+    await anna.chat.groups.invite(group, carl.address);
+    await carl.chat.groups.join(group);
+    await equals(() => carl.timeline(group).get().hiddenHistory, "unknown");
+    await carl.chat.search("word", { conversation: group });
+    assert.deepEqual(carl.omemo.conversations.get(), []);
+
+    await anna.chat.groups.setRole(group, carl.address, "admin");
+    assert.ok((await carl.say(group, "secret news")).encryption);
+  });
+
+  test("a new device encrypts in a deleted chat, until the user turns that off", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const [carl] = await people(t, "carl");
+    await bert.say(carl, "plain");
+    for (const peer of [anna, carl]) {
+      await eventually(() => Boolean(bert.summary(peer)?.latest?.ids.stanza));
+      await bert.with(peer).delete();
+    }
+
+    const laptop = await open(t, bert.address);
+    await laptop.with(anna).send({ text: "secret again" });
+    assert.ok((await anna.sees(bert, "secret again")).encryption);
+    assert.equal((await laptop.say(carl, "still plain")).encryption, undefined);
+
+    await laptop.omemo.setEncrypted(anna.address, false);
+    await reload(laptop);
+    await equals(() => laptop.timeline(anna).get().hiddenHistory, "encrypted");
+    assert.equal((await laptop.say(anna, "his choice")).encryption, undefined);
+  });
+
   test("a changed key is not trusted until the user accepts it", async (t) => {
     const [anna] = await people(t, "anna");
     const puppet = await puppetFor(anna);

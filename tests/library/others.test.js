@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
 import { archivedTexts, deviceOf, equals, people, REPOSITORY } from "./support/devices.js";
+import { OMEMO, Tab } from "./support/encrypted.js";
 import { prosodyUser } from "./support/prosody-user.js";
 import { daemon, Eider, eventually, PASSWORD, run, scratch } from "./support/servers.js";
 
@@ -271,6 +272,31 @@ test("a user and a private group on Prosody", async (t) => {
       anna.start();
       await anna.sees(FAMILY, "Dinner is ready");
       await anna.say(FAMILY, "Coming");
+    },
+  );
+
+  await t.test(
+    "after she has deleted the group's encrypted chat, a new device encrypts",
+    async () => {
+      await romeo.ask(
+        `<query xmlns='${MUC}#owner'><x xmlns='jabber:x:data' type='submit'>
+      <field var='FORM_TYPE'><value>${MUC}#roomconfig</value></field>
+      <field var='muc#roomconfig_whois'><value>anyone</value></field></x></query>`,
+        FAMILY,
+      );
+      say(
+        "Encrypted",
+        `<encrypted xmlns='${OMEMO}'><header sid='7'/><payload>AAAA</payload></encrypted>`,
+      );
+      await equals(() => anna.messages(FAMILY).at(-1).unsupported, "encrypted");
+      await anna.with(FAMILY).delete();
+
+      const laptop = await Tab.open(server, anna.address);
+      t.after(() => laptop.chat.close());
+      await laptop.with(FAMILY).send({ text: "Not in the clear" });
+      // Romeo has published no keys.
+      await equals(() => laptop.messages(FAMILY).at(-1).error?.code, "missing-keys");
+      assert.ok(!laptop.sent.join().includes("Not in the clear"));
     },
   );
 });

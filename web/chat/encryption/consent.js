@@ -77,6 +77,10 @@ export function othersEncrypt(address, messages) {
     );
 }
 
+/** Whether the messages before she joined, or those that she has deleted, are encrypted. @param {string} address */
+export const hidesEncrypted = (address) =>
+    newestTimeline(address).get().hiddenHistory === 'encrypted';
+
 /** Whether this browser cannot encrypt, and the user has not yet agreed to that in the chat. @param {string} address */
 function lacksConsent(address) {
     const { obstacle } = encryption.get();
@@ -85,12 +89,13 @@ function lacksConsent(address) {
 
 /** @param {string} address @param {readonly Message[]} messages */
 const wouldFallBack = (address, messages) =>
-    lacksConsent(address) && (wasEncrypted(address) || othersEncrypt(address, messages));
+    lacksConsent(address) &&
+    (wasEncrypted(address) || othersEncrypt(address, messages) || hidesEncrypted(address));
 
 /** Whether the chat's entry in the list cannot show whether it is encrypted. @param {string} address */
 function needsHistory(address) {
     const { latest } = summaryOf(address);
-    return Boolean(latest && isNeverEncrypted(latest));
+    return !latest || isNeverEncrypted(latest);
 }
 
 /** Whether the history cannot show that either, because it has not been loaded far enough. @param {string} address */
@@ -134,7 +139,8 @@ function askAboutFallback(address, loaded) {
     // Those that are loaded can be from long ago, for example around a search result.
     const messages = needsHistory(address) ? newestTimeline(address).get().messages : loaded;
     const isKnown = wouldFallBack(address, messages);
-    if (!isKnown && !isUndecided(address)) return undefined;
+    const isWithheld = newestTimeline(address).get().hiddenHistory === 'unknown';
+    if (!isKnown && !isWithheld && !isUndecided(address)) return undefined;
 
     const reason = isKnown ? texts.cannotEncryptHere : texts.mayBeEncrypted;
     const answer = askUnencrypted(fill(reason, { name: chatName(address) }));

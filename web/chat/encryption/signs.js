@@ -6,7 +6,7 @@ import { serverSettings } from '../state/settings.js';
 import { texts } from '../texts/texts.js';
 import { Icon, IconButton } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
-import { isUndecided, othersEncrypt } from './consent.js';
+import { hidesEncrypted, isUndecided, othersEncrypt } from './consent.js';
 import {
     encryptedChats,
     encryption,
@@ -112,7 +112,10 @@ export function ComposerNotes({ address, messages }) {
     const { loaded, obstacle } = useEncryption();
     if (loaded && isEncrypted(address))
         return html`<${loaded.DeviceNotices} address=${address} /><${loaded.MissingKeys} key=${address} address=${address} messages=${messages} />`;
-    const isExpected = (!obstacle && encryptionOf(address)) || othersEncrypt(address, messages);
+    const isExpected =
+        (!obstacle && encryptionOf(address)) ||
+        othersEncrypt(address, messages) ||
+        hidesEncrypted(address);
     return isExpected && html`<small class="composer-hint">${texts.notEncrypted}</small>`;
 }
 
@@ -140,6 +143,7 @@ export const searchesHere = (address) =>
     Boolean(encryptionOf(address)) ||
     wasEncrypted(address) ||
     isUndecided(address) ||
+    hidesEncrypted(address) ||
     othersEncrypt(address, newestTimeline(address).get().messages);
 
 /** @param {{address?: string}} props Without an address, the search covers all chats. */

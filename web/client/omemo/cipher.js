@@ -145,6 +145,7 @@ export async function assemble(parts, tools, options) {
         wasEncrypted: async (connection, address) =>
             Boolean(conversations.get(address)) ||
             conversations.isEncryptedByNow(connection, address),
+        noteHidden: (address) => conversations.noteHidden(address).catch(tools.logUnexpected),
         decrypt: (record, stanza, source) => receiver.decrypt(record, stanza, source),
         encrypt: (connection, entry, isGroup) => sender.encrypt(connection, entry, isGroup),
         encryptFile: async (connection, entry, file) =>

@@ -64,24 +64,31 @@ export class Conversations {
         for (const { record, stanza } of page?.rows ?? []) {
             if (record && stanza) await this.note(record, stanza, { includesOwn });
         }
-        this.#searched.set(address, connection);
+        if (page?.hiddenHistory === 'encrypted') await this.noteHidden(address);
+        // A muted member is told once she may write.
+        if (page?.hiddenHistory !== 'unknown') this.#searched.set(address, connection);
         return this.isEncrypted(address);
     }
 
     /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
     async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
-        const { groups, vault, isOff } = this.#base;
+        const { vault } = this.#base;
         const encrypted = stanza.getChild('encrypted', OMEMO);
         const isFromThisDevice =
             encrypted?.getChild('header')?.attrs.sid === `${vault.keys.get()?.id}`;
-        if (
-            isOff ||
-            kind !== 'message' ||
-            !encrypted?.getChild('payload') ||
-            (isFromThisDevice && !includesOwn) ||
-            resourceOf(conversation)
-        )
-            return;
+        if (kind !== 'message' || !encrypted?.getChild('payload')) return;
+        if (!isFromThisDevice || includesOwn) await this.#turnOn(conversation, time);
+    }
+
+    /** For encrypted messages that the user cannot read. They count as older than any choice of hers. @param {string} address */
+    noteHidden(address) {
+        return this.#turnOn(address, 0);
+    }
+
+    /** @param {string} conversation @param {number} time That of an encrypted message. */
+    async #turnOn(conversation, time) {
+        const { groups, isOff } = this.#base;
+        if (isOff || resourceOf(conversation)) return;
         /** @param {StoredConversation | undefined} known */
         const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
         if (!isNews(this.get(conversation))) return;

@@ -17,6 +17,7 @@ import { compose } from './outbox/compose.js';
  * @property {(own: string[]) => Promise<import('./protocol/discovery.js').Features>} features Adds its own to the library's.
  * @property {(address: string) => boolean} isEncrypted As far as is known without a request.
  * @property {(connection: Connection, address: string) => Promise<boolean>} wasEncrypted Even if that is turned off by now.
+ * @property {(address: string) => Promise<void>} noteHidden The history that the user cannot read is encrypted.
  * @property {(record: MessageRecord, stanza: Element, source: Source) => Promise<MessageRecord> | undefined} decrypt
  * @property {(connection: Connection, entry: Entry, isGroup: boolean) => Promise<Element | undefined>} encrypt
  * @property {(connection: Connection, entry: Entry, file: Uint8Array<ArrayBuffer> | Blob)

@@ -16,8 +16,8 @@ import { readRecord } from './record.js';
 /**
  * @typedef {{id: string, record?: MessageRecord}} Row A row without a record is still a position in the archive.
  * @typedef {Row & {stanza?: Element}} RawRow It is not decrypted yet.
- * @typedef {{before?: string, after?: string, since?: number, max?: number, words?: string, changesOf?: string[]}} Query
- *     An empty `before` selects the last page.
+ * @typedef {{before?: string, after?: string, since?: number, max?: number, words?: string, changesOf?: string[],
+ *     asksAboutHidden?: boolean}} Query An empty `before` selects the last page.
  */
 
 export const PAGE_ROWS = 50;
@@ -75,6 +75,10 @@ function markerOf({ attrs }, group, reader) {
 const isDeleted = ({ id, record }, marks) =>
     id === marks?.deleted || Number(record?.time) < Number(marks?.['deleted-at']);
 
+/** Before its decryption. @param {MessageRecord} record */
+const isEncrypted = (record) =>
+    record.kind === 'message' && record.content.unsupported === 'encrypted';
+
 export class Archive {
     #connection;
     #groups;
@@ -102,11 +106,13 @@ export class Archive {
     /** @param {Query} query */
     async page(query) {
         const page = await this.rawPage(query);
+        if (page.hiddenHistory === 'encrypted' && this.#address)
+            await this.#groups.cipher?.noteHidden(this.#address);
         return { ...page, rows: await decryptRows(this.#groups.cipher, page.rows) };
     }
 
     /** @param {Query} query */
-    async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf }) {
+    async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf, asksAboutHidden }) {
         const group = this.#group;
         if (before === undefined) after ??= group?.marks?.deleted;
         const filter = form({
@@ -124,12 +130,15 @@ export class Archive {
             before !== undefined && xml('before', {}, before),
             after && xml('after', {}, after),
         );
-        const option = this.#listsReaders && xml('readers', { xmlns: ns.EIDER_MAM });
+        const options = [
+            this.#listsReaders && xml('readers', { xmlns: ns.EIDER_MAM }),
+            asksAboutHidden && xml('hidden-encryption', { xmlns: ns.EIDER_MAM }),
+        ];
         const { results, fin } = await collect(
             this.#connection,
             'set',
             group?.address ?? this.#connection.account,
-            (queryid) => xml('query', { xmlns: ns.MAM, queryid }, filter, paging, option),
+            (queryid) => xml('query', { xmlns: ns.MAM, queryid }, filter, paging, ...options),
         ).catch(expectReturn);
 
         // Reading a row teaches its group who is behind an occupant id, so a group's archive must not reach other groups.
@@ -156,8 +165,13 @@ export class Archive {
         const first = isLast ? undefined : fin?.getChild('set')?.getChildText('first');
         const compared = fin?.getChild('whole-words', ns.EIDER_MAM)?.attrs.beyond;
         const readers = fin?.getChild('readers', ns.EIDER_MAM)?.getChildren('reader') ?? [];
+        const hasDeletedEncrypted = recordsOf(rows.slice(0, deleted)).some(isEncrypted);
+        const reported = fin?.getChild('hidden-encryption', ns.EIDER_MAM)?.attrs.state;
         return {
             rows: rows.slice(deleted),
+            hiddenHistory: /** @type {import('../../api.js').TimelineState['hiddenHistory']} */ (
+                hasDeletedEncrypted ? 'encrypted' : reported
+            ),
             readers: readers.flatMap(
                 (one) => (group && markerOf(one, group.address, reader)) ?? [],
             ),
@@ -169,10 +183,11 @@ export class Archive {
 
     /** The newest page that has a written message. A few calls fill a page. */
     async lastWrittenPage() {
-        let page = await this.rawPage({ before: '' });
+        let page = await this.rawPage({ before: '', asksAboutHidden: true });
         for (let pages = 1; pages < STEP_PAGES_MAX; pages++) {
             if (page.isComplete || recordsOf(page.rows).some(isWritten)) break;
-            page = await this.rawPage({ before: page.rows[0].id, max: PAGE_ROWS_MAX });
+            const before = page.rows[0].id;
+            page = await this.rawPage({ before, max: PAGE_ROWS_MAX, asksAboutHidden: true });
         }
         return page;
     }

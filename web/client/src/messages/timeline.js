@@ -328,11 +328,14 @@ export class Timeline {
             messages >= STEP_MESSAGES && recordsOf(this.#rows).some(isWritten);
         for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && !isEnough(messages); pages++) {
             const query = isOlder
-                ? { before: this.#rows[0]?.id ?? '' }
+                ? { before: this.#rows[0]?.id ?? '', asksAboutHidden: true }
                 : { after: this.#rows.at(-1)?.id };
             const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
             const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? PAGE_ROWS : PAGE_ROWS_MAX;
-            const { rows, readers, isComplete } = await archive.page({ ...query, max });
+            const page = await archive.page({ ...query, max });
+            const { rows, readers, isComplete, hiddenHistory } = page;
+            if (isOlder && (hiddenHistory || this.#window.hiddenHistory))
+                this.#window.hiddenHistory = hiddenHistory;
             this.#addReaders(readers);
             if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
             this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
