@@ -650,6 +650,31 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => invitation(laptop), undefined);
   });
 
+  test("a stranger who poses as a group cannot invite in somebody else's name", async (t) => {
+    const [anna, mum, stranger] = await people(t, server, "anna", "mum", "stranger");
+    const group = await mum.chat.groups.create({ name: "Family", members: [anna.address] });
+    const inviters = () => anna.chat.groups.invitations.get().map((one) => [one.group, one.from]);
+    await equals(inviters, [[group, mum.address]]);
+    await plainSession(server, stranger.address, (exchange) =>
+      exchange([
+        `<message to='${anna.address}'><x xmlns='http://jabber.org/protocol/muc#user'>
+          <invite from='${mum.address}'/></x></message>`,
+        "<iq type='get' id='ping'><ping xmlns='urn:xmpp:ping'/></iq>",
+      ]),
+    );
+    await eventually(() => inviters().length === 2);
+    const expected = [
+      [group, mum.address],
+      [stranger.address, stranger.address],
+    ];
+    assert.deepEqual(inviters(), expected);
+
+    await anna.crash();
+    anna.start();
+    await eventually(() => inviters().length === 2);
+    assert.deepEqual(inviters(), expected);
+  });
+
   test("a stranger's group is not joined by a user whom he has made an admin or an owner", async (t) => {
     for (const role of ["admin", "owner"]) {
       const [anna, stranger] = await people(t, server, "anna", "stranger");
