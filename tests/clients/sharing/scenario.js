@@ -304,7 +304,12 @@ await step(
       await romeo.press(action, action);
     await romeo.control("Show history to new members");
     await romeo.press("Make group public");
-    await romeo.sees("p", "without end-to-end encryption", "Only admins see addresses");
+    await romeo.sees(
+      "p",
+      "without end-to-end encryption",
+      "a neutral name",
+      "Only admins see addresses",
+    );
     await romeo.inspect("make-public");
     await romeo.press("Make group public");
     await romeo.sees("h3", "Anybody with the address can join");
@@ -313,6 +318,18 @@ await step(
     await juliet.control("Message");
 
     await romeo.press("Close");
+    await romeo.sees(".chat .note", "you appear as “anon-");
+    await romeo.inspect("neutral-name");
+    await romeo.say("Guess who");
+    await juliet.reads("anon-", "Guess who");
+    await romeo.press("Choose name");
+    await romeo.fill("Anybody who joins can see this name", "The host");
+    await romeo.inspect("choose-name");
+    await romeo.press("Save");
+    await romeo.lacks(".chat .note", "you appear as");
+    await romeo.say("It is me");
+    await juliet.reads("The host", "It is me");
+
     await juliet.say("May I come?");
     await romeo.reads("May I come?");
     // He knows her address, which the others must not learn.

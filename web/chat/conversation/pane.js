@@ -1,6 +1,7 @@
 // The open chat: its header, history and composer.
 
 import { Composer } from '../composer/composer.js';
+import { NeutralNameNote } from '../groups/forms.js';
 import { PlaybackBar } from '../messages/playback.js';
 import { unblock } from '../people/blocking.js';
 import { SelectionBar } from '../selection/selection.js';
@@ -95,6 +96,7 @@ export function ChatPane({ summary, around }) {
             <${ConnectionNotice} />
             <${PlaybackBar} />
             <${MessageHistory} key=${place} summary=${summary} place=${place} onShowNewest=${showNewest} />
+            ${!obstacle && html`<${NeutralNameNote} group=${address} />`}
             ${
                 obstacle
                     ? html`<${ReadOnly} summary=${summary} obstacle=${obstacle} />`

@@ -24,7 +24,7 @@ import { MenuButton, showMenu } from '../ui/menu.js';
 import { copyText } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
 import { AccessRow, ChannelRow, HistoryRow } from './access.js';
-import { showAddMembers } from './forms.js';
+import { showAddMembers, showNameInGroup } from './forms.js';
 import { confirmDeleteGroup, confirmLeave } from './leaving.js';
 
 /** @import { Member, MemberRights, Profile, Role } from '../../client/api.js' */
@@ -167,6 +167,7 @@ function Details({ group }) {
                 ${mayConfigure && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
                 ${mayConfigure && isLocal(group) && html`<${ChannelRow} group=${group} isChannel=${rights?.isChannel} />`}
                 ${mayConfigure && !summary.isPublic && isLocal(group) && html`<${HistoryRow} group=${group} />`}
+                ${rights?.isAnonymous && html`<${ActionRow} icon="Pencil" label=${texts.nameInGroup} onClick=${() => showNameInGroup(group)} />`}
                 <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
                 <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
                 ${

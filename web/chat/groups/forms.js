@@ -4,12 +4,12 @@ import { newestTimeline } from '../conversation/timelines.js';
 import { PeoplePicker } from '../people/finder.js';
 import { isLocal, typedAddress } from '../state/address.js';
 import { useLive } from '../state/live.js';
-import { loadMembers, membersOf } from '../state/members.js';
+import { loadMembers, membersOf, ownMember, rightsOf } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
 import { openChat, openJoinedGroup } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
 import { codeOf } from '../texts/errors.js';
-import { texts } from '../texts/texts.js';
+import { fill, texts } from '../texts/texts.js';
 import { showDialog } from '../ui/dialog.js';
 import { Field, Form, NameField } from '../ui/form.js';
 import { showToast } from '../ui/toast.js';
@@ -44,6 +44,44 @@ export function showAddMembers(group) {
         (close) => html`<${AddMembers} group=${group} close=${close} />`,
         'tall',
     );
+}
+
+/** @param {string} group */
+export function showNameInGroup(group) {
+    showDialog(
+        texts.nameInGroup,
+        (close) => html`<${NameInGroup} group=${group} close=${close} />`,
+    );
+}
+
+/** Tells a member of a group that has become public what she is called there. @param {{group: string}} props */
+export function NeutralNameNote({ group }) {
+    const name = useLive(rightsOf(group))?.neutralNickname;
+    if (!name) return null;
+    return html`
+        <div class="note">
+            <p>${fill(texts.neutralName, { name })}</p>
+            <button class="link" onClick=${() => showNameInGroup(group)}>${texts.chooseName}</button>
+        </div>
+    `;
+}
+
+/** @param {{group: string, close(): void}} props */
+function NameInGroup({ group, close }) {
+    const chosen = !rightsOf(group).get()?.neutralNickname && ownMember(group)?.nickname;
+
+    /** @param {Record<string, string>} values */
+    async function save({ name }) {
+        await client().groups.join(group, { nickname: name.trim() });
+        await loadMembers(group);
+        close();
+    }
+
+    return html`
+        <${Form} action=${texts.save} errors=${JOIN_ERRORS} onSubmit=${save}>
+            <${NameField} label=${texts.publicName} defaultValue=${chosen || nameOf(client().address)} />
+        <//>
+    `;
 }
 
 function NewGroup() {

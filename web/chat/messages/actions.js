@@ -24,14 +24,16 @@ import { copyPhoto, mayCopyPhoto, saveFile } from './saving.js';
 /** @import { MenuItem } from '../ui/menu.js' */
 
 /** @param {Message} message */
-export function isEditable({ isOwn, retracted, unsupported, state, file, moreFiles, text }) {
+export function isEditable(message) {
+    const { conversation, isOwn, retracted, unsupported, state, file, moreFiles, text } = message;
     return (
         isOwn &&
         !retracted &&
         !unsupported &&
         !moreFiles &&
         state !== 'failed' &&
-        (!file || Boolean(file.url && text))
+        (!file || Boolean(file.url && text)) &&
+        !client().conversation(conversation).isPrivate(message)
     );
 }
 

@@ -108,6 +108,7 @@ export class Conversation {
             id: this.#reference(replyTo),
             to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
             text: quote(replyTo),
+            time: replyTo.time,
             isEncrypted: replyTo.encryption && true,
         };
         const payload = {
@@ -154,6 +155,11 @@ export class Conversation {
         );
     }
 
+    /** @param {api.Message} message */
+    isPrivate(message) {
+        return Boolean(this.#parts.groups.find(this.address)?.mayBePrivate(message));
+    }
+
     /** @param {api.Message} message @param {string} text @param {Pick<api.Content, 'mentions'>} options */
     async edit(message, text, options = {}) {
         const { key, ids, file, moreFiles } = this.#own(message);
@@ -166,6 +172,8 @@ export class Conversation {
         ) {
             throw invalid('This message cannot be edited.');
         }
+        if (this.isPrivate(message))
+            throw invalid('An edit could publish a message from when the group was private.');
         if (typeof text !== 'string') throw invalid('The text must be a string.');
         if (!text && !file) throw invalid('A message needs a text.');
         if (['delivered', 'read'].includes(message.state)) {

@@ -4,12 +4,13 @@ import { xml } from '../../vendor/xmpp.js';
 import { ChatError, errorOf, ignoreRefusal, invalid, logUnexpected, reasonOf } from '../errors.js';
 import { derive } from '../live.js';
 import { randomId } from '../platform.js';
-import { normalise } from '../protocol/address.js';
+import { domainOf, normalise } from '../protocol/address.js';
 import { describe } from '../protocol/discovery.js';
 import { publishPrivate } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { form } from '../protocol/xml.js';
 import { adminQuery, readHiddenOccupants, readMembers, readMutedOthers } from './members.js';
+import { isNeutral, reserveNeutralNicknames } from './nicknames.js';
 import { rightsIn, rightsOver } from './rights.js';
 
 /** @import * as api from '../../api.js' */
@@ -32,15 +33,22 @@ const PRIVATE_GROUP = {
 };
 
 /** Its members have joined a private group, so outsiders get neither their addresses nor their presence. */
-const PUBLIC_GROUP = { membersonly: '0', whois: 'moderators', presencebroadcast: 'moderator' };
+const HIDDEN_MEMBERS = { whois: 'moderators', presencebroadcast: 'moderator' };
 
 const SHOWN_MEMBERS = {
     whois: 'anyone',
     presencebroadcast: ['moderator', 'participant', 'visitor'],
+    reservednick: '0',
 };
 
 /** The settings that XEP-0045 does not define, whose fields have a prefix. */
-const OWN_SETTINGS = ['announcemembers', 'hidehistory', 'onlyadminswrite', 'openhistory'];
+const OWN_SETTINGS = [
+    'announcemembers',
+    'hidehistory',
+    'onlyadminswrite',
+    'openhistory',
+    'reservednick',
+];
 
 /** @param {string} name */
 const fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? 'x-' : ''}muc#roomconfig_${name}`;
@@ -98,7 +106,12 @@ export class GroupActions {
         this.#outbox = outbox;
         this.onMembers = groups.membersChanged.on;
         this.invitations = derive(session.storage.invitations, (all) =>
-            all.map(({ group, name, from, reason }) => ({ group, name, from, reason })),
+            all.map(({ group, name, from, reason, isDirect }) => {
+                // Anybody can pose as a group, and name any inviter.
+                const services = session.services ?? session.storage.device.get()?.services;
+                const isProven = isDirect || domainOf(group) === services?.rooms;
+                return { group, name, from: isProven ? from : group, reason };
+            }),
         );
         groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(logUnexpected));
     }
@@ -241,7 +254,18 @@ export class GroupActions {
         // Only a private group that shows addresses announces its members, so that setting records that it was one.
         if (isPublic) {
             const needsMark = isSet('whois', ['anyone']) && isSet('announcemembers', ['0']);
-            await change({ ...PUBLIC_GROUP, ...(needsMark && { announcemembers: '1' }) });
+            const hidden = { ...HIDDEN_MEMBERS, ...(needsMark && { announcemembers: '1' }) };
+            // Other servers cannot hold people to a nickname.
+            const mayHideNames = isSet('reservednick', ['0', '1']);
+            if (!isSet('membersonly') || !mayHideNames) {
+                await change({ ...hidden, membersonly: '0' });
+                return;
+            }
+
+            // A group that shows addresses would put the assigned names back. It opens last, so a failure reveals nothing.
+            await change(hidden);
+            await reserveNeutralNicknames(connection, to);
+            await change({ membersonly: '0', reservednick: '1' });
             return;
         }
         // The visitors leave first, because their departure would show their addresses.
@@ -406,12 +430,18 @@ export class GroupActions {
     /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
     async #bookmark(connection, group, autojoin, password) {
         const secret = password ?? group.bookmark?.getChildText('password');
+        const nickname = isNeutral(group.nickname) ? undefined : group.nickname;
+        const extensions = (
+            group.bookmark?.getChild('extensions')?.getChildElements() ?? []
+        ).filter((child) => child !== group.privateMark);
+        if ((group.info && !group.isPublic) || isNeutral(group.nickname))
+            extensions.push(xml('private', { xmlns: ns.EIDER_CLIENT }));
         const bookmark = xml(
             'conference',
             { xmlns: ns.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-            group.nickname && xml('nick', {}, group.nickname),
+            nickname && xml('nick', {}, nickname),
             secret && xml('password', {}, secret),
-            group.bookmark?.getChild('extensions'),
+            extensions.length > 0 && xml('extensions', {}, extensions),
         );
         await publishPrivate(
             connection,

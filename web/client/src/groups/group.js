@@ -17,11 +17,12 @@ import * as ns from '../protocol/ns.js';
 import { Job, serial } from '../tasks.js';
 import { MemberCache } from './members.js';
 import { membershipOf } from './membership.js';
-import { reservedNickname, reserveNickname } from './nicknames.js';
+import { isNeutral, neutralNickname, reservedNickname, reserveNickname } from './nicknames.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Facts } from './membership.js' */
+/** @typedef {{nickname?: string, password?: string, isAutomatic?: boolean}} JoinOptions */
 
 const SELF_PING_MS = 60_000;
 const MEMBERS_BURST_MS = 1000;
@@ -61,6 +62,8 @@ export class Group {
     #entering;
     /** The connection that has joined. @type {Connection | undefined} */
     #joined;
+    /** Since this time, the session has been in the group, and `hidesNames` has not changed. */
+    #followedSince = 0;
 
     /** @param {import('../session.js').Session} session @param {import('./groups.js').Groups} groups @param {string} address */
     constructor(session, groups, address) {
@@ -141,6 +144,27 @@ export class Group {
         return this.isPublic && !this.showsAddresses;
     }
 
+    /** Whether it holds its members to reserved nicknames, so that strangers do not learn their names. See `setPublic`. */
+    get hidesNames() {
+        return this.isAnonymousAndPublic && Boolean(this.info?.enforcesNicknames);
+    }
+
+    /** In the bookmark, it says that the user has not agreed to show her name to strangers. */
+    get privateMark() {
+        return this.bookmark?.getChild('extensions')?.getChild('private', ns.EIDER_CLIENT);
+    }
+
+    /**
+     * Whether a message may be from before the group became public. The group does not say when that was.
+     * @param {{nickname?: string, time?: number}} message
+     */
+    mayBePrivate({ nickname, time = 0 }) {
+        const own = this.occupants.get(this.nickname ?? '');
+        const isVisitor = own?.affiliation === 'none' && !this.privateMark;
+        const isRecent = this.#joined && time >= this.#followedSince;
+        return this.hidesNames && !isVisitor && !isRecent && !isNeutral(nickname);
+    }
+
     /** Mentions there name a nickname, by which the server finds an absent member only if it is reserved or in her bookmark. */
     get #needsReservation() {
         const isKnown = this.isSubscribed || this.bookmark?.getChildText('nick');
@@ -178,12 +202,19 @@ export class Group {
         const isAddedAgain = details && !this.#facts.details && this.membership === 'removed';
         this.learn({ details, ...subscription, ...others });
         if (isAddedAgain) this.update();
+        // A subscriber misses the notice while she is offline.
+        const { connection } = this.#session;
+        if (connection && this.info && details && details.isPublic !== this.isPublic)
+            this.describe(connection).catch(logUnexpected);
     }
 
     /** @param {string | undefined} nickname That of the user's subscription, if she has one. @returns {Facts} */
     subscribedAs(nickname) {
         if (nickname === undefined) return { isSubscribed: false };
-        if (!this.#joined) this.nickname = nickname;
+        if (!this.#joined) {
+            if (this.nickname && this.nickname !== nickname) this.noteMembers();
+            this.nickname = nickname;
+        }
         return { isSubscribed: true, isRemoved: false };
     }
 
@@ -228,12 +259,19 @@ export class Group {
     /** @param {Connection} connection */
     async describe(connection) {
         const info = await describe(connection, this.address);
-        const { info: before, showsAddresses } = this;
+        const { info: before, showsAddresses, hidesNames } = this;
         this.info = info;
+        // Beside her address, the nickname would show which anonymous messages were the user's.
+        if (before && !showsAddresses && this.showsAddresses && !this.isSubscribed)
+            this.nickname = undefined;
         // A group does not announce the presence that it starts or stops hiding, nor the new ids of its occupants.
         if (before && this.#joined === connection && showsAddresses !== this.showsAddresses) {
             this.#forgetSession();
             this.update();
+            this.noteMembers();
+        }
+        if (before && hidesNames !== this.hidesNames) {
+            this.#followedSince = this.#session.clock.now();
             this.noteMembers();
         }
         const { isChannel, isForEverybody } = this.info;
@@ -250,7 +288,7 @@ export class Group {
     /**
      * Joins, which creates the group if it does not exist.
      * @param {Connection} connection
-     * @param {{nickname?: string, password?: string}} [options]
+     * @param {JoinOptions} [options]
      */
     join(connection, options = {}) {
         return this.#inTurn(async () => {
@@ -265,14 +303,36 @@ export class Group {
     }
 
     /**
+     * Returns the user's reserved nickname, if she has or needs one. A group that hides names allows her no other.
      * @param {Connection} connection
-     * @param {{nickname?: string, password?: string}} options
-     * @returns {Promise<void>}
+     * @param {JoinOptions} options
      */
-    async #join(connection, { nickname, password }) {
-        const reserved =
-            this.#needsReservation && (await reservedNickname(connection, this.address));
-        const chosen = nickname || this.bookmark?.getChildText('nick') || reserved || this.nickname;
+    async #reservation(connection, { nickname, isAutomatic }) {
+        if (!this.hidesNames && !this.#needsReservation) return undefined;
+        const reserved = await reservedNickname(connection, this.address);
+        if (!this.hidesNames) return reserved;
+
+        if (reserved && nickname) {
+            await reserveNickname(connection, this.address, nickname).catch((error) => {
+                this.update();
+                throw error;
+            });
+            return nickname;
+        }
+        const hasChosenGroup = !isAutomatic || (this.bookmark && !this.privateMark);
+        if (reserved || hasChosenGroup) return reserved;
+
+        // She was removed before the group became public, or has been added since.
+        const neutral = neutralNickname();
+        await reserveNickname(connection, this.address, neutral).catch(ignoreRefusal);
+        return neutral;
+    }
+
+    /** @param {Connection} connection @param {JoinOptions} options @returns {Promise<void>} */
+    async #join(connection, options) {
+        const { nickname, password } = options;
+        const reserved = await this.#reservation(connection, options);
+        const chosen = nickname || reserved || this.bookmark?.getChildText('nick') || this.nickname;
         const user = userOf(connection.account);
         // Strangers need not learn the user's real name.
         const wanted =
@@ -311,6 +371,7 @@ export class Group {
             if (error.code !== 'conflict' || attempt === NICKNAME_ATTEMPTS) throw error;
         }
         this.#joined = connection;
+        this.#followedSince = this.#session.clock.now();
         this.isGone = false;
         this.learn({ isRemoved: false });
         if (this.#needsReservation && !reserved)
@@ -432,7 +493,7 @@ export class Group {
             // This fails for a group that no longer exists, which the join would create.
             await this.describe(connection).catch(expectReturn);
             if (!this.wantsJoin) return;
-            await this.join(connection).catch(expectReturn);
+            await this.join(connection, { isAutomatic: true }).catch(expectReturn);
             // The user may have left meanwhile.
             if (!this.wantsJoin) this.#leave();
         } catch (error) {

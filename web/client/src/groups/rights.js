@@ -1,5 +1,7 @@
 // What the user may do in a group (XEP-0045 §5.2), so that an app offers only that. The server still decides.
 
+import { isNeutral } from './nicknames.js';
+
 /** @import { GroupRights, Member, Role } from '../../api.js' */
 
 /** @param {Role} role */
@@ -23,6 +25,7 @@ export function rightsIn(group, members, account) {
         isChannel,
         isForEverybody,
         isAnonymous: group.isAnonymousAndPublic,
+        ...(group.hidesNames && isNeutral(group.nickname) && { neutralNickname: group.nickname }),
         mayWrite: isChannel ? hasVoice : !isMuted,
         mayInvite: isAdmin(role) || (isOpenToInvitations && group.takesPart && !isMuted),
         mayEdit: isOwner,

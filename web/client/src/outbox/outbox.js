@@ -22,7 +22,7 @@ import { guardUnloading } from './unloading.js';
  * @property {string} [uri] Where the device has the file.
  * @property {string} [url] The uploaded file.
  * @property {boolean} [keepsMetadata] The file is uploaded unchanged.
- * @property {{id: string, to?: string, text: string, isEncrypted?: boolean}} [reply]
+ * @property {{id: string, to?: string, text: string, time?: number, isEncrypted?: boolean}} [reply]
  * @property {readonly XmlElement[]} [elements]
  * @property {Mention[]} [mentions]
  * @property {string} [replaces]

@@ -19,6 +19,7 @@ import {
 import { Archive } from '../messages/archive.js';
 import { OWN } from '../messages/record.js';
 import { randomId } from '../platform.js';
+import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { backoff, Job } from '../tasks.js';
 import { waitingIn } from './turns.js';
@@ -158,7 +159,12 @@ export class Sender {
         if (entry.attempt && (await this.#wasStored(connection, archive, entry, entry.attempt)))
             return;
 
-        const stanza = await stanzaFor(session.cipher, connection, entry, Boolean(group));
+        // Strangers must get neither the text nor the author of a private message.
+        const { reply } = entry;
+        const isPrivate =
+            reply && group?.mayBePrivate({ ...reply, nickname: resourceOf(reply.to ?? '') });
+        const content = isPrivate ? { ...entry, reply: { id: reply.id, text: '' } } : entry;
+        const stanza = await stanzaFor(session.cipher, connection, content, Boolean(group));
         const first = entry.attempt ?? {
             anchor: await this.#findAnchor(archive),
             time: Date.now(),

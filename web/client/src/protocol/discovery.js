@@ -74,6 +74,7 @@ export async function describe(connection, address) {
         hidesHistory: isTrue(fieldOf(info, 'x-muc#roomconfig_hidehistory') ?? undefined),
         isChannel: isTrue(fieldOf(info, 'x-muc#roomconfig_onlyadminswrite') ?? undefined),
         isForEverybody: isTrue(fieldOf(info, 'x-muc#roomconfig_everybody') ?? undefined),
+        enforcesNicknames: isTrue(fieldOf(info, 'x-muc#roomconfig_reservednick') ?? undefined),
         fileBytesMax: Number(fieldOf(info, 'max-file-size')) || undefined,
     };
 }
