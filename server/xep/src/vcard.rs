@@ -119,9 +119,8 @@ impl VCards {
                 return Ok(());
             }
             let (groups, name) = (&self.rosters.groups, new.as_deref().unwrap_or_default());
-            // A name for contacts only passes that audience on, unless `<restricted/>` asks for the host's with a new name.
-            let is_restricted = given.is_name_restricted
-                && (new == given.name || !restricts_name(&request.payload));
+            // A name for contacts only passes that audience on. `<restricted/>` never widens it.
+            let is_restricted = given.is_name_restricted;
             let storage = &*self.storage;
             profile::choose_name(storage, groups, &request.to, account, name, is_restricted)
                 .await?;
