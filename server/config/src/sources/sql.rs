@@ -14,7 +14,8 @@ section! {
         /// An SQLite file.
         pub path: Option<PathBuf> = None,
         /// A SELECT statement, in which `$1` is the user name and `$2` the host. It returns at most one row, with the column
-        /// `password` (an argon2 or bcrypt hash, or SCRAM keys), and optionally `disabled` and `display_name`.
+        /// `password`, and optionally `disabled`, `display_name`, `permanent_id` and `password_changed_at`. The password is an
+        /// argon2, bcrypt, SHA-crypt or SSHA hash, a hash of Django or WordPress, or SCRAM keys.
         pub query: String = String::new(),
         /// The SCRAM mechanism for which every row has keys. Clients are then offered this mechanism.
         pub scram: Option<StoredScram> = None,
