@@ -59,7 +59,7 @@ impl Operation for UserClearHistory {
         .needs(Needs::Database)
         .title("Clear history")
         .success("The history was cleared.")
-        .warning("All archived messages are deleted from the server. Copies on devices remain. This cannot be undone.");
+        .warning("All archived messages are deleted from the server, except those that the user has not received yet. Copies on devices remain. This cannot be undone.");
     concerns!(account);
     audit!(account);
 
