@@ -2,6 +2,7 @@
 
 mod clearings;
 mod contacts;
+mod details;
 mod hosts;
 mod items;
 mod policies;

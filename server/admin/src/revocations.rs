@@ -9,6 +9,7 @@
 mod compact;
 mod deletions;
 mod describe;
+mod undone;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::File;
@@ -125,6 +126,8 @@ pub struct Applied {
     pub newest: Option<Timestamp>,
     /// The number of revocations that were given up.
     pub undone: usize,
+    /// A phrase for everything that those would have taken away.
+    pub given_back: Vec<String>,
     pub damaged_lines: usize,
 }
 
@@ -177,10 +180,11 @@ pub async fn apply(
     applied.undone = undone.len();
     // Another copy of the file may have the revocation of a destroyed room's archive.
     let mut given_up = Vec::from_iter(undone.iter().filter_map(Revocation::destroyed_history));
-    given_up.extend(undone);
+    given_up.extend_from_slice(&undone);
     storage.revocations_settle(&given_up).await?;
 
     applied.changes = repeat(storage, directory, lost, erasures).await?;
+    applied.given_back = undone::describe(storage, &undone).await?;
     Ok(applied)
 }
 

@@ -347,6 +347,9 @@ async fn keep_revocations(
             .hint("correct that; the server's start repeats them")
     })?;
     applied.changes.iter().for_each(output::warn);
+    for phrase in &applied.given_back {
+        output::warn(format_args!("undone: {phrase}"));
+    }
     if let Some(since) = undo_since {
         output::warn(format_args!(
             "revocations, removals and deletions since {} that were undone: {}; repeat those that were intended",

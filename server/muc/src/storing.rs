@@ -13,6 +13,7 @@ use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
 use eider_storage::{AccountId, Cause};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
 use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::visible::is_retraction;
 use eider_xmpp::payload::{hints, searchable};
@@ -171,6 +172,22 @@ impl Task {
         Ok(())
     }
 
+    /// Keeps a restore from showing a subject again that is about to be cleared.
+    async fn record_cleared_subject(
+        &self,
+        room: &Room,
+        update: &Update,
+    ) -> Result<(), StanzaError> {
+        if let Update::Subject(message, ..) = update
+            && let Some(subject) = message.child("subject", ns::CLIENT)
+            && subject.text().trim().is_empty()
+        {
+            let recorded = self.shared.storage.revocation_of_subject(room.id()).await;
+            recorded.map_err(|error| storage_error(&error))?;
+        }
+        Ok(())
+    }
+
     /// Writes a change to the database, with the hook events for the users who join or leave.
     async fn write(&self, id: AccountId, change: &Change) -> Result<(), eider_storage::Error> {
         let storage = &*self.shared.storage;
@@ -223,6 +240,7 @@ impl Task {
             let successor = self.add_successor(room, &mut change, &mut update).await?;
             self.check_change(room, &mut update).await?;
             self.shared.exclude_from_links(room, &update).await?;
+            self.record_cleared_subject(room, &update).await?;
             Ok::<_, StanzaError>(successor)
         })
         .await;

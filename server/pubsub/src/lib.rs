@@ -10,6 +10,7 @@ mod affiliations;
 mod authorization;
 mod collections;
 mod config;
+mod deletions;
 mod disco;
 mod dispatch;
 mod error;

@@ -257,26 +257,13 @@ impl Engine {
         if !deleted.await? {
             return Err(Problem::NotFound);
         }
-        self.record_deletion(&node, PubsubDeletion::Node).await;
+        self.record_deletion(call, &node, PubsubDeletion::Node)
+            .await;
         let mut answer = Answer::default();
         if let Some(notification) = notification {
             push_notice(&mut answer, to, notification);
         }
         Ok(answer)
-    }
-
-    /// Keeps a restore from undoing a deletion. That is committed already, so a failure must not hold back its notifications.
-    pub(crate) async fn record_deletion(&self, node: &Node, deletion: PubsubDeletion<'_>) {
-        // Only their owner reads bookmarks, and a restore would delete those that she has added again.
-        if node.name == ns::BOOKMARKS {
-            return;
-        }
-        let recorded = self
-            .storage
-            .revocation_of_pubsub(node.id, node.created_at, deletion);
-        if let Err(error) = recorded.await {
-            tracing::warn!(%error, id = node.id, "cannot record a deletion in a pubsub node, so a restore would undo it");
-        }
     }
 }
 

@@ -354,7 +354,9 @@ impl Engine {
             replaces_others: may_replace_others,
         };
         let written = self.write_item(call, node, item, conditions, queued.as_ref());
-        written.await.map(Some)
+        let outcome = written.await?;
+        self.record_withdrawal(call, node, item).await;
+        Ok(Some(outcome))
     }
 
     async fn write_item(
@@ -454,7 +456,7 @@ impl Engine {
         if retracted.is_empty() {
             return Err(Problem::NotFound);
         }
-        self.record_deletion(&node, PubsubDeletion::Items(&retracted))
+        self.record_deletion(call, &node, PubsubDeletion::Items(&retracted))
             .await;
         let mut answer = Answer::default();
         if let Some(notification) = notification {
@@ -486,7 +488,8 @@ impl Engine {
                 Cause::Request,
             )
             .await?;
-        self.record_deletion(&node, PubsubDeletion::AllItems).await;
+        self.record_deletion(call, &node, PubsubDeletion::AllItems)
+            .await;
         let mut answer = Answer::default();
         if let Some(notification) = notification {
             push_notice(

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::codec::encode_strings;
 use crate::folding::{fold, name_spellings};
 use crate::groups::MARK_ACCOUNT;
+use crate::revocations::record_profile;
 use crate::sql::{Dialect, Sql, Statement, Transaction, Workload, statement};
 use crate::words::is_unspaced;
 use crate::{AccountFilter, AccountId, Error};
@@ -168,7 +169,9 @@ pub trait Profiles: Sql {
         let sql = "UPDATE profile SET name_key = $2 WHERE account = $1";
         let put_key = statement!(sql, account, name_key);
         // `MARK_ACCOUNT` makes the account due.
-        let mut statements = vec![put, put_key, statement!(MARK_ACCOUNT, account)];
+        let mark = statement!(MARK_ACCOUNT, account);
+        let cleared = record_profile(self.dialect(), account, profile);
+        let mut statements = vec![cleared, put, put_key, mark];
         if profile.is_name_chosen {
             statements.push(put_restriction(account, profile.is_name_restricted));
         }

@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 
-use crate::sql::{Dialect, Row, Sql, Transaction, statement};
+use crate::revocations::record_report;
+use crate::sql::{Dialect, Row, Sql, Statement, Transaction, statement};
 use crate::values::{joined, split};
 use crate::{Cause, Error, HookEvent, Timestamp};
 
@@ -171,20 +172,29 @@ pub trait Reports: Sql {
 
     /// Records when a report was forwarded or closed. Closing it deletes its copies.
     async fn report_mark(&self, id: &str, mark: ReportMark, at: Timestamp) -> Result<(), Error> {
-        let sql = match mark {
-            ReportMark::Forwarded => "UPDATE abuse_report SET forwarded_at = $2 WHERE id = $1",
-            ReportMark::Closed => "UPDATE abuse_report SET closed_at = $2 WHERE id = $1",
-        };
-        let mut statements = vec![statement!(sql, id, at)];
-        if mark == ReportMark::Closed {
-            let sql = "DELETE FROM reported_message WHERE report = $1";
-            statements.push(statement!(sql, id));
+        let mut statements = Vec::new();
+        match mark {
+            ReportMark::Forwarded => {
+                let sql = "UPDATE abuse_report SET forwarded_at = $2 WHERE id = $1";
+                statements.push(statement!(sql, id, at));
+            }
+            ReportMark::Closed => {
+                statements.extend(closing(id, at));
+                statements.push(record_report(self.dialect(), id));
+            }
         }
         self.transact(Transaction::of(statements)).await.map(drop)
     }
 }
 
 impl<T: Sql> Reports for T {}
+
+/// The statements that close a report.
+pub(crate) fn closing(id: &str, at: Timestamp) -> [Statement; 2] {
+    let close = "UPDATE abuse_report SET closed_at = $2 WHERE id = $1";
+    let delete = "DELETE FROM reported_message WHERE report = $1";
+    [statement!(close, id, at), statement!(delete, id)]
+}
 
 const SELECT: &str = "SELECT id, host, at, reporter, reported, reason, content, messages, consent, received, evidence,
                       forwarded_at, closed_at FROM abuse_report";

@@ -2,7 +2,8 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared` and `viewers`, and those of deleted files and pubsub content.
+//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared` and `viewers`, and those of deleted files, details and pubsub
+//! content.
 //!
 //! | Subject | Stands for |
 //! |---|---|
@@ -21,6 +22,7 @@
 //! | `deleted NODE`, `purged NODE`, `item NODE DIGEST` | A deleted node, the purge of its items, and a retracted item |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
 //! | `cleared OWNER`, `cleared ACCOUNT FIELD` | A cleared archive, and a field that was removed from a vCard |
+//! | `profile ACCOUNT COLUMN`, `subject ROOM`, `report ID` | A cleared field of a profile, a cleared subject, and a closed report |
 //! | `file OWNER CREATED DIGEST`, `purged-file …`, `files ACCOUNT` | A deleted upload, and a mark that a user deletes all with her account |
 //!
 //! An account, room or node is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
@@ -28,6 +30,7 @@
 mod access;
 mod accounts;
 mod contacts;
+mod details;
 mod files;
 mod hosts;
 mod items;
@@ -46,6 +49,8 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 pub use self::access::{Access, AccountAccess, Devices, FormerContacts, Logout, Revoked};
+use self::details::Detail;
+pub(crate) use self::details::{record_profile, record_report};
 use self::files::DeletedFile;
 pub(crate) use self::files::{delete_file, mark_files};
 pub(crate) use self::hosts::record_host_erasure;
@@ -97,7 +102,7 @@ pub enum RevocationKind {
     /// Block lists and rosters.
     Contacts,
     Messages,
-    /// Deleted pubsub nodes and items.
+    /// Deleted pubsub nodes and items, and other details.
     Items,
     Files,
 }
@@ -110,7 +115,9 @@ impl RevocationKind {
             }
             Some("blocks" | "contacts") => RevocationKind::Contacts,
             Some("message" | "chat" | "cleared") => RevocationKind::Messages,
-            Some("deleted" | "purged" | "item") => RevocationKind::Items,
+            Some("deleted" | "purged" | "item" | "profile" | "subject" | "report") => {
+                RevocationKind::Items
+            }
             Some("file" | "purged-file" | "files") => RevocationKind::Files,
             _ => RevocationKind::Rights,
         }
@@ -161,6 +168,7 @@ enum Subject<'a> {
     Chats(Stamp, Position),
     Cleared(Stamp, Clearing<'a>),
     File(DeletedFile),
+    Detail(Detail<'a>),
     Viewers(Shown<'a>),
 }
 
@@ -210,6 +218,11 @@ impl Subject<'_> {
             ["cleared", id, at, name] => {
                 Subject::Cleared(stamp(id, at)?, Clearing::VCardField(name))
             }
+            ["profile", id, at, column] => {
+                Subject::Detail(Detail::of_profile(stamp(id, at)?, column)?)
+            }
+            ["subject", id, at] => Subject::Detail(Detail::RoomSubject(stamp(id, at)?)),
+            ["report", id] => Subject::Detail(Detail::Report(id)),
             ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
             [word @ ("file" | "purged-file"), id, at, digest] => Subject::File(DeletedFile {
                 made: stamp(id, at)?,
@@ -254,6 +267,12 @@ pub trait Revocations: Sql {
         what: Clearing<'_>,
     ) -> Result<(), Error> {
         let record = messages::record_clearing(self.dialect(), owner, what);
+        self.execute(record).await.map(drop)
+    }
+
+    /// Records that the subject of a room is cleared, if the room is persistent.
+    async fn revocation_of_subject(&self, room: AccountId) -> Result<(), Error> {
+        let record = details::record_subject(self.dialect(), room);
         self.execute(record).await.map(drop)
     }
 
@@ -362,7 +381,9 @@ pub trait Revocations: Sql {
             Some(Subject::Blocks(account)) => contacts::read_blocks(self, account).await?,
             Some(Subject::Contacts(account)) => contacts::read_contacts(self, account).await?,
             Some(Subject::Policy(holder)) => holder.read(self).await?.map(Access::Policy),
-            Some(Subject::Content(..) | Subject::ErasedHost) => Some(Access::Destroyed),
+            Some(Subject::Content(..) | Subject::Detail(_) | Subject::ErasedHost) => {
+                Some(Access::Destroyed)
+            }
             Some(Subject::Cleared(..)) => Some(Access::Nothing),
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
@@ -385,67 +406,18 @@ pub trait Revocations: Sql {
         revocation: &Revocation,
         _cause: Cause,
     ) -> Result<Vec<Revoked>, Error> {
-        let mut plan = Plan::default();
-        match (Subject::parse(&revocation.subject), &revocation.access) {
-            (Some(Subject::Account(account)), Access::Account(access)) => {
-                if !reduce_account(self, account, access, &mut plan).await? {
-                    return Ok(Vec::new());
-                }
-            }
-            (Some(Subject::Token(id)), Access::Nothing) => {
-                // The time is recorded even without the token, so that a declaration does not create it again.
-                plan.add(statement!("DELETE FROM api_token WHERE id = $1", id));
-                plan.revoked
-                    .extend(token_name(self, id).await?.map(Revoked::ApiToken));
-            }
-            (Some(Subject::Meta(key)), Access::Jwts { until, salt }) => {
-                plan.revoke_jwts(key, until, salt);
-            }
-            (Some(Subject::Link(id)), Access::Nothing) => {
-                lists::revoke_link(self, id, &mut plan).await?;
-            }
-            (Some(Subject::List(list)), Access::Only(kept)) => {
-                list.reduce(self, (kept, revocation.at), &mut plan).await?;
-            }
-            (Some(Subject::Hosts), Access::Hosts(newest)) => {
-                hosts::reduce_hosts(self, newest, &mut plan).await?;
-            }
-            (Some(Subject::Link(id)), Access::ExtraUses(left)) => {
-                lists::reduce_uses(self, id, *left, &mut plan).await?;
-            }
-            (Some(Subject::Room(room)), access @ (Access::Room { .. } | Access::Destroyed)) => {
-                rooms::reduce_room(self, room, access, &mut plan).await?;
-            }
-            (Some(Subject::Member(room, member)), access) => {
-                rooms::reduce_member(self, (room, member), access, &mut plan).await?;
-            }
-            (Some(Subject::Affiliate(node, member)), access) => {
-                nodes::reduce_affiliate(self, (node, member), access, &mut plan).await?;
-            }
-            (Some(Subject::Blocks(account)), Access::Blocks(lists)) => {
-                contacts::restore_blocks(self, account, lists, &mut plan).await?;
-            }
-            (Some(Subject::Contacts(account)), Access::Contacts(former)) => {
-                contacts::reduce_contacts(self, account, former, &mut plan).await?;
-            }
-            (Some(Subject::Policy(holder)), Access::Policy(newest)) => {
-                holder.reduce(self, newest, &mut plan).await?;
-            }
-            (Some(Subject::Content(node, content)), Access::Destroyed) => {
-                items::delete_again(self, (node, content), revocation.at, &mut plan).await?;
-            }
-            (Some(Subject::File(file)), Access::Nothing) => {
-                file.delete_again(self, &mut plan).await?;
-            }
-            (Some(Subject::Viewers(group)), Access::Only(kept)) => {
-                group.reduce(self, kept, &mut plan).await?;
-            }
-            _ => return Ok(Vec::new()),
-        }
-
+        let Some(mut plan) = Plan::of(self, revocation).await? else {
+            return Ok(Vec::new());
+        };
         plan.add(set_time(revocation));
         self.transact(Transaction::of(plan.statements)).await?;
         Ok(plan.revoked)
+    }
+
+    /// What [`Revocations::revocation_apply`] would take away. It changes nothing.
+    async fn revocation_effects(&self, revocation: &Revocation) -> Result<Vec<Revoked>, Error> {
+        let plan = Plan::of(self, revocation).await?;
+        Ok(plan.unwrap_or_default().revoked)
     }
 
     /// What a revocation of the kind [`RevocationKind::Messages`] has deleted. `None` if the archive's owner does not exist.
@@ -580,6 +552,71 @@ struct Plan {
 }
 
 impl Plan {
+    /// `None` if the revocation does not concern this database.
+    async fn of<S: Sql + ?Sized>(sql: &S, revocation: &Revocation) -> Result<Option<Plan>, Error> {
+        let mut plan = Plan::default();
+        match (Subject::parse(&revocation.subject), &revocation.access) {
+            (Some(Subject::Account(account)), Access::Account(access)) => {
+                if !reduce_account(sql, account, access, &mut plan).await? {
+                    return Ok(None);
+                }
+            }
+            (Some(Subject::Token(id)), Access::Nothing) => {
+                // The time is recorded even without the token, so that a declaration does not create it again.
+                plan.add(statement!("DELETE FROM api_token WHERE id = $1", id));
+                plan.revoked
+                    .extend(token_name(sql, id).await?.map(Revoked::ApiToken));
+            }
+            (Some(Subject::Meta(key)), Access::Jwts { until, salt }) => {
+                plan.revoke_jwts(key, until, salt);
+            }
+            (Some(Subject::Link(id)), Access::Nothing) => {
+                lists::revoke_link(sql, id, &mut plan).await?;
+            }
+            (Some(Subject::List(list)), Access::Only(kept)) => {
+                list.reduce(sql, (kept, revocation.at), &mut plan).await?;
+            }
+            (Some(Subject::Hosts), Access::Hosts(newest)) => {
+                hosts::reduce_hosts(sql, newest, &mut plan).await?;
+            }
+            (Some(Subject::Link(id)), Access::ExtraUses(left)) => {
+                lists::reduce_uses(sql, id, *left, &mut plan).await?;
+            }
+            (Some(Subject::Room(room)), access @ (Access::Room { .. } | Access::Destroyed)) => {
+                rooms::reduce_room(sql, room, access, &mut plan).await?;
+            }
+            (Some(Subject::Member(room, member)), access) => {
+                rooms::reduce_member(sql, (room, member), access, &mut plan).await?;
+            }
+            (Some(Subject::Affiliate(node, member)), access) => {
+                nodes::reduce_affiliate(sql, (node, member), access, &mut plan).await?;
+            }
+            (Some(Subject::Blocks(account)), Access::Blocks(lists)) => {
+                contacts::restore_blocks(sql, account, lists, &mut plan).await?;
+            }
+            (Some(Subject::Contacts(account)), Access::Contacts(former)) => {
+                contacts::reduce_contacts(sql, account, former, &mut plan).await?;
+            }
+            (Some(Subject::Policy(holder)), Access::Policy(newest)) => {
+                holder.reduce(sql, newest, &mut plan).await?;
+            }
+            (Some(Subject::Content(node, content)), Access::Destroyed) => {
+                items::delete_again(sql, (node, content), revocation.at, &mut plan).await?;
+            }
+            (Some(Subject::File(file)), Access::Nothing) => {
+                file.delete_again(sql, &mut plan).await?;
+            }
+            (Some(Subject::Viewers(group)), Access::Only(kept)) => {
+                group.reduce(sql, kept, &mut plan).await?;
+            }
+            (Some(Subject::Detail(detail)), Access::Destroyed) => {
+                detail.delete_again(sql, revocation.at, &mut plan).await?;
+            }
+            _ => return Ok(None),
+        }
+        Ok(Some(plan))
+    }
+
     fn add(&mut self, statement: Statement) {
         self.statements.push(statement);
     }

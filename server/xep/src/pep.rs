@@ -193,6 +193,7 @@ impl Pep {
             switch: Some(Feature::Pep),
             handler: handler(&parts, |(bookmarks, avatars), request| async move {
                 avatars.pep().check_names(&request).await?;
+                avatars.pep().record_removed_fields(&request).await?;
                 let withdrawn = avatars.pep().nickname_to_withdraw(&request).await?;
                 let answer = bookmarks.pubsub(&request).await?;
                 avatars.after(&request).await?;

@@ -307,8 +307,10 @@ async fn removals_and_deletions_stay_on_sqlite() -> Result<()> {
     items::check_expiry(&server)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn removals_and_deletions_stay_on_postgresql() -> Result<()> {
+/// Runs a test with a server on PostgreSQL, and a function that gives the stopped server an empty database.
+pub(super) async fn on_postgresql(
+    test: impl AsyncFnOnce(&Server, &dyn Fn() -> Result<()>) -> Result<()>,
+) -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
     let config = |name| {
         anyhow::Ok(format!(
@@ -317,7 +319,7 @@ async fn removals_and_deletions_stay_on_postgresql() -> Result<()> {
         ))
     };
     let server = Server::start(Kind::Eider, &config("original")?)?;
-    removals_stay(&server, || {
+    test(&server, &|| {
         // The stop's last copy has a short timeout, so another run writes the file again.
         std::fs::remove_file(file(&server))?;
         server.run()?;
@@ -330,6 +332,11 @@ async fn removals_and_deletions_stay_on_postgresql() -> Result<()> {
         server.change_config(&config("restored")?)
     })
     .await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removals_and_deletions_stay_on_postgresql() -> Result<()> {
+    on_postgresql(async |server, empty| removals_stay(server, empty).await).await
 }
 
 fn undo_since(server: &Server, backup: &Path, time: &str) -> Result<String> {
@@ -377,6 +384,12 @@ async fn an_accident_is_undone_and_what_came_before_it_stays() -> Result<()> {
     drop(database);
     let said = undo_since(&server, &backup, &eider_xmpp::datetime::format(accident))?;
     ensure!(said.contains("that were undone: 2"), "{said}");
+    let undone = format!("undone: the destruction of the room {TEAM}");
+    ensure!(said.contains(&undone), "{said}");
+    ensure!(
+        said.contains("none of bert@") && !said.contains("none of carl@"),
+        "{said}"
+    );
     assert_eq!(
         show(&server, "room", TEAM)?["members"],
         json!(["bert@localhost"])

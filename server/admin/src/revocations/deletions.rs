@@ -41,7 +41,9 @@ pub(super) async fn repeat(
                 let found = delete_chats(storage, (account, up_to), revocation.at, &peers).await;
                 found.map(|count| chats += count)
             }
-            Some(LostDeletion::History { owner, is_account }) => {
+            Some(LostDeletion::History {
+                owner, is_account, ..
+            }) => {
                 let found = clear(storage, owner, is_account, revocation.at).await;
                 found.map(|was_back| archives += usize::from(was_back))
             }

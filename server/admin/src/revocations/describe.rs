@@ -37,7 +37,10 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::HostOptions(host, keys) => describe_options(&host, &keys.join(", ")),
         Revoked::Group { account, group } => describe_left(&account, &group),
         Revoked::Viewers(group) => describe_viewers(&group),
-        Revoked::Files(of) => format!("deleted after the backup, and deleted again: files of {of}"),
+        Revoked::Files(of) => deleted_again(&format!("files of {of}")),
+        Revoked::Profile(of, field) => deleted_again(&format!("the {field} of {of}")),
+        Revoked::RoomSubject(room) => deleted_again(&format!("the subject of {room}")),
+        Revoked::Report(id) => format!("the report {id} was closed after the backup, and stays so"),
         Revoked::Room(room) => describe_destroyed(&room),
         Revoked::RoomSettings {
             room,
@@ -52,10 +55,7 @@ pub(super) fn describe(revoked: Revoked) -> String {
             "the affiliation of {jid} in {room} was lowered to {now} after the backup, and stays so; \
              `eider room set {room} --{before} {jid}` undoes that"
         ),
-        Revoked::Admin { account, host } => format!(
-            "{account} was taken out of the admins of {host} after the backup, and stays out; \
-             `eider host set {host} admins=...` gives the role back"
-        ),
+        Revoked::Admin { account, host } => describe_admin(&account, &host),
         Revoked::Muted { room, jid } => format!(
             "{jid} was muted in {room} after the backup, and stays so; `eider room unmute {room} {jid}` undoes that"
         ),
@@ -69,6 +69,17 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::Blocks(account) => format!("{account} keeps its newest privacy choices"),
         Revoked::Contacts(account) => format!("former contacts of {account} stay without access"),
     }
+}
+
+fn describe_admin(account: &str, host: &str) -> String {
+    format!(
+        "{account} was taken out of the admins of {host} after the backup, and stays out; \
+         `eider host set {host} admins=...` gives the role back"
+    )
+}
+
+fn deleted_again(what: &str) -> String {
+    format!("deleted after the backup, and deleted again: {what}")
 }
 
 fn describe_left(account: &str, group: &str) -> String {
@@ -110,7 +121,7 @@ fn describe_node(service: &str, node: &str) -> String {
 }
 
 fn describe_deleted(what: &str, service: &str, node: &str) -> String {
-    format!("deleted after the backup, and deleted again: {what} pubsub node {node:?} of {service}")
+    deleted_again(&format!("{what} pubsub node {node:?} of {service}"))
 }
 
 fn describe_destroyed(room: &str) -> String {
@@ -128,6 +139,7 @@ fn describe_settings(room: &str, has_new_password: bool) -> String {
         );
     }
     format!(
-        "the room {room} got stricter settings after the backup, and keeps them; `eider room set {room}` changes them"
+        "the room {room} got stricter settings after the backup, or lost its name, description or avatar, and stays so; \
+         `eider room set {room}` changes its settings"
     )
 }

@@ -35,7 +35,7 @@ pub enum Access {
         /// A digest of its password.
         password: Option<i64>,
     },
-    /// The room, the host or the pubsub content no longer exists.
+    /// The room, the host, the pubsub content or the detail no longer exists.
     Destroyed,
     Member {
         affiliation: String,
@@ -139,6 +139,7 @@ pub enum Revoked {
         room: String,
         has_new_password: bool,
     },
+    RoomSubject(String),
     /// `before` and `now` are affiliations.
     Member {
         room: String,
@@ -166,6 +167,10 @@ pub enum Revoked {
     DeletedNode(String, String),
     /// The same for a node whose items were deleted again.
     DeletedItems(String, String),
+    /// An account, and the field of its profile that was cleared again.
+    Profile(String, &'static str),
+    /// The id of a report that was closed again.
+    Report(String),
     Admin {
         account: String,
         host: String,

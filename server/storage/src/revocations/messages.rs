@@ -26,6 +26,7 @@ pub enum LostDeletion {
     History {
         /// An account or a room.
         owner: AccountId,
+        address: String,
         is_account: bool,
     },
     VCardField {
@@ -145,13 +146,18 @@ pub(super) async fn deletion<S: Sql + ?Sized>(
                 peers: DeletedPeers(peers.clone()),
             },
         ),
-        (Some(Subject::Cleared(owner, Clearing::History)), Access::Nothing) => (
-            owner,
-            LostDeletion::History {
-                owner: owner.id,
-                is_account: owner.address(sql).await?.is_some(),
-            },
-        ),
+        (Some(Subject::Cleared(owner, Clearing::History)), Access::Nothing) => {
+            let text = "SELECT localpart || '@' || host, true FROM account WHERE id = $1 AND created_at = $2
+                        UNION ALL SELECT name || '@' || service, false FROM room WHERE id = $1 AND created_at = $2";
+            let query = statement!(text, owner.id, owner.created_at);
+            return sql.select(query).await?.first(|row| {
+                Ok(LostDeletion::History {
+                    owner: owner.id,
+                    address: row.get(0)?,
+                    is_account: row.get(1)?,
+                })
+            });
+        }
         (Some(Subject::Cleared(account, Clearing::VCardField(name))), Access::Nothing) => {
             let text = "SELECT 1 FROM account WHERE id = $1 AND (last_login > $2 OR last_at > $2)";
             let later_use = statement!(text, account.id, revocation.at);

@@ -47,8 +47,13 @@ const LIMITS: [(&str, bool, bool); 23] = [
     ("open_queries", false, true),
 ];
 const CLOSING: usize = 4;
-/// The settings with more than two values, each with a measure of how much a value allows.
-const LEVELS: [(&str, Measure); 4] = [
+/// The hashes of the images in the room's vCard.
+const AVATARS: &str = "avatars";
+/// The settings with more than two values, each with a measure of how much a value allows or shows.
+const LEVELS: [(&str, Measure); 7] = [
+    ("name", unless_removed),
+    ("description", unless_removed),
+    (AVATARS, unless_removed),
     ("retention_days", days_kept),
     ("history_max", |count| count.as_i64().unwrap_or(i64::MAX)),
     ("slow_mode_seconds", |seconds| {
@@ -63,6 +68,11 @@ const LEVELS: [(&str, Measure); 4] = [
 ];
 
 type Measure = fn(&Value) -> i64;
+
+fn unless_removed(value: &Value) -> i64 {
+    let is_empty = value.as_str() == Some("") || value.as_array().is_some_and(Vec::is_empty);
+    i64::from(!is_empty)
+}
 
 /// The length of a retention. 0 and a missing value set no limit.
 pub(super) fn days_kept(days: &Value) -> i64 {
@@ -193,6 +203,7 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
     let Some(mut found) = found.filter(|found| found.config.is_object()) else {
         return Ok(());
     };
+    let had_avatar = found.config[AVATARS].get(0).is_some();
     let mut has_lower_level = false;
     let (wanted, needs_password) = match access {
         Access::Room {
@@ -233,6 +244,10 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
         config.to_string().into_bytes(),
         is_listed
     ));
+    if had_avatar && config[AVATARS].get(0).is_none() {
+        let text = "UPDATE room SET vcard = NULL WHERE id = $1";
+        plan.add(statement!(text, room.id));
+    }
     // A saved occupant would be in the room without passing its checks.
     if needs_password || config["members_only"] == true {
         plan.add(statement!(

@@ -4,6 +4,7 @@ use eider_core::account::assigned_names::{
     assigned_in, check_chosen, is_own, names_in, remove_other_names,
 };
 use eider_core::account::profile::{choose_name, chosen};
+use eider_core::account::vcard_fields::{VCARD4_NODE, VCARD4_NS, record_removed};
 use eider_pubsub::AccessModel;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -13,9 +14,6 @@ use eider_xmpp::ns;
 use super::Pep;
 use crate::avatar::{is_temporary, publish};
 use crate::{Request, storage_error};
-
-/// XEP-0292: the node of a vCard4.
-const VCARD4_NODE: &str = "urn:xmpp:vcard4";
 
 /// Whether the account itself changes its nickname's node by one of these actions.
 fn changes_nickname(request: &Request, actions: &[&str]) -> bool {
@@ -84,6 +82,29 @@ impl Pep {
                 StanzaError::new(StanzaCondition::Forbidden)
             }
         })
+    }
+
+    /// Records the fields that the account is about to remove from its vCard4, so that a restore does not publish them again.
+    pub(super) async fn record_removed_fields(&self, request: &Request) -> Result<(), StanzaError> {
+        let publish = request.payload.child("publish", ns::PUBSUB);
+        let item = publish
+            .filter(|publish| publish.attr("node") == Some(VCARD4_NODE))
+            .and_then(Element::first_child);
+        let id = request.session.as_ref().and_then(|session| session.account);
+        let (Some(new), Some(id)) = (item.and_then(Element::first_child), id) else {
+            return Ok(());
+        };
+        if !request.set || !request.is_own() {
+            return Ok(());
+        }
+
+        let stored = self.latest_item(&request.to, VCARD4_NODE).await?;
+        let old = stored.as_ref().and_then(Element::first_child);
+        let Some(old) = old.filter(|old| old.ns() == VCARD4_NS) else {
+            return Ok(());
+        };
+        let recorded = record_removed(self.parts.cache.storage(), id, old, new).await;
+        recorded.map_err(|error| storage_error(&error))
     }
 
     async fn nickname_access(&self, account: &BareJid) -> Result<Option<AccessModel>, StanzaError> {
