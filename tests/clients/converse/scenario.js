@@ -15,6 +15,7 @@ import {
   startOutage,
 } from "./device.js";
 import { checkFiles, checkLostDevices } from "./leaks.js";
+import { checkLogouts } from "./logouts.js";
 import { person } from "./people.js";
 
 // This file runs as a copy in another directory.
@@ -104,6 +105,7 @@ await step("a logout at /chat/classic ends the login at /chat too", async () => 
   assert.match(stored, /usedPreKeys/);
   await (await visit(juliet.page)).control("Username");
 });
+await checkLogouts(romeo);
 await checkFiles(romeo);
 await checkLostDevices();
 await configure([]);

@@ -22,6 +22,16 @@ export function forgetClassicLogin() {
         localStorage.removeItem(key);
 }
 
+/** Counts what it has yet to send, in this tab and in others. web/converse/plugins/resend.js announces that. */
+export async function unsentInClassic() {
+    const locks = await navigator.locks?.query().catch(console.warn);
+    const counts = locks?.held?.map(({ name }) => name?.match(/^converse-unsent (\d+)$/)?.[1]);
+    return [sessionStorage.getItem('converse-unsent'), ...(counts ?? [])].reduce(
+        (sum, count) => sum + Number(count ?? 0),
+        0,
+    );
+}
+
 export async function logOutOfClassic() {
     const login = classicLogin();
     forgetClassicLogin();

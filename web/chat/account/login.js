@@ -159,7 +159,7 @@ async function joinWhenOnline(chat, room) {
 }
 
 export async function logOut() {
-    // An untrusted login has not warned of the keys that an earlier, trusted one has left.
+    // An untrusted login has not warned of the keys and messages that an earlier, trusted one has left.
     const owner = session.get()?.isTrusted ? client().address : undefined;
     isLoggingOut = true;
     logouts.postMessage(client().address);

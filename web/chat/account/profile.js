@@ -16,6 +16,7 @@ import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
+import { unsentInClassic } from './classic.js';
 import { logOut } from './login.js';
 
 /** @import { Profile } from '../../client/api.js' */
@@ -26,8 +27,8 @@ export const showOwnProfile = () =>
 export const accountUrl = () =>
     `../account?${new URLSearchParams({ host: domainOf(client().address) })}`;
 
-export function confirmLogout() {
-    const count = client().unsent.get().length;
+export async function confirmLogout() {
+    const count = (await unsentInClassic()) + client().unsent.get().length;
     const losses = [
         count > 0 && fill(texts.logOutUnsent, { count }),
         mayLoseMessages() && texts.logOutEncrypted,

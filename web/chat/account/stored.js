@@ -1,8 +1,9 @@
-// Removes logins from the browser's database. Encryption keys go only with a logout of their own account, which warns of that.
-// web/converse/plugins/logout.js does the same for the classic client.
+// Removes logins from the browser's database. Encryption keys and unsent work go only with a logout of their own account, which
+// warns of that. web/converse/plugins/logout.js does the same for the classic client.
 
 export const DATABASE = 'eider-chat';
 const TABLE = 'values';
+const UNSENT = ['outbox', 'file', 'deletions'];
 
 /** @param {string} key */
 const accountOf = (key) => key.split('/')[0];
@@ -18,7 +19,7 @@ function removeTokens(table, key) {
 
 /**
  * Returns whether any keys remain.
- * @param {string} [owner] The account whose keys go too.
+ * @param {string} [owner] The account whose keys and unsent work go too.
  * @returns {Promise<boolean>}
  */
 export async function forgetLogins(owner) {
@@ -31,12 +32,17 @@ export async function forgetLogins(owner) {
     let kept = [];
     request.onsuccess = () => {
         const keys = request.result.map(String);
-        kept = keys
-            .filter((key) => key.endsWith('/omemo/keys'))
-            .map(accountOf)
-            .filter((account) => account !== owner);
+        /** @param {RegExp} pattern */
+        const othersWith = (pattern) =>
+            keys
+                .filter((key) => pattern.test(key))
+                .map(accountOf)
+                .filter((account) => account !== owner);
+        kept = othersWith(/\/omemo\/keys$/);
+        const waiting = othersWith(/^[^/]+\/(outbox|deletions)$/);
         for (const key of keys) {
             const [account, part] = key.split('/');
+            if (waiting.includes(account) && UNSENT.includes(part)) continue;
             if (!kept.includes(account) || !['device', 'omemo'].includes(part)) table.delete(key);
             else if (part === 'device') removeTokens(table, key);
         }

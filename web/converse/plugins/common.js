@@ -6,6 +6,7 @@
  * @property {(options?: object) => string} getDisplayName
  * @property {(attributes: object) => void} save
  * @property {(attributes: object) => void} set
+ * @property {(events: string, listener: (model: Model) => void) => void} on
  * @property {(events: string, listener: (model: Model) => void) => void} once
  * @property {() => void} destroy
  *
@@ -146,6 +147,7 @@
  *
  * @typedef {object} Converse
  * @property {Api} api
+ * @property {(text: string) => string} __ Translates one of Converse's own texts.
  * @property {Model & {attributes: {unacked_stanzas?: string[], unsent?: string[], undeleted?: string[]}}} session
  * @property {Exports} exports
  * @property {Record<string, Store>} storage

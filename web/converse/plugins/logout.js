@@ -1,9 +1,14 @@
 // Deletes the account's data from the browser at a logout. Converse's `clear_cache_on_logout` misses the messages of closed
 // chats, and forgets which OMEMO devices are trusted and which chats are encrypted.
 
+import { unsentInAllTabs } from './resend.js';
+import { texts } from './texts.js';
+
 /** The OMEMO keys and settings, and the state of the box "This is a trusted device". */
 const KEPT = /^converse\.(omemo|devicelist|client-config)/;
 const TRUST = /^converse\.client-config/;
+/** The lists of unsent work that Eider's own page has for each account. */
+const QUEUES = ['outbox', 'deletions'];
 
 /** @param {import('./common.js').Store} store @param {RegExp} kept */
 async function clear(store, kept) {
@@ -22,13 +27,17 @@ function clearAll({ session, storage }, kept) {
 
 /**
  * Eider's own page would otherwise stay logged in. This logout does not warn of losing that page's OMEMO keys, so they stay, with
- * the id of their login. web/chat/account/stored.js does the same there.
+ * the id of their login. So does the unsent work of other accounts. web/chat/account/stored.js does the same there.
  * @param {IDBObjectStore} table
  * @param {string[]} keys
+ * @param {string | undefined} owner The account whose unsent work goes too.
  */
-function forgetLogins(table, keys) {
+function forgetLogins(table, keys, owner) {
     for (const key of keys) {
         const [account, part] = key.split('/');
+        const isWaiting = QUEUES.some((queue) => keys.includes(`${account}/${queue}`));
+        if (account !== owner && isWaiting && [...QUEUES, 'file'].includes(part)) continue;
+
         const hasKeys = keys.includes(`${account}/omemo/keys`);
         if (!hasKeys || !['device', 'omemo'].includes(part)) table.delete(key);
         if (!hasKeys || part !== 'device') continue;
@@ -41,20 +50,45 @@ function forgetLogins(table, keys) {
     }
 }
 
-function clearOwnPage() {
-    localStorage.removeItem('eiderAccount');
+/**
+ * Makes requests to the database of Eider's own page, if that exists, and waits for them.
+ * @param {(table: IDBObjectStore) => void} work
+ */
+function inOwnPage(work) {
     return new Promise((resolve) => {
         const request = indexedDB.open('eider-chat');
         request.onupgradeneeded = () => request.transaction?.abort();
         request.onerror = resolve;
         request.onsuccess = () => {
             const transaction = request.result.transaction('values', 'readwrite');
-            const table = transaction.objectStore('values');
-            const keys = table.getAllKeys();
-            keys.onsuccess = () => forgetLogins(table, keys.result.map(String));
             transaction.oncomplete = transaction.onabort = resolve;
+            work(transaction.objectStore('values'));
+            request.result.close();
         };
     });
+}
+
+/** @param {string | undefined} owner */
+function clearOwnPage(owner) {
+    localStorage.removeItem('eiderAccount');
+    return inOwnPage((table) => {
+        const keys = table.getAllKeys();
+        keys.onsuccess = () => forgetLogins(table, keys.result.map(String), owner);
+    });
+}
+
+/** @param {string | undefined} account */
+async function unsentInOwnPage(account) {
+    let count = 0;
+    await inOwnPage((table) => {
+        for (const queue of QUEUES) {
+            const read = table.get(`${account}/${queue}`);
+            read.onsuccess = () => {
+                if (read.result) count += JSON.parse(new TextDecoder().decode(read.result)).length;
+            };
+        }
+    });
+    return count;
 }
 
 /**
@@ -65,9 +99,27 @@ export const clearWithKeys = (converse) => clearAll(converse, TRUST);
 
 /** @param {import('./common.js').Converse} converse */
 export function clearAtLogout(converse) {
-    converse.api.listen.on('logout', () => {
+    const { api, session } = converse;
+    /** The account that has agreed to the logout. A tab that follows another one has none. @type {string | undefined} */
+    let owner;
+    /** @param {Event} [event] */
+    api.elements.registry['converse-profile-modal'].prototype.logOut = async function (event) {
+        event?.preventDefault();
+        this.close();
+        const account = session.get('bare_jid');
+        const count = (await unsentInAllTabs(converse)) + (await unsentInOwnPage(account));
+        const question =
+            count > 0
+                ? texts.logOutUnsent.replace('{count}', String(count))
+                : converse.__('Are you sure you want to log out?');
+        if (!(await api.confirm(converse.__('Confirm'), question))) return;
+        owner = account;
+        api.user.logout();
+    };
+
+    api.listen.on('logout', () => {
         // The next user must find neither the password in the form nor the recent chats.
-        Promise.all([clearAll(converse, KEPT), clearOwnPage()]).finally(() =>
+        Promise.all([clearAll(converse, KEPT), clearOwnPage(owner)]).finally(() =>
             location.replace(location.pathname),
         );
     });

@@ -5,12 +5,52 @@ import { elementOf, onConnected } from './common.js';
 
 /** @typedef {import('./common.js').Converse} Converse */
 
+const UNSENT = 'converse-unsent';
+
 /**
  * Whether this is a message that the user wrote or chose, unlike a chat state or a receipt.
  * @param {Element} stanza
  */
 const hasContent = (stanza) =>
     stanza.matches('message') && stanza.querySelector('body, payload, reactions, x[jid]') !== null;
+
+/** Counts the messages and deletions that would be lost with this tab's session. @param {Converse} converse */
+function countUnsent({ env, session }) {
+    const { unsent = [], undeleted = [], unacked_stanzas = [] } = session.attributes;
+    const underWay = unacked_stanzas.filter((text) => hasContent(env.u.toStanza(text)));
+    return underWay.length + unsent.length + undeleted.length;
+}
+
+/**
+ * Lets a logout elsewhere warn. Other tabs see the name of a lock, which ends with this page. Eider's own page in this tab reads
+ * the stored number (web/chat/account/classic.js).
+ * @param {Converse} converse
+ */
+function announceUnsent(converse) {
+    let announced = NaN;
+    let release = () => {};
+    converse.session.on('change', () => {
+        const count = countUnsent(converse);
+        if (count === announced) return;
+        announced = count;
+        release();
+        if (count === 0) return sessionStorage.removeItem(UNSENT);
+
+        sessionStorage.setItem(UNSENT, String(count));
+        /** @type {Promise<void>} */
+        const outdated = new Promise((resolve) => (release = resolve));
+        navigator.locks?.request(`${UNSENT} ${count}`, { mode: 'shared' }, () => outdated);
+    });
+}
+
+/** Counts the unsent messages and deletions of all tabs. @param {Converse} converse */
+export async function unsentInAllTabs(converse) {
+    if (!navigator.locks) return countUnsent(converse);
+    const { held = [] } = await navigator.locks.query();
+    return held
+        .map(({ name = '' }) => name.split(' '))
+        .reduce((sum, [name, count]) => sum + (name === UNSENT ? Number(count) : 0), 0);
+}
 
 /**
  * Stores messages with the tab's session, which survives a reload.
@@ -49,10 +89,9 @@ export function resendMessages(converse) {
     } = converse;
     // The tab's session ends with the tab.
     addEventListener('beforeunload', (event) => {
-        const { unsent = [], undeleted = [], unacked_stanzas = [] } = converse.session.attributes;
-        const isUnderWay = unacked_stanzas.some((text) => hasContent(u.toStanza(text)));
-        if (isUnderWay || unsent.length + undeleted.length > 0) event.preventDefault();
+        if (countUnsent(converse) > 0) event.preventDefault();
     });
+    announceUnsent(converse);
     api.listen.on('beforeTearDown', () => converse.session.set({ smacks_resumed: false }));
 
     /** @type {string[]} */

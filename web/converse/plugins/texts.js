@@ -19,6 +19,8 @@ const en = {
     unreadable:
         'This page cannot read or send end-to-end encrypted messages. Use an app for this chat.',
     loginEnded: 'This device was logged out. Please log in again.',
+    logOutUnsent:
+        'You have unsent messages or changes, such as deletions ({count}). They will be lost if you log out now.',
     welcome: 'Who would you like to talk to?',
     invite: 'Invite someone',
     sendLink: 'Send this link to one person. It creates their account, and makes you contacts.',
@@ -70,6 +72,8 @@ const LANGUAGES = {
         unreadable:
             'Diese Seite kann Ende-zu-Ende-Verschlüsselung weder lesen noch senden. Dieser Chat braucht eine App.',
         loginEnded: 'Dieses Gerät wurde abgemeldet. Bitte neu anmelden.',
+        logOutUnsent:
+            'Es gibt ungesendete Nachrichten oder Änderungen, etwa Löschungen ({count}). Sie gehen beim Abmelden verloren.',
         welcome: 'Einen Chat beginnen',
         invite: 'Jemanden einladen',
         sendLink:
@@ -119,6 +123,8 @@ const LANGUAGES = {
         unreadable:
             'Esta página no puede leer ni enviar mensajes cifrados de extremo a extremo. Usa una app para este chat.',
         loginEnded: 'Se cerró la sesión en este dispositivo. Vuelve a iniciarla.',
+        logOutUnsent:
+            'Tienes mensajes o cambios sin enviar, como eliminaciones ({count}). Se perderán si cierras sesión ahora.',
         welcome: '¿Con quién quieres hablar?',
         invite: 'Invitar a alguien',
         sendLink: 'Envía este enlace a una persona. Crea su cuenta y la añade a tus contactos.',
@@ -167,6 +173,8 @@ const LANGUAGES = {
         unreadable:
             'Cette page ne peut ni lire ni envoyer de messages chiffrés de bout en bout. Utilisez une application.',
         loginEnded: 'Cet appareil a été déconnecté. Veuillez vous reconnecter.',
+        logOutUnsent:
+            'Vous avez des messages ou des modifications non envoyés, par exemple des suppressions ({count}). Ils seront perdus si vous vous déconnectez.',
         welcome: 'À qui voulez-vous parler ?',
         invite: 'Inviter quelqu’un',
         sendLink: 'Envoyez ce lien à une personne. Il crée son compte et l’ajoute à vos contacts.',
@@ -213,6 +221,7 @@ const LANGUAGES = {
         encrypted: '加密消息',
         unreadable: '此页面无法读取或发送端到端加密的消息。请使用应用进行此聊天。',
         loginEnded: '此设备已退出登录，请重新登录。',
+        logOutUnsent: '您有 {count} 条消息或更改（例如删除）尚未发送，现在退出将会丢失。',
         welcome: '想和谁聊天？',
         invite: '邀请他人',
         sendLink: '请将此链接发给一个人。对方可以创建账号，并成为您的联系人。',
