@@ -15,3 +15,4 @@ pub mod saver;
 pub mod session;
 pub mod stream_management;
 pub mod ticks;
+mod withdrawn;

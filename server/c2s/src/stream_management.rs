@@ -13,6 +13,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::delay::Delay;
 use eider_xmpp::stanza::{Kind, Stanza};
+pub(crate) use retraction::unwrapped;
 
 /// The client's `h` is beyond what was sent (XEP-0198 §4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

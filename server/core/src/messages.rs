@@ -16,5 +16,6 @@ pub mod selection;
 pub mod stanza_ids;
 pub mod versions;
 pub mod with_files;
+pub mod withdrawn;
 pub mod without_markers;
 pub mod writer;

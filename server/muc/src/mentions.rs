@@ -8,9 +8,10 @@ use std::ops::Range;
 
 use eider_config::Config;
 use eider_core::messages::stanza_ids::StanzaIds;
+use eider_core::messages::withdrawn::Withdrawn;
 use eider_core::push::MENTIONS_MAX;
 use eider_core::spec::Component;
-use eider_storage::{Error, Storage};
+use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::explicit_mentions::{self, Mentioned};
@@ -20,11 +21,13 @@ use eider_xmpp::payload::plain_mentions::{
 };
 use eider_xmpp::payload::{mentions, occupant_id};
 use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
 
 use crate::absent_members::{AbsenceNotifier, Missed};
 use crate::config::RoomConfig;
 use crate::nick;
 use crate::room::{Notification, Room};
+use crate::service::Rooms;
 use crate::unstored::is_correction;
 
 /// Maximum number of words and gaps in a message that are compared with nicknames.
@@ -168,17 +171,44 @@ pub async fn is_withdrawn_mention(
     let Some((room, id)) = id.and_then(|id| Some((ids.issuer(&id)?, id))) else {
         return Ok(false);
     };
+    let position = ids.decode(room, &id).map(Position);
+    let found = withdrawn(storage, room, position.as_slice()).await?;
+    Ok(!found.is_empty())
+}
+
+/// Those of these positions, in ascending order, whose messages a room has retracted or deleted.
+async fn withdrawn(
+    storage: &dyn Storage,
+    room: AccountId,
+    positions: &[Position],
+) -> Result<Vec<Position>, Error> {
     // The rows of a destroyed room are deleted later, in the background.
-    let Some(room) = storage.room_get(room).await? else {
-        return Ok(true);
+    let Some(record) = storage.room_get(room).await? else {
+        return Ok(positions.to_vec());
     };
-    if let Some((_, row)) = ids.row(storage, &id).await? {
-        let original = Stanza::parse_stored(row.bytes);
-        return Ok(original.is_ok_and(|original| original.has("retracted", ns::RETRACTION)));
-    }
+    let is_retracted = |row: &ArchivedRow| {
+        let message = Stanza::parse_stored(row.bytes.clone());
+        message.is_ok_and(|message| message.has("retracted", ns::RETRACTION))
+    };
+    let mut found = Withdrawn::find(storage, room, positions, &is_retracted).await?;
+
     // A room without an archive deletes its messages in the normal course of things.
-    let config = serde_json::from_slice::<RoomConfig>(&room.settings.config);
-    Ok(config.is_ok_and(|config| config.archived))
+    let config = serde_json::from_slice::<RoomConfig>(&record.settings.config);
+    if config.is_ok_and(|config| config.archived) {
+        found.deleted.extend(found.missing);
+    }
+    Ok(found.deleted)
+}
+
+impl Rooms {
+    /// Those of these positions, in ascending order, whose messages a room has retracted or deleted.
+    pub fn withdrawn<'a>(
+        &'a self,
+        room: AccountId,
+        positions: &'a [Position],
+    ) -> BoxFuture<'a, Result<Vec<Position>, Error>> {
+        Box::pin(withdrawn(&*self.0.storage, room, positions))
+    }
 }
 
 /// Forwards a message to the absent members that it mentions, if the room is configured to.

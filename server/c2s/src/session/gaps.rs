@@ -13,6 +13,7 @@
 //!
 //! A session *can hibernate* if it is resumable and its device has push notifications, which typically means a phone.
 
+use std::collections::HashSet;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -33,8 +34,8 @@ pub(super) struct Gaps {
     pub check: Option<Box<ArchiveCheck>>,
     /// Started when a client asks to resume, and the resumption waits for it. It returns true if the rooms that the account
     /// subscribes to (MUC/Sub) can resend all that the session has missed, and if no queued notification of a mention in a room
-    /// has been withdrawn since.
-    pub replay_check: Option<JoinHandle<bool>>,
+    /// has been withdrawn since. It also returns the stanza-ids of the queued messages that have been deleted.
+    pub replay_check: Option<JoinHandle<(bool, HashSet<String>)>>,
     /// Whether the stanzas that client state indication holds back include one that a failover would lose. It is not cleared when
     /// they are released, so it counts only while `held_bytes` is above 0.
     holds_back: bool,
@@ -64,9 +65,11 @@ impl Session {
             }
         }
         if let Some(check) = self.gaps.replay_check.as_mut()
-            && let Poll::Ready(can_replay) = Pin::new(check).poll(cx)
+            && let Poll::Ready(checked) = Pin::new(check).poll(cx)
         {
-            if !can_replay.unwrap_or_default() {
+            let (can_replay, deleted) = checked.unwrap_or_default();
+            self.empty_deleted(&deleted);
+            if !can_replay {
                 self.handle.mailbox.add_gap(Gap::State);
             }
             self.gaps.replay_check = None;

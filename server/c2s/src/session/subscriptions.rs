@@ -4,15 +4,23 @@
 //! is a copy of a room's message that is stored for the mentioned account. It is *withdrawn* if the original has been retracted
 //! or deleted.
 
+use std::collections::HashSet;
+use std::time::Duration;
+
 use eider_base::tasks;
 use eider_core::sessions::control::Resume;
-use eider_core::sessions::mailbox::Delivery;
+use eider_core::sessions::mailbox::{Delivery, Queued};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::sub;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
+use tokio::time::timeout;
 
 use super::Session;
+use crate::withdrawn::{self, Archived};
+
+/// How long a resumption waits to learn which queued messages were deleted. After that, they are sent as they are.
+const DELETION_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Session {
     fn has_subscriptions(&self) -> bool {
@@ -32,7 +40,7 @@ impl Session {
 
     /// Starts to check whether the subscribed rooms can still replay everything that a resuming client has missed, and whether
     /// no mention in its queue is withdrawn. A stanza cannot be taken out of that queue, so if either check fails, the client has
-    /// to log in again.
+    /// to log in again. The check also finds the queued messages that have been deleted.
     pub(super) fn check_replay(&mut self, resume: &Resume) {
         if resume.is_planned() {
             return;
@@ -44,22 +52,68 @@ impl Session {
         let mentions: Vec<Stanza> = stored
             .filter(|stanza| stanza.has("mentions", ns::MENTIONS))
             .collect();
-        if mentions.is_empty() {
-            self.gaps.replay_check = replay;
+        let archived = self.unreceived(resume);
+        if replay.is_none() && mentions.is_empty() && archived.is_empty() {
+            self.gaps.replay_check = None;
             return;
         }
-        let owed = self.parts.catch_up.clone();
+
+        let (parts, account) = (self.parts.clone(), self.handle.bare.clone());
         self.gaps.replay_check = Some(tasks::spawn(async move {
+            let mut deleted = HashSet::new();
             for mention in &mentions {
-                if owed.is_withdrawn(mention).await.unwrap_or(true) {
-                    return false;
+                if parts.catch_up.is_withdrawn(mention).await.unwrap_or(true) {
+                    return (false, deleted);
                 }
             }
+            // A failure of the database must not cost a client its session.
+            let search = withdrawn::find(&parts, &account, &archived, &mut deleted);
+            let _ = timeout(DELETION_CHECK_TIMEOUT, search).await;
             match replay {
-                Some(replay) => replay.await.unwrap_or_default(),
-                None => true,
+                Some(replay) => (replay.await.unwrap_or_default(), deleted),
+                None => (true, deleted),
             }
         }));
+    }
+
+    /// The archived messages that a client would get by resuming. A stream that has stayed connected needs no check.
+    fn unreceived(&mut self, resume: &Resume) -> Vec<Archived> {
+        let (Resume::Asked { h, .. }, Some(sm)) = (resume, self.sm.as_mut()) else {
+            return Vec::new();
+        };
+        // Their tombstones say more than an empty message, and need no query.
+        sm.apply_queued_retractions();
+
+        let received = h.wrapping_sub(sm.acknowledged) as usize;
+        let queue = sm.unacknowledged().iter().skip(received);
+        let queue = queue.filter_map(|sent| Stanza::parse_stored(sent.bytes.clone()).ok());
+        let behind = self.behind_catch_up.iter().filter_map(|one| match one {
+            Queued::Stanza(delivery) => Some(delivery.stanza.clone()),
+            Queued::Owed(_) => None,
+        });
+        let archived = |stanza: Stanza| Archived::of(&stanza, &self.handle.bare);
+        queue.chain(behind).filter_map(archived).collect()
+    }
+
+    /// Empties the queued messages with these stanza-ids. They stay in the queue, because its counters include them.
+    pub(super) fn empty_deleted(&mut self, ids: &HashSet<String>) {
+        let Some(sm) = self.sm.as_mut().filter(|_| !ids.is_empty()) else {
+            return;
+        };
+        let account = &self.handle.bare;
+        let emptied = |stanza: &Stanza| {
+            let is_deleted = ids.contains(&Archived::of(stanza, account)?.id);
+            is_deleted.then(|| stanza.rewrite().strip(&|_| true).build())
+        };
+
+        sm.replace_queued(emptied);
+        for queued in &mut self.behind_catch_up {
+            if let Queued::Stanza(delivery) = queued
+                && let Some(empty) = emptied(&delivery.stanza)
+            {
+                delivery.stanza = empty;
+            }
+        }
     }
 
     /// Stops the events of subscribed rooms for a hibernating session, so that those rooms can be unloaded.

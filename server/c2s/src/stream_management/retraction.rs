@@ -1,4 +1,4 @@
-//! Removes the text of a retracted message from the queue of a disconnected session, such as a sleeping phone's.
+//! Removes the text of a retracted or deleted message from the queue of a disconnected session, such as a sleeping phone's.
 //!
 //! The message becomes a tombstone instead of leaving the queue, because the counters include it.
 
@@ -21,7 +21,7 @@ struct Queued {
 }
 
 /// The message inside a carbon copy, or else the stanza itself. The server removes the carbons that senders have forged.
-fn unwrapped(stanza: &Stanza) -> Stanza {
+pub(crate) fn unwrapped(stanza: &Stanza) -> Stanza {
     let copied = || {
         let wrapper = stanza.children().find(carbons::is_wrapper)?.element();
         let forwarded = wrapper.child("forwarded", ns::FORWARD)?;
@@ -95,11 +95,24 @@ impl StreamManagement {
         for index in versions {
             let version = &earlier[index];
             let tombstone = emptied(&version.message, request.id().as_deref());
-            let mut sent = self.queue[version.place].clone();
-            *self.bytes_of(&sent) -= sent.cost_bytes();
-            sent.bytes = rewrapped(&version.outer, tombstone).into_bytes();
-            *self.bytes_of(&sent) += sent.cost_bytes();
-            self.queue[version.place] = sent;
+            self.replace(version.place, rewrapped(&version.outer, tombstone));
         }
+    }
+
+    /// Replaces each queued stanza for which `replacement` returns another.
+    pub(crate) fn replace_queued(&mut self, replacement: impl Fn(&Stanza) -> Option<Stanza>) {
+        for queued in self.parsed() {
+            if let Some(stanza) = replacement(&queued.outer) {
+                self.replace(queued.place, stanza);
+            }
+        }
+    }
+
+    fn replace(&mut self, place: usize, stanza: Stanza) {
+        let mut sent = self.queue[place].clone();
+        *self.bytes_of(&sent) -= sent.cost_bytes();
+        sent.bytes = stanza.into_bytes();
+        *self.bytes_of(&sent) += sent.cost_bytes();
+        self.queue[place] = sent;
     }
 }

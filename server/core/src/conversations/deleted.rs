@@ -8,7 +8,8 @@ use futures_util::future::BoxFuture;
 use super::state::States;
 use crate::messages::stanza_ids::StanzaIds;
 
-/// The position up to which a user has deleted each conversation of one archive, by bare JID.
+/// The position up to which a user has deleted each conversation of one archive, by bare JID. The private messages
+/// with an occupant of a room have her address there.
 #[derive(Debug, Default)]
 pub struct Deletions(HashMap<String, Position>);
 
@@ -85,6 +86,16 @@ impl Deletions {
     /// only because her host archives everything. She reads them in the room, which also applies their retractions.
     pub fn hides(&self, row: &ArchivedRow) -> bool {
         let is_of_room = row.kind == MessageKind::Groupchat && !row.pos.is_imported();
-        is_of_room || Some(row.pos) <= self.up_to(&row.peer)
+        is_of_room || self.covers(row)
+    }
+
+    /// Whether a row of the user's own archive belongs to a deleted conversation.
+    pub fn covers(&self, row: &ArchivedRow) -> bool {
+        if self.0.is_empty() {
+            return false;
+        }
+        let nick = row.peer_resource.as_ref();
+        let private = nick.and_then(|nick| self.up_to(&format!("{}/{nick}", row.peer)));
+        Some(row.pos) <= self.up_to(&row.peer).max(private)
     }
 }

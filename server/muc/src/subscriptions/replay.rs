@@ -11,6 +11,7 @@
 use std::time::Duration;
 
 use eider_base::tasks;
+use eider_core::conversations::Deletions;
 use eider_core::messages::stanza_ids::imported_id;
 use eider_core::messages::without_markers;
 use eider_core::peers::messages;
@@ -202,6 +203,10 @@ impl Shared {
         let Some(message) = room.for_late_delivery(row).filter(|_| !is_imported) else {
             return Ok(());
         };
+        let deleted = self.deleted_up_to(room, to).await;
+        if Some(row.pos) <= deleted.map_err(|_| Refused::Full)? {
+            return Ok(());
+        }
         let sender = Jid::parse(&row.peer).ok();
         let is_allowed = self.may_receive(room, to, &message, sender.as_ref()).await;
         if !is_allowed.map_err(|_| Refused::Full)? {
@@ -209,6 +214,20 @@ impl Shared {
         }
         let event = room.event(Node::Messages, &message);
         to.mailbox.push(Delivery::room(event, row.pos.0))
+    }
+
+    /// The position up to which a session's user has deleted her conversation with a room.
+    pub(crate) async fn deleted_up_to(
+        &self,
+        room: &Room,
+        to: &SessionHandle,
+    ) -> Result<Option<Position>, Error> {
+        let Some(user) = self.cache.load_local(&to.bare).await? else {
+            return Ok(None);
+        };
+        let (ids, jid) = (&self.ids.messages, room.jid.as_str());
+        let deletions = Deletions::read(user.states(), &*self.storage, ids, room.id(), Some(jid));
+        Ok(deletions.await?.up_to(jid))
     }
 
     /// Records that messages which a session has missed were deleted, so that the session cannot be resumed. For a remote
