@@ -132,6 +132,46 @@ async fn only_the_contacts_copy_of_a_deleted_chat_stays() -> Result<()> {
 }
 
 #[tokio::test]
+async fn deleted_private_messages_stay_deleted_after_a_restore() -> Result<()> {
+    let server = start("").await?;
+    let create = format!("room create {ROOM} membersonly=0 --owner anna@localhost");
+    run(&server, &create).await?;
+    let mut anna = log_in(&server, "anna").await?;
+    let mut bert = log_in(&server, "bert").await?;
+    for (client, nick) in [(&mut anna, "anna"), (&mut bert, "bert")] {
+        let join = format!(
+            "<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        );
+        client.send(join.as_bytes()).await?;
+        client
+            .until(|node| node.attr("type") == Some("groupchat"))
+            .await?;
+    }
+    let whisper =
+        format!("<message type='chat' to='{ROOM}/anna' id='w'><body>secret</body></message>");
+    exchange(&mut bert, &whisper).await?;
+    anna.until(|node| node.attr("id") == Some("w")).await?;
+    let backup = server.directory.join("backup").display().to_string();
+    run(&server, &format!("backup {backup}")).await?;
+
+    delete_chat(&mut anna, &format!("{ROOM}/bert")).await?;
+    assert_eq!(copies(&server, "secret")?, 1, "Bert's copy");
+
+    drop((anna, bert));
+    server.terminate()?;
+    let mut command = server.command_line()?;
+    let restored = command.args(["restore", &backup, "--replace"]).output()?;
+    ensure!(restored.status.success(), "{restored:?}");
+    server.run()?;
+    for (user, has_text) in [("anna", false), ("bert", true)] {
+        let mut client = log_in(&server, user).await?;
+        let history = ask(&mut client, &format!("{user}@localhost"), HISTORY).await?;
+        assert_eq!(history.contains("secret"), has_text, "{history}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn only_administrators_read_a_kept_text() -> Result<()> {
     let server = start("archive.admin_access = true").await?;
     delete_both_ways(&mut log_in(&server, "anna").await?).await?;

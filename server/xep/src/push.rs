@@ -116,7 +116,7 @@ impl Registrations {
                 // Muting needs no details of the conversation, such as its last message.
                 let target = conversations::Target::default();
                 self.push
-                    .change_state(&session.full, &chat, change, target)
+                    .change_state(&session.full, &chat.to_jid(), change, target)
                     .await
             }
             ("enable", true) => {

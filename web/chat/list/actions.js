@@ -55,6 +55,15 @@ export function chatActions(summary) {
             ? { icon: 'CheckCheck', label: texts.markRead, run: markRead }
             : { icon: 'MessageSquareDot', label: texts.markUnread, run: markUnread };
     const hasRow = isListed(address) && (Boolean(latest) || isGroup);
+    /** @type {MenuItem} */
+    const deletion = {
+        icon: 'Trash2',
+        label: texts.deleteChat,
+        isDanger: true,
+        run: confirmDelete,
+    };
+    // The server keeps no flags for a group's private messages, and this device may not list them although it shows them.
+    if (address.includes('/')) return [unread > 0 && readState, deletion];
     return [
         hasRow && {
             icon: pinned ? 'PinOff' : 'Pin',
@@ -78,6 +87,6 @@ export function chatActions(summary) {
                 isDanger: true,
                 run: () => confirmLeave(summary),
             },
-        hasRow && { icon: 'Trash2', label: texts.deleteChat, isDanger: true, run: confirmDelete },
+        hasRow && deletion,
     ];
 }

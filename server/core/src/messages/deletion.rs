@@ -131,6 +131,14 @@ pub(super) async fn keep_for_administrators(
     storage.deleted_text_put(owner, &copies).await
 }
 
+/// The rows of a chat, for [`ArchiveFilter::with`]. An occupant's address selects the private messages with her.
+pub fn rows_with(peer: &str) -> (String, Option<String>) {
+    match peer.split_once('/') {
+        Some((room, nick)) => (room.to_owned(), Some(nick.to_owned())),
+        None => (peer.to_owned(), None),
+    }
+}
+
 /// Records that an account has deleted its chat with `peer` up to a position, and removes the first messages.
 pub fn delete_chat<'a>(
     storage: &'a dyn Storage,
@@ -168,7 +176,7 @@ pub fn empty_next<'a>(
 ) -> BoxFuture<'a, Result<(), Error>> {
     Box::pin(async move {
         let filter = ArchiveFilter {
-            with: Some((chat.peer.clone(), None)),
+            with: Some(rows_with(&chat.peer)),
             after: Some(chat.done_up_to),
             before: Some(Position(chat.up_to.0.saturating_add(1))),
             ..ArchiveFilter::default()
@@ -185,7 +193,9 @@ pub fn empty_next<'a>(
         let tombstones = messages
             .iter()
             .map(|one| deleted_tombstone(chat.account, one, sent.contains(&one.position)));
-        commit_recorded(storage, tombstones.collect()).await?;
+        // A restore finds a deleted chat by its bare JID, so each private message with an occupant needs its own revocation.
+        let has_revocation = !chat.peer.contains('/');
+        commit(storage, tombstones.collect(), has_revocation).await?;
 
         chat.done_up_to = match page.rows.last() {
             _ if page.complete => chat.up_to,
@@ -205,12 +215,20 @@ pub(super) async fn commit_recorded(
     storage: &dyn Storage,
     tombstones: Vec<Tombstone>,
 ) -> Result<(), Error> {
+    commit(storage, tombstones, true).await
+}
+
+async fn commit(
+    storage: &dyn Storage,
+    tombstones: Vec<Tombstone>,
+    has_revocation: bool,
+) -> Result<(), Error> {
     if tombstones.is_empty() {
         return Ok(());
     }
     let commit = Commit {
         tombstones,
-        has_revocation: true,
+        has_revocation,
         ..Commit::default()
     };
     match storage.archive_commit(commit).await {
@@ -285,7 +303,7 @@ pub(super) async fn may_have_had_file(
     let (hash, mut pages) = (file_hash(file), 0);
     for (peer, _) in chats {
         let mut filter = ArchiveFilter {
-            with: Some((peer.to_owned(), None)),
+            with: Some(rows_with(peer)),
             start,
             ..ArchiveFilter::default()
         };

@@ -96,7 +96,8 @@ impl Push {
             read: Some(true),
             ..Change::default()
         };
-        self.change_state(client, &chat.bare(), read, Target::default())
+        let chat = chat.bare().to_jid();
+        self.change_state(client, &chat, read, Target::default())
             .await
     }
 
@@ -108,16 +109,16 @@ impl Push {
     pub async fn change_state(
         self: &Arc<Self>,
         client: &Jid,
-        chat: &BareJid,
+        chat: &Jid,
         change: Change,
         target: Target<'_>,
     ) -> Result<(), Error> {
         let account = client.bare();
         let changing = self.states.change(&account, chat.as_str(), change, target);
         changing.await?;
-        self.note_changed_state(&account, chat).await;
+        self.note_changed_state(&account, &chat.bare()).await;
         if change.deletes || change.read == Some(true) {
-            self.note_read(client, &chat.to_jid());
+            self.note_read(client, chat);
         }
         Ok(())
     }

@@ -6,16 +6,29 @@ use std::collections::HashSet;
 
 use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::{Change, Conversation, Target};
-use eider_core::messages::deletion::delete_chat;
-use eider_storage::{Error, Position};
+use eider_core::messages::deletion::{delete_chat, rows_with};
+use eider_core::messages::versions::Version;
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position,
+};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::Notify;
+use eider_xmpp::payload::visible::{Visible, visible};
 
 use super::{Inbox, bad_request, groups, unknown_anchor};
 use crate::{Answer, Request, storage_error};
+
+/// The end of the private messages with an occupant, in which the latest one is searched.
+const NEWEST: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    anchor: None,
+    limit: 100,
+    bytes_max: 1 << 20,
+    count_max: 0,
+};
 
 impl Inbox {
     pub(super) async fn change(&self, request: Request) -> Answer {
@@ -23,26 +36,30 @@ impl Inbox {
         if !request.set {
             return Err(bad_request("the request must have the type set"));
         }
-        let chat = request
-            .payload
-            .attr("jid")
-            .and_then(|jid| BareJid::parse(jid).ok());
-        let chat =
-            chat.ok_or_else(|| bad_request("jid must be the bare JID of a contact or a room"))?;
+        let not_bare = || bad_request("jid must be the bare JID of a contact or a room");
+        let jid = request.payload.attr("jid").map(Jid::parse);
+        let jid = jid.and_then(Result::ok).ok_or_else(not_bare)?;
         let change = Change::parse(&request.payload).map_err(bad_request)?;
         if change == Change::default() {
             return Err(bad_request("the request changes nothing"));
         }
+        let Some(chat) = jid.to_bare() else {
+            let is_account = request.config.host(jid.domain()).is_some();
+            if is_account || !change.deletes {
+                return Err(not_bare());
+            }
+            return self.delete_private(&request, &account, &jid).await;
+        };
+
         let (mut last_id, mut deleted_up_to) = (None, None);
         // Deleting, archiving, and marking as read or unread apply to the messages so far, and not to later ones. The state
         // therefore records the stanza-id of `found.last`, the end of the archive that holds this conversation.
         if change.needs_messages()
             && let Some(found) = self.find(&request, &account, &chat).await?
         {
-            if change.deletes
-                && let Some(seen) = request.payload.attr("seen")
-            {
-                self.refuse_if_newer(&found, seen).await?;
+            if change.deletes && found.has_message() {
+                self.refuse_if_newer(&request, found.owner, found.latest)
+                    .await?;
             }
             if change.read == Some(true) && found.has_message() {
                 self.publish_read(&account, &found).await?;
@@ -69,30 +86,93 @@ impl Inbox {
                 .set_extensions(account.bare(), account.id, chat.as_str(), is_pinned, notify)
                 .await?;
         }
-        // The push service stores the new state, because it must then update the badges and notifications on the devices.
-        let changed = self.push.change_state(&request.from, &chat, change, target);
-        match changed.await {
-            Ok(()) => {}
-            Err(Error::Full(_)) => return Err(StanzaError::over("private_bytes")),
-            Err(error) => return Err(storage_error(&error)),
-        }
+        self.store(&request, &jid, change, target).await?;
         if let Some(up_to) = deleted_up_to {
-            self.remove_messages(&request, &account, &chat, up_to).await;
+            self.remove_messages(&request, &account, &jid, up_to).await;
         }
         Ok(None)
     }
 
-    /// Refuses to delete a conversation that has a message after the stanza-id `seen`. An unknown or empty id covers no message.
-    async fn refuse_if_newer(&self, found: &Conversation, seen: &str) -> Result<(), StanzaError> {
+    /// Deletes the private messages with an occupant of a room. They make no entry in the list, so they have no other state.
+    async fn delete_private(
+        &self,
+        request: &Request,
+        account: &CachedAccount,
+        occupant: &Jid,
+    ) -> Answer {
+        let turn = self
+            .archives
+            .turn(&request.config, account.id, request.to.as_str());
+        let turn = turn.await?;
+        let filter = ArchiveFilter {
+            with: Some(rows_with(occupant.as_str())),
+            ..ArchiveFilter::default()
+        };
+        let storage = &*self.conversations.storage;
+        let page = storage.archive_query(account.id, &filter, &NEWEST).await;
+        let page = page.map_err(|error| storage_error(&error))?;
+        drop(turn);
+        if page.is_cut_short && page.rows.is_empty() {
+            return Err(unknown_anchor(true));
+        }
+
+        let is_message = |row: &&ArchivedRow| {
+            let stanza = Version::parse(row).map(|version| version.stanza);
+            stanza.is_some_and(|stanza| visible(&stanza) == Some(Visible::Message))
+        };
+        if let Some(latest) = page.rows.iter().rfind(is_message) {
+            self.refuse_if_newer(request, account.id, latest.pos)
+                .await?;
+        }
+
+        let last = page.rows.last().map(|row| row.pos);
+        let last_id = last.map(|last| self.conversations.ids.encode(account.id, last.0));
+        let target = Target {
+            last_id: last_id.as_deref(),
+            is_bookmarked: false,
+        };
+        let change = Change {
+            deletes: true,
+            ..Change::default()
+        };
+        self.store(request, occupant, change, target).await?;
+        if let Some(last) = last {
+            self.remove_messages(request, account, occupant, last).await;
+        }
+        Ok(None)
+    }
+
+    /// The push service stores the new state, because it must then update the badges and notifications on the devices.
+    async fn store(
+        &self,
+        request: &Request,
+        chat: &Jid,
+        change: Change,
+        target: Target<'_>,
+    ) -> Result<(), StanzaError> {
+        let changed = self.push.change_state(&request.from, chat, change, target);
+        changed.await.map_err(|error| match error {
+            Error::Full(_) => StanzaError::over("private_bytes"),
+            error => storage_error(&error),
+        })
+    }
+
+    /// Refuses to delete a conversation whose latest message follows the request's `seen`, a stanza-id in the archive of `owner`.
+    /// An unknown or empty id covers no message.
+    async fn refuse_if_newer(
+        &self,
+        request: &Request,
+        owner: AccountId,
+        latest: Position,
+    ) -> Result<(), StanzaError> {
+        let Some(seen) = request.payload.attr("seen") else {
+            return Ok(());
+        };
         let storage = &*self.conversations.storage;
         let ids = [seen.to_owned()];
-        let positions = self
-            .conversations
-            .ids
-            .find(storage, found.owner, &ids)
-            .await;
+        let positions = self.conversations.ids.find(storage, owner, &ids).await;
         let positions = positions.map_err(|error| storage_error(&error))?;
-        if found.has_message() && positions.get(seen).is_none_or(|seen| *seen < found.latest) {
+        if positions.get(seen).is_none_or(|seen| *seen < latest) {
             let conflict = StanzaError::new(StanzaCondition::Conflict);
             return Err(conflict.text("a newer message has arrived, so nothing was deleted"));
         }
@@ -104,7 +184,7 @@ impl Inbox {
         &self,
         request: &Request,
         account: &CachedAccount,
-        chat: &BareJid,
+        chat: &Jid,
         up_to: Position,
     ) {
         let (storage, config) = (&*self.conversations.storage, &request.config);

@@ -21,7 +21,7 @@ const NO_MESSAGES = { latest: undefined, unread: 0, mentioned: false, reaction: 
 
 /** The most conversations of private messages in groups that outlast a restart. Each costs two requests then. */
 const PRIVATE_CHATS_MAX = 20;
-/** The server cannot delete or archive such a conversation, so one that is read ends after this time. */
+/** The server cannot list or archive such a conversation, so one that is read ends after this time. */
 const READ_PRIVATE_CHAT_MS = 7 * 86_400_000;
 
 export class List {

@@ -29,7 +29,12 @@ export class Unlisted {
     /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers'>} parts */
     constructor(parts) {
         this.#parts = parts;
-        parts.session.online.on(() => this.#loaded.clear());
+        parts.session.online.on(() => {
+            this.#loaded.clear();
+            // Another device may have deleted private messages meanwhile.
+            for (const [address, { messages }] of this.#recent)
+                if (resourceOf(address) && messages.at(-1)?.ids.stanza) this.restore(address);
+        });
         parts.groups.cleared.on((address) => this.forget(address));
         for (const { on } of [parts.groups.entered, parts.groups.cleared, parts.feed.rewritten]) {
             on((address = '') => this.#loaded.delete(address) && this.load(address));
