@@ -9,6 +9,8 @@
 //! The pipeline has decided beforehand where a `Message` goes and which rows it needs: one for the sender's archive (`outgoing`),
 //! one for the recipient's, both or neither. The archive writer commits the rows, and then calls this module through `Deliver`.
 
+mod overflow;
+
 use std::sync::Arc;
 
 use eider_storage::{AccountId, Position, PushDue, Timestamp};
@@ -240,7 +242,11 @@ impl LocalDelivery {
                 let inner = wrapped
                     .get_or_insert_with(|| self.identified(stanza, sender.bare_str(), stored));
                 let copy = carbons::sent(inner, &handle.bare, &handle.full);
-                let _ = handle.mailbox.push(Delivery::copy(copy));
+                let is_full = handle.mailbox.push(Delivery::copy(copy)) == Err(Refused::Full);
+                if is_full && stored.is_some_and(|stored| stored.archived) {
+                    let copy = carbons::sent(inner, &handle.bare, &handle.full);
+                    overflow::push_sent_copy(handle, copy);
+                }
             }
 
             // An error reply to the message must be copied too (XEP-0280 §6.1).
@@ -281,7 +287,7 @@ impl LocalDelivery {
 
     /// Tells the sender that the recipient's mailboxes are full, or that her resource has gone since the pipeline checked it.
     fn bounce_refused(&self, message: &Stanza, refused: Refused) {
-        // A room keeps an occupant after a temporary error, and she would not notice that she has missed its messages.
+        // A room's message is refused only if the session has not joined that room, which is then to remove the occupant.
         if refused != Refused::Full || is_groupchat(message) {
             self.bounce_undelivered(message);
         } else if let Some(reply) = error_reply(message, &mailbox_full()) {
@@ -330,7 +336,7 @@ impl LocalDelivery {
             let _ = handle.mailbox.push(Delivery::answer(reply.clone()));
             // If the failed message was copied to other resources, they get its error too (XEP-0280 §6.1).
             if entry.copied.is_answered_by(reply) {
-                received_carbons(entry, &[handle], reply, None);
+                received_carbons(entry, &[handle], reply, None, &mut Holders::new());
             }
         });
     }
@@ -469,26 +475,21 @@ fn deliver_to_entry(
                     handle.mailbox.add_gap(Gap::State);
                 }
             }
-            // The mailbox is full, and the client is disconnected or has push notifications. A group chat message then counts as
-            // accepted, because an error would make a remote room remove the occupant. The client will read the room's archive
-            // instead.
-            Err(Refused::Full)
-                if is_groupchat(stanza) && (!handle.has_stream() || handle.can_hibernate()) =>
-            {
-                accepted = true;
-            }
+            Err(Refused::Full) if overflow::reads_from_room(handle, stanza) => accepted = true,
             Err(Refused::Full) => refused = Refused::Full,
             Err(Refused::Closed) => {}
         }
     }
 
     if accepted && (incoming.carbons || entry.copied.is_answered_by(stanza)) {
-        holders.extend(received_carbons(entry, &targets, stanza, debt));
+        let copied = received_carbons(entry, &targets, stanza, debt, &mut overflowed);
+        holders.extend(copied);
     }
 
     if let Some(position) = debt {
         entry.ledger.add(position, holders);
-        for handle in targets.iter().filter(|one| overflowed.contains(&one.key)) {
+        let sessions = entry.sessions.iter();
+        for handle in sessions.filter(|one| overflowed.contains(&one.key)) {
             // The debt must stay unpaid until this session has read it from storage too. If the ledger cannot record that,
             // another session's acknowledgement may clear the debt first, which leaves a gap.
             let is_recorded = entry.ledger.leave(position, handle.key);
@@ -549,12 +550,14 @@ fn highest_priority<'a>(
 }
 
 /// XEP-0280 §7: sends carbons to the resources that did not get the message itself. If such a session also receives messages
-/// for the bare JID, its copy counts as a delivery and it holds the debt too. Returns the keys of those sessions.
+/// for the bare JID, its copy counts as a delivery and it holds the debt too. Returns the keys of those sessions, and adds
+/// to `overflowed` those that will read the message from storage instead.
 fn received_carbons(
     entry: &Entry,
     targets: &[Arc<SessionHandle>],
     stanza: &Stanza,
     debt: Option<Position>,
+    overflowed: &mut Holders,
 ) -> Holders {
     let mut holders = Holders::new();
     for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
@@ -571,8 +574,14 @@ fn received_carbons(
             debt,
             ..Delivery::copy(copy)
         };
-        if handle.mailbox.push(copy).is_ok() && debt.is_some() {
-            holders.push(handle.key);
+        let pushed = match handle.mailbox.push(copy) {
+            Err(Refused::Full) => overflow::deliver_original(handle, stanza, debt),
+            pushed => pushed,
+        };
+        match pushed {
+            Ok(()) if debt.is_some() => holders.push(handle.key),
+            Err(Refused::Owed) => overflowed.push(handle.key),
+            Ok(()) | Err(Refused::Full | Refused::Closed) => {}
         }
     }
     holders

@@ -14,6 +14,7 @@
 mod delivery;
 mod gap;
 mod pacing;
+mod removals;
 mod streaming;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -142,6 +143,7 @@ struct Inner {
     departed: Option<Box<DepartedResources>>,
     /// How long this session has recently made remote senders wait for room.
     delay: Option<Box<pacing::Delay>>,
+    removals: Option<Box<removals::Removals>>,
     /// Whether the next `poll_take` must notify `space_freed`.
     has_waiting_sender: bool,
 }
@@ -154,7 +156,7 @@ impl Inner {
             // This fails unless the session is being saved for a restart, and the stanza would otherwise be lost.
             self.admit_late(&delivery)?;
         }
-        if self.skips_streamed_edit(&delivery) {
+        if self.skips_streamed_edit(&delivery) || self.awaits_join(&delivery.stanza) {
             return Ok(());
         }
 
@@ -185,6 +187,7 @@ impl Inner {
                     }
                 }
                 self.supersede_dropped_presence(&delivery.stanza);
+                self.note_own_presence(&delivery.stanza);
                 self.mail.stanzas.push_back(Queued::Stanza(delivery));
                 Ok(())
             }
@@ -302,6 +305,7 @@ impl Mailbox {
             missed: Missed::default(),
             departed: None,
             delay: None,
+            removals: None,
             has_waiting_sender: false,
         };
         Mailbox {

@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::sub;
+use eider_xmpp::payload::muc::{sub, user};
 use eider_xmpp::payload::visible::is_retraction;
 use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza};
 use serde::{Deserialize, Serialize};
@@ -68,9 +68,10 @@ fn presence_gap(presence: &Stanza) -> Option<Gap> {
     if presence.presence_type() == Ok(PresenceType::Subscribe) {
         return Some(Gap::Messages);
     }
-    let x = presence.child("x", ns::MUC_USER)?;
-    // Status code 110 marks the user's own presence in a room (XEP-0045).
-    let is_own = x.children().any(|child| child.attr("code") == Some("110"));
+    if !presence.has("x", ns::MUC_USER) {
+        return None;
+    }
+    let is_own = user::is_own_presence(presence);
     let has_left = is_own && presence.presence_type() == Ok(PresenceType::Unavailable);
     Some(if has_left { Gap::Messages } else { Gap::State })
 }

@@ -108,6 +108,12 @@ pub fn x(item: Option<&Item<'_>>, codes: &[u16], destroy: Option<&Destroy>) -> F
     Fragment::written("x", ns::MUC_USER, xml)
 }
 
+/// Whether a room's presence is about its recipient, which status code 110 marks.
+pub fn is_own_presence(presence: &Stanza) -> bool {
+    let x = presence.child("x", ns::MUC_USER);
+    x.is_some_and(|x| x.children().any(|child| child.attr("code") == Some("110")))
+}
+
 /// Turns the presence that removes its recipient because of an error (§11.1) into the answer to a departure (§7.14). `None` for
 /// any other presence.
 pub fn without_removal_by_error(presence: &Stanza) -> Option<Stanza> {
