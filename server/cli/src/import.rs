@@ -50,7 +50,7 @@ pub struct Import {
     /// Go on even if a host with users must then stop offering a SCRAM mechanism
     #[arg(long)]
     withdraw_mechanisms: bool,
-    /// Also import accounts and rooms that were imported before and have been removed since, and accounts whose names users have chosen
+    /// Also import accounts and rooms that were imported before and have been removed since, and give data and rights to accounts whose names users have chosen
     #[arg(long)]
     recreate: bool,
     /// The old server's directory of uploaded files, such as ejabberd's `docroot`
@@ -191,10 +191,13 @@ impl Job<'_> {
             absent::end(self, staging, &mut removals).await?;
             return Ok(removals);
         }
+        let mut domains = staging.domains()?;
+        domains.retain(|(_, is_room)| !is_room);
         let start = ImportStart {
             path: self.import.path_list(),
             host: self.import.host.clone(),
             recreate: self.import.recreate,
+            hosts: domains.into_iter().map(|(host, _)| host).collect(),
         };
         self.target.ask(start).await?;
         let sent = async {

@@ -15,6 +15,7 @@ pub mod failure;
 mod files;
 pub mod group_marks;
 mod held_names;
+mod holders;
 mod merge;
 mod messages;
 mod owner;
@@ -30,6 +31,7 @@ use eider_storage::Error;
 
 pub use self::files::file;
 pub use self::held_names::held_names;
+pub use self::holders::note_hosts;
 use self::owner::Owner;
 pub use self::owner::imported_owners;
 pub use self::removals::compare;
@@ -187,6 +189,7 @@ async fn store(
     if values.iter().any(is_channel) {
         channels::set_importing(owner.storage, owner.id, true).await?;
     }
+    outcome.awaited = holders::check(owner, erased, &mut values).await?;
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;

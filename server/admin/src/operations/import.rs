@@ -30,6 +30,9 @@ inputs! {
         pub host: Option<String>,
         /// Whether accounts and rooms that were removed are imported again.
         pub recreate: bool,
+        /// The hosts of which the data has accounts.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub hosts: Vec<String>,
     }
 
     /// Stores records of one account or room from another server.
@@ -126,8 +129,8 @@ impl Operation for ImportStart {
     concerns!(host);
     audit!(path, host, recreate);
 
-    async fn run(self, _: &Context) -> Result<Self::Output, Failure> {
-        Ok(())
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(import::note_hosts(context.storage(), &self.hosts).await?)
     }
 }
 
@@ -282,6 +285,9 @@ pub struct ImportOutcome {
     pub skipped: Vec<ImportSkip>,
     /// The records that were stored with a change.
     pub notes: Vec<ImportSkip>,
+    /// The local addresses that have got rights, but have no account. Their names are closed to registration.
+    #[serde(default)]
+    pub awaited: Vec<String>,
     /// The reason why nothing of this owner can be imported.
     pub refused: Option<String>,
 }

@@ -1,5 +1,6 @@
 //! Ends the memberships, accounts and rooms that an earlier pass has imported, and that have since ended on the old server. A dry
-//! run only lists them.
+//! run only lists them. Without `--complete`, the accounts and rooms that are merely missing stay, and are named, because they may
+//! be in another part of the old server's data.
 //!
 //! Nothing is deleted with an account or a room, and a pass whose data has it again undoes the change.
 
@@ -35,9 +36,7 @@ pub async fn end(job: Job<'_>, staging: &Staging, removals: &mut Removals) -> Re
         return Ok(());
     }
     for (domain, is_room) in staging.domains()? {
-        if job.import.complete || staging.has_held_names(&domain, is_room)? {
-            end_owners(job, staging, &domain, is_room, removals).await?;
-        }
+        end_owners(job, staging, &domain, is_room, removals).await?;
         if is_room {
             continue;
         }
@@ -155,6 +154,9 @@ async fn end_owners(
                 is_room,
             };
             if !staging.is_gone(&owner, job.import.complete)? {
+                if staging.is_gone(&owner, true)? && (!is_room || has_members(job, &owner).await?) {
+                    removals.list_missing(job.global, &owner);
+                }
                 continue;
             }
             if is_room && close_room(job, &owner).await? {
@@ -197,17 +199,22 @@ async fn disable_account(job: Job<'_>, owner: &Owner) -> Result<bool, Failure> {
     Ok(!job.ask(&batch).await?.stored.is_empty())
 }
 
+/// Whether a room still has imported affiliations, which a closed one has lost.
+async fn has_members(job: Job<'_>, owner: &Owner) -> Result<bool, Failure> {
+    let compare = ImportCompare {
+        owner: address(owner),
+        is_room: true,
+        records: Vec::new(),
+        after: Some(String::new()),
+    };
+    let values = job.ask(&compare).await?.removable;
+    Ok(values.iter().any(|value| value.kind == Kind::Affiliation))
+}
+
 /// Makes a room members-only, and removes its imported affiliations. Returns whether that has changed anything.
 async fn close_room(job: Job<'_>, owner: &Owner) -> Result<bool, Failure> {
     if job.import.dry_run {
-        let compare = ImportCompare {
-            owner: address(owner),
-            is_room: true,
-            records: Vec::new(),
-            after: Some(String::new()),
-        };
-        let values = job.ask(&compare).await?.removable;
-        return Ok(values.iter().any(|value| value.kind == Kind::Affiliation));
+        return has_members(job, owner).await;
     }
 
     let config = CLOSED.map(|(field, value)| (field.to_owned(), vec![value.to_owned()]));

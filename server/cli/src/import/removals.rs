@@ -27,6 +27,9 @@ pub struct Removals {
     /// The number of missing records that are not removed, because this import's data may be incomplete for their kind.
     pub kept: u64,
     lines: BTreeMap<Kind, Vec<String>>,
+    /// The number of missing accounts and rooms that stay usable, and the first warnings about them.
+    missing: usize,
+    missing_lines: Vec<String>,
 }
 
 impl Removals {
@@ -42,6 +45,26 @@ impl Removals {
         let lines = self.lines.entry(value.kind).or_default();
         if lines.len() < LINES_MAX {
             lines.push(printable(&format!("{owner}: {}", value.label)));
+        }
+    }
+
+    /// Lists an account or a room that the data lacks, and that stays usable.
+    pub fn list_missing(&mut self, global: &Global, owner: &Owner) {
+        let (state, effect) = if owner.is_room {
+            ("stays open", "close")
+        } else {
+            ("can still log in", "disable")
+        };
+        let text = format!(
+            "{} is from an earlier import and not in this data, but {state}; if this is all of the old server's data, add --complete to {effect} it",
+            address(owner)
+        );
+        if global.json {
+            return warn(global, &text);
+        }
+        self.missing += 1;
+        if self.missing <= LINES_MAX {
+            self.missing_lines.push(text);
         }
     }
 
@@ -61,6 +84,14 @@ impl Removals {
                 let hint = if dry_run { "; --json lists all" } else { "" };
                 output::line(format_args!("  and {unlisted} more{hint}"));
             }
+        }
+        for line in &self.missing_lines {
+            warn(global, line);
+        }
+        if self.missing > LINES_MAX {
+            let more = self.missing - LINES_MAX;
+            let what = format!("more such accounts and rooms: {more}; --json lists all");
+            warn(global, &what);
         }
         if kept > 0 {
             let what = format!(

@@ -249,6 +249,9 @@ impl Sender<'_> {
                 self.staging.borrow_mut().remark(*origin, &note.reason)?;
             }
         }
+        if let Some(origin) = origins.first() {
+            self.warn_of_awaited(*origin, &outcome.awaited)?;
+        }
         let mut removals = self.removals.borrow_mut();
         removals.removed += u64::from(outcome.removed);
         removals.kept += u64::from(outcome.kept);
@@ -256,6 +259,21 @@ impl Sender<'_> {
             removals.list(self.job.global, owner, value);
         }
         self.advance(origins.len() as u64);
+        Ok(())
+    }
+
+    /// Names the addresses that have got rights, and that will not get an account from this data.
+    fn warn_of_awaited(&self, origin: Origin, addresses: &[String]) -> Result<(), Failure> {
+        let staging = self.staging.borrow();
+        for jid in addresses {
+            let (name, host) = jid.split_once('@').unwrap_or_default();
+            if !staging.has(&Owner::account(name, host))? {
+                let text = format!(
+                    "{jid} is a contact or has an affiliation, but has no account; nobody can register that name, and an account that you create gets those rights"
+                );
+                staging.remark(origin, &text)?;
+            }
+        }
         Ok(())
     }
 

@@ -15,9 +15,10 @@ impl Staging {
         Ok(self.number(&format!("SELECT EXISTS ({query})"), values)? > 0)
     }
 
-    /// Whether the data has held names of a host or a service.
-    pub fn has_held_names(&self, domain: &str, is_room: bool) -> Result<bool, Error> {
-        self.exists(HELD_NAMES, params![domain, is_room, Kind::HeldName as u8])
+    /// Whether the data has this account or room, even if it is skipped.
+    pub fn has(&self, owner: &Owner) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM known WHERE host = ? AND is_room = ? AND name = ?";
+        self.exists(sql, params![owner.host, owner.is_room, owner.name])
     }
 
     /// Whether an account or a room no longer exists. Its held name shows that, and so does absence from complete data.
@@ -28,10 +29,7 @@ impl Staging {
             is_room,
         } = owner;
         let head = if *is_room { Kind::Room } else { Kind::Account };
-        let known = "SELECT 1 FROM known WHERE host = ? AND is_room = ? AND name = ?";
-        if self.exists(known, params![host, is_room, name])?
-            || self.unread_kinds(owner)?.contains(&head)
-        {
+        if self.has(owner)? || self.unread_kinds(owner)?.contains(&head) {
             return Ok(false);
         }
 

@@ -417,6 +417,7 @@ pub(super) fn values(
             text: text?,
             fingerprint,
             at,
+            withheld: None,
         })
     };
     Ok(converted.into_iter().filter_map(value).collect())

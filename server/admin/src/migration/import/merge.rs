@@ -87,6 +87,15 @@ pub(super) struct Value {
     pub fingerprint: Option<String>,
     /// Its time, which is stored but not compared.
     pub at: Timestamp,
+    pub withheld: Option<Withheld>,
+}
+
+/// Why a value must not be stored (see `holders.rs`).
+#[derive(Clone)]
+pub(super) struct Withheld {
+    pub reason: String,
+    /// Whether to remove it if an earlier import has stored it.
+    pub withdraws: bool,
 }
 
 pub(super) fn encode(value: &impl Serialize) -> String {
@@ -155,6 +164,28 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
     Ok(true)
 }
 
+/// Reports a withheld value, unless there was nothing to store, and returns its new mark. A version from Eider stays.
+async fn withhold(
+    owner: &mut Owner<'_>,
+    (value, withheld): (&Value, &Withheld),
+    mark: Vec<u8>,
+    outcome: &mut ImportOutcome,
+) -> Result<Vec<u8>, Error> {
+    let (text, current) = (Some(value.text.as_str()), owner.get(&value.key).await?);
+    if withheld.withdraws && current.is_some() && digest_of(current.as_deref()) == mark {
+        if let Err(Problem::Storage(error)) = owner.put(&value.key, None, value.at).await {
+            return Err(error);
+        }
+        let reason = format!("withdrawn, because {}", withheld.reason);
+        outcome.skip(value.index, reason);
+        return Ok(Vec::new());
+    }
+    if digest_of(text) != mark && current.as_deref() != text {
+        outcome.skip(value.index, withheld.reason.clone());
+    }
+    Ok(mark)
+}
+
 /// Stores the values that are new or have changed on the old server, and marks all as found by this pass.
 pub(super) async fn values(
     owner: &mut Owner<'_>,
@@ -185,6 +216,11 @@ pub(super) async fn values(
             continue;
         }
         let imported = previous.get(&key).cloned().unwrap_or_default();
+        if let Some(withheld) = &value.withheld {
+            let digest = withhold(owner, (value, withheld), imported, outcome).await?;
+            marks.insert(key, digest);
+            continue;
+        }
         let fingerprint = digest_of(value.fingerprint.as_deref());
         // The same fingerprint means the same password, although the new salt has changed `text`. Only the mark is renewed.
         if imported.get(DIGEST_BYTES..) == Some(&fingerprint[..]) && !fingerprint.is_empty() {

@@ -28,7 +28,7 @@ use crate::operations::import::{ImportBatch, ImportOutcome, ImportOwners, Import
 use crate::protocol::Failure;
 
 /// The content of a name's mark while its owner is being created. Afterwards, the mark holds the owner's id.
-const CREATING: &[u8] = b"creating";
+pub(super) const CREATING: &[u8] = b"creating";
 
 const PAGE_OWNERS: u32 = 500;
 
@@ -56,8 +56,17 @@ pub(super) struct Owner<'a> {
 }
 
 /// The key of a name's mark. It is a digest, so that the name of an erased account is not kept.
-fn name_key(jid: &BareJid) -> String {
+pub(super) fn name_key(jid: &BareJid) -> String {
     hex(&digest_of(Some(jid.as_str())))
+}
+
+/// The content of a name's mark.
+pub(super) async fn name_mark(
+    storage: &dyn Storage,
+    jid: &BareJid,
+) -> Result<Option<Vec<u8>>, Error> {
+    let mut marks = storage.import_marks(NO_OWNER, &[name_key(jid)]).await?;
+    Ok(marks.pop().map(|mark| mark.digest))
 }
 
 /// Writes a name's mark. It is stored under `NO_OWNER` to outlast the account or room, and its pass (0) is not used.
@@ -131,6 +140,48 @@ async fn create(
     Ok(())
 }
 
+/// Why a name that was erased, or was imported and then removed, is not imported again.
+pub(super) fn why_removed(jid: &BareJid, is_erased: bool, is_removed: bool) -> Option<String> {
+    if is_erased {
+        return Some(format!(
+            "{jid} was erased on Eider; to import it anyway, create it with `eider user add`, and add --recreate"
+        ));
+    }
+    is_removed.then(|| {
+        format!(
+            "{jid} was imported before, and has been removed on Eider since; --recreate imports it again"
+        )
+    })
+}
+
+fn may_be_foreign(jid: &BareJid) -> String {
+    format!(
+        "{jid} exists on Eider, and may be somebody else's; remove it, and import with --recreate"
+    )
+}
+
+/// Why an account that is not from an import may be somebody else's. `is_reused` is whether another account had its name, and
+/// `is_confirmed` whether the operator says that it is the same person's.
+pub(super) async fn why_foreign(
+    storage: &dyn Storage,
+    jid: &BareJid,
+    (id, trust): (AccountId, Trust),
+    is_reused: bool,
+    is_confirmed: bool,
+) -> Result<Option<String>, Error> {
+    // A trusted account was added by an administrator or an interrupted import, not registered by a user.
+    if trust != Trust::Trusted || (is_reused && !is_confirmed) {
+        return Ok(Some(may_be_foreign(jid)));
+    }
+    // An invitee is trusted too, and may have taken the name of somebody on the old server.
+    if !is_confirmed && storage.account_named_by(&[id]).await?.get(&id) == Some(&NamedBy::User) {
+        return Ok(Some(format!(
+            "{jid} exists on Eider, and its user has chosen that name; if she is the same person, import with --recreate, and otherwise remove her account first"
+        )));
+    }
+    Ok(None)
+}
+
 /// Finds or creates the owner, and checks that the import may write to it. The returned flag is [`Owner::is_unfinished`].
 async fn claim(
     storage: &dyn Storage,
@@ -139,16 +190,7 @@ async fn claim(
     batch: &ImportBatch,
     is_erased: bool,
 ) -> Result<(AccountId, Values, bool), Problem> {
-    let mark = storage
-        .import_marks(NO_OWNER, &[name_key(jid)])
-        .await?
-        .pop();
-    let mark = mark.map(|mark| mark.digest);
-    let was_removed = || {
-        format!(
-            "{jid} was imported before, and has been removed on Eider since; --recreate imports it again"
-        )
-    };
+    let mark = name_mark(storage, jid).await?;
     let mut found = find(storage, jid, batch.is_room).await?;
     let is_new = found.is_none();
     let is_imported =
@@ -156,38 +198,33 @@ async fn claim(
     if let Some((id, values)) = found.take_if(|found| is_imported(found)) {
         return Ok((id, values, false));
     }
-    if is_erased && (is_new || !batch.recreate) {
-        return Err(format!("{jid} was erased on Eider; to import it anyway, create it with `eider user add`, and add --recreate").into());
+    let stays_erased = is_erased && (is_new || !batch.recreate);
+    let was_imported = mark.as_ref().is_some_and(|mark| mark != CREATING);
+    if let Some(reason) = why_removed(jid, stays_erased, is_new && was_imported && !batch.recreate)
+    {
+        return Err(reason.into());
     }
     if is_new {
-        if mark.as_ref().is_some_and(|mark| mark != CREATING) && !batch.recreate {
-            return Err(was_removed().into());
-        }
         let is_wanted = |first: &&Record| matches!(first, Record::Room(_)) == batch.is_room;
         create(storage, host, jid, batch.records.first().filter(is_wanted)).await?;
         found = find(storage, jid, batch.is_room).await?;
     }
-    let (id, values) = found.ok_or_else(was_removed)?;
+    let (id, values) = found.ok_or_else(|| format!("{jid} was removed during the import"))?;
     let is_unfinished = is_new || mark.as_deref() == Some(CREATING);
     // The mark does not have this owner's id. An existing room is accepted only if an interrupted import has created it. An
     // existing account needs `--recreate` if the name was imported before with another id.
-    let may_write = match &values {
-        _ if is_new => true,
-        // A trusted account was added by an administrator or an interrupted import, not registered by a user.
+    let refusal = match &values {
+        _ if is_new => None,
         Values::Account(account) => {
-            account.record.status.trust == Trust::Trusted
-                && (batch.recreate || is_unfinished || mark.is_none())
+            let (trust, is_confirmed) =
+                (account.record.status.trust, batch.recreate || is_unfinished);
+            why_foreign(storage, jid, (id, trust), was_imported, is_confirmed).await?
         }
-        Values::Room(room) => is_unfinished && room.has_placeholder_owner(),
+        Values::Room(room) if is_unfinished && room.has_placeholder_owner() => None,
+        Values::Room(_) => Some(may_be_foreign(jid)),
     };
-    if !may_write {
-        return Err(format!("{jid} exists on Eider, and may be somebody else's; remove it, and import with --recreate").into());
-    }
-    // An invitee is trusted too, and may have taken the name of somebody on the old server.
-    let needs_no_consent = is_unfinished || batch.recreate || batch.is_room;
-    if !needs_no_consent && storage.account_named_by(&[id]).await?.get(&id) == Some(&NamedBy::User)
-    {
-        return Err(format!("{jid} exists on Eider, and its user has chosen that name; if she is the same person, import with --recreate, and otherwise remove her account first").into());
+    if let Some(reason) = refusal {
+        return Err(reason.into());
     }
     if !is_unfinished {
         mark_name(storage, jid, &id.0.to_be_bytes()).await?;

@@ -21,6 +21,8 @@ use super::{Account, AccountChanges, Change};
 pub enum Mark<'a> {
     /// The account was removed, and its name is still reserved, because other servers still trust the address.
     Held(&'a Account),
+    /// An import has given rights to this address before it had an account, so only an administrator may create that.
+    Awaited(&'a Account),
     /// The account was last disabled, which ends its console sessions and begins a suspension.
     Disabled(&'a Account),
     /// The declared account was last enabled. It cancels an earlier `Disabled` that a restore has kept without the account.
@@ -94,6 +96,7 @@ impl<'a> Mark<'a> {
     fn host(self) -> Option<&'a str> {
         match self {
             Mark::Held(account)
+            | Mark::Awaited(account)
             | Mark::Disabled(account)
             | Mark::Enabled(account)
             | Mark::TokensRevoked(account)
@@ -115,6 +118,7 @@ impl<'a> Mark<'a> {
     fn key(self, salt: &[u8]) -> String {
         let (kind, account) = match self {
             Mark::Held(account) => ("held", account),
+            Mark::Awaited(account) => ("awaited", account),
             Mark::Disabled(account) => ("disabled", account),
             Mark::Enabled(account) => ("enabled", account),
             Mark::TokensRevoked(account) => ("tokens", account),
@@ -242,7 +246,8 @@ impl Account {
             .any(|named| *named == jid)
     }
 
-    /// Whether this name is closed to self-registration, because it is privileged or belonged to a removed account.
+    /// Whether this name is closed to self-registration, because it is privileged, belonged to a removed account, or has
+    /// rights from an import.
     ///
     /// # Errors
     /// If the database fails.
@@ -251,7 +256,8 @@ impl Account {
         storage: &dyn Storage,
         config: &Config,
     ) -> Result<bool, Error> {
-        Ok(self.is_privileged(config) || Mark::Held(self).get(storage).await?.is_some())
+        let marks = [Mark::Held(self), Mark::Awaited(self)];
+        Ok(self.is_privileged(config) || Mark::are_set(&marks, storage).await?.contains(&true))
     }
 
     /// Whether a new account of this name would get the rights of a removed one.
@@ -409,6 +415,7 @@ impl AccountChanges {
         // Remove the added hooks that send their events to this address.
         self.sessions.hooks.remove_target(storage, &jid).await?;
         Mark::FirstLink(account).clear(storage).await?;
+        Mark::Awaited(account).clear(storage).await?;
         if is_declared(config, account) {
             Mark::Enabled(account).clear(storage).await?;
         }
