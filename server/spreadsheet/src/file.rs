@@ -2,6 +2,8 @@
 
 use std::io::Cursor;
 
+use serde::{Deserialize, Serialize};
+
 use super::{check_size, encoding, workbook};
 use crate::Error;
 
@@ -16,6 +18,18 @@ const MARKUP_STARTS: &str =
 pub enum Decoded {
     Text(String),
     Ambiguous(Question),
+    /// The administrator must choose one of [`HiddenRows`]. The text names the lines.
+    PartlyHidden(String),
+}
+
+/// What to do with hidden rows. They can be leavers, or just the classes that a forgotten filter leaves out.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema, clap::ValueEnum,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum HiddenRows {
+    Import,
+    Skip,
 }
 
 /// The administrator must choose a sheet before the workbook can be read.
@@ -25,18 +39,23 @@ pub struct Question {
     pub sheets: Vec<String>,
 }
 
-/// Reads a file. `encoding` applies to a CSV file without a byte order mark, and `sheet` to a workbook.
+/// Reads a file. `encoding` applies to a CSV file without a byte order mark, and `sheet` and `hidden` to a workbook.
 ///
 /// # Errors
 /// If it is too large, damaged, or neither text nor an `.xlsx` workbook.
-pub fn decode(bytes: &[u8], encoding: Option<&str>, sheet: Option<&str>) -> Result<Decoded, Error> {
+pub fn decode(
+    bytes: &[u8],
+    encoding: Option<&str>,
+    sheet: Option<&str>,
+    hidden: Option<HiddenRows>,
+) -> Result<Decoded, Error> {
     if let Some(failure) = unsupported_format(bytes) {
         return Err(failure);
     }
 
     check_size(bytes.len())?;
     if bytes.starts_with(ZIP_START) {
-        workbook::decode(bytes, sheet)
+        workbook::decode(bytes, sheet, hidden)
     } else {
         encoding::decode(bytes, encoding).map(Decoded::Text)
     }

@@ -4,6 +4,7 @@ mod columns;
 mod doubts;
 mod encoding;
 mod file;
+mod hidden;
 mod irregular;
 mod name_sets;
 mod person;
@@ -21,7 +22,7 @@ use self::columns::Layout;
 pub use self::columns::{Assignments, Column};
 pub use self::doubts::Doubt;
 pub use self::encoding::CODE_PAGES;
-pub use self::file::{Decoded, Question, decode};
+pub use self::file::{Decoded, HiddenRows, Question, decode};
 pub use self::person::Person;
 use self::table::{Row, Table};
 

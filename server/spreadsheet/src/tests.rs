@@ -29,7 +29,7 @@ fn people(sheet: &Sheet) -> String {
 fn text(decoded: Result<Decoded, Error>) -> String {
     match decoded.unwrap() {
         Decoded::Text(text) => text,
-        Decoded::Ambiguous(question) => panic!("{question:?}"),
+        question => panic!("{question:?}"),
     }
 }
 
@@ -132,24 +132,24 @@ fn a_code_page_must_be_named() {
         ("macintosh", "Name\rJörg Löchel"),
     ] {
         let (bytes, ..) = Encoding::for_label(label.as_bytes()).unwrap().encode(list);
-        let what = decode(&bytes, None, None).unwrap_err().what;
+        let what = decode(&bytes, None, None, None).unwrap_err().what;
         assert!(what.starts_with("line 2 is not text in UTF-8"), "{what}");
-        assert_eq!(text(decode(&bytes, Some(label), None)), list);
+        assert_eq!(text(decode(&bytes, Some(label), None, None)), list);
     }
     for (label, _) in CODE_PAGES {
-        assert_eq!(text(decode(b"Name", Some(label), None)), "Name");
+        assert_eq!(text(decode(b"Name", Some(label), None, None)), "Name");
     }
 }
 
 #[test]
 fn utf16_needs_a_byte_order_mark_or_its_name() {
     let bytes = Vec::from_iter("\u{feff}Name\nAl".encode_utf16().flat_map(u16::to_le_bytes));
-    assert_eq!(text(decode(&bytes, Some("gbk"), None)), "Name\nAl");
+    assert_eq!(text(decode(&bytes, Some("gbk"), None, None)), "Name\nAl");
     assert_eq!(
-        text(decode(&bytes[2..], Some("utf-16le"), None)),
+        text(decode(&bytes[2..], Some("utf-16le"), None, None)),
         "Name\nAl"
     );
-    let what = decode(&bytes[2..], None, None).unwrap_err().what;
+    let what = decode(&bytes[2..], None, None, None).unwrap_err().what;
     assert!(what.starts_with("line 1 "), "{what}");
 }
 
@@ -223,15 +223,47 @@ fn a_workbook_keeps_its_lines_and_fills_its_merged_cells() {
         + "<mergeCells><mergeCell ref='A3:A1048576'/></mergeCells>";
     let file = workbook("<sst/>", &[&cells(""), &list]);
     assert_eq!(
-        text(decode(&file, None, None)),
+        text(decode(&file, None, None, None)),
         "\n班级,姓名\n一班,张伟\n一班,\"Berg,Al\"\n"
     );
     let file = workbook("<sst/>", &[&list, &cells("A1=Name")]);
     assert!(matches!(
-        decode(&file, None, None),
+        decode(&file, None, None, None),
         Ok(Decoded::Ambiguous(_))
     ));
-    assert_eq!(text(decode(&file, None, Some("s1"))), "Name\n");
+    assert_eq!(text(decode(&file, None, Some("s1"), None)), "Name\n");
+}
+
+#[test]
+fn hidden_rows_are_neither_imported_nor_skipped_without_a_choice() {
+    let row = |attributes: &str, cells: &str| {
+        let cell = |text| format!("<c t='str'><v>{text}</v></c>");
+        let cells = String::from_iter(cells.split(',').map(cell));
+        format!("<row {attributes}>{cells}</row>")
+    };
+    let rows = [
+        row("", "Class,Name"),
+        row("r='3' hidden='1'", "5a,Al"),
+        row("hidden='0'", ",Bo"),
+        row("hidden='true'", ",Cy"),
+        row("hidden='1'", ""),
+    ];
+    let list = format!(
+        "<sheetData>{}</sheetData><mergeCells><mergeCell ref='A3:A5'/></mergeCells>",
+        rows.concat()
+    );
+    let file = workbook("<sst/>", &[&cells("A1=Name A3=Di"), &list]);
+    let second = |choice| decode(&file, None, Some("s1"), choice);
+    assert!(matches!(second(None), Ok(Decoded::PartlyHidden(what)) if what.ends_with(": 3, 5")));
+    assert_eq!(
+        text(second(Some(HiddenRows::Skip))),
+        "Class,Name\n\n\n5a,Bo\n"
+    );
+    assert_eq!(
+        text(second(Some(HiddenRows::Import))),
+        "Class,Name\n\n5a,Al\n5a,Bo\n5a,Cy\n"
+    );
+    assert_eq!(text(decode(&file, None, Some("s0"), None)), "Name\n\nDi\n");
 }
 
 #[test]
@@ -259,7 +291,7 @@ fn a_small_workbook_cannot_unpack_to_a_large_one() {
         ),
     ] {
         assert!(
-            decode(&file, None, None)
+            decode(&file, None, None, None)
                 .unwrap_err()
                 .what
                 .contains("when it is unpacked")
@@ -274,7 +306,7 @@ fn false_counts_and_parts_that_are_not_xml_are_ignored() {
         ("media/image1.png", "\0</a><!&"),
     ] {
         let file = workbook_with("workbook.xml", part, &[&cells("A1=Name")]);
-        assert_eq!(text(decode(&file, None, None)), "Name\n");
+        assert_eq!(text(decode(&file, None, None, None)), "Name\n");
     }
 }
 
@@ -321,7 +353,7 @@ fn other_formats_are_named() {
         (b"\xef\xbb\xbf\r\n<HTML><table>".to_vec(), "HTML or XML"),
         (b"\xff\xfe<\0?\0x\0m\0l\0".to_vec(), "HTML or XML"),
     ] {
-        let what = decode(&file, None, None).unwrap_err().what;
+        let what = decode(&file, None, None, None).unwrap_err().what;
         assert!(what.contains(expected), "{what}");
     }
 }

@@ -5,10 +5,9 @@ use std::fmt::Display;
 use std::io::{Cursor, Read as _};
 
 use calamine::{Data, Reader as _, SheetType, SheetVisible, Xlsx};
-use quick_xml::events::Event;
 
-use super::FILE_BYTES;
-use super::file::{Decoded, Question};
+use super::file::{Decoded, HiddenRows, Question};
+use super::{FILE_BYTES, PROBLEMS_SHOWN, hidden};
 use crate::Error;
 
 /// Replaces each date cell, because Excel turns a class typed as `5-1` into a date. The import reports it as a damaged value
@@ -46,10 +45,14 @@ fn require_at_most(size: usize, limit: usize) -> Result<(), Error> {
     Ok(())
 }
 
-pub(super) fn decode(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Error> {
+pub(super) fn decode(
+    bytes: &[u8],
+    sheet: Option<&str>,
+    choice: Option<HiddenRows>,
+) -> Result<Decoded, Error> {
     check_parts(bytes)?;
     // calamine, the library that reads workbooks, has a history of panics at invalid cells.
-    std::panic::catch_unwind(|| convert(bytes, sheet))
+    std::panic::catch_unwind(|| convert(bytes, sheet, choice))
         .unwrap_or_else(|_| Err(damaged("a cell is invalid")))
 }
 
@@ -73,35 +76,29 @@ fn check_parts(bytes: &[u8]) -> Result<(), Error> {
 /// A part's name does not tell what it is used for, so this checks all of them, up to the first error. It is at least as lenient
 /// as calamine, which therefore cannot read beyond that error either.
 fn check_tags(part: &str) -> Result<(), Error> {
-    let mut reader = quick_xml::Reader::from_str(part);
-    let config = reader.config_mut();
-    config.check_end_names = false;
-    config.allow_unmatched_ends = true;
+    let (mut sheets, mut styles) = (0, 0_usize);
+    let (mut font_bytes, mut format_bytes, mut link_bytes) = (0, 0, 0);
+    hidden::for_each_tag(part, |tag| match tag.local_name().into_inner() {
+        "sheet" => sheets += 1,
+        "xf" | "font" | "fill" | "border" => styles += 1,
+        "name" => font_bytes = tag.len().max(font_bytes),
+        "numFmt" => format_bytes = tag.len().max(format_bytes),
+        "Relationship" => link_bytes = tag.len().max(link_bytes),
+        _ => {}
+    });
 
-    let (mut sheets, mut styles, mut font_bytes, mut format_bytes) = (0, 0_usize, 0, 0);
-    loop {
-        let tag = match reader.read_event() {
-            Ok(Event::Start(tag) | Event::Empty(tag)) => tag,
-            Ok(Event::Eof) | Err(_) => break,
-            Ok(_) => continue,
-        };
-        match tag.local_name().into_inner() {
-            "sheet" => sheets += 1,
-            "xf" | "font" | "fill" | "border" => styles += 1,
-            "name" => font_bytes = tag.len().max(font_bytes),
-            "numFmt" => format_bytes = tag.len().max(format_bytes),
-            "Relationship" => require_at_most(tag.len(), LINK_BYTES)?,
-            _ => {}
-        }
-    }
-
+    require_at_most(link_bytes, LINK_BYTES)?;
     require_at_most(sheets, SHEETS_MAX)?;
     require_at_most(format_bytes, FORMAT_BYTES)?;
     let style_bytes = STYLE_BYTES + font_bytes + format_bytes;
     require_at_most(styles.saturating_mul(style_bytes), ALL_STYLES_BYTES)
 }
 
-fn convert(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Error> {
+fn convert(
+    bytes: &[u8],
+    sheet: Option<&str>,
+    choice: Option<HiddenRows>,
+) -> Result<Decoded, Error> {
     let mut workbook = Workbook::new(Cursor::new(bytes)).map_err(damaged)?;
     let sheets = workbook.sheets_metadata().iter();
     let visible = sheets
@@ -123,9 +120,29 @@ fn convert(bytes: &[u8], sheet: Option<&str>) -> Result<Decoded, Error> {
         (Some(name), _) if names.iter().any(|one| one == name) => name,
         (Some(_), _) => return question("the workbook has no such sheet"),
     };
-    Cells::read(&mut workbook, name)?
-        .to_csv()
-        .map(Decoded::Text)
+    let mut cells = Cells::read(&mut workbook, name)?;
+    if choice != Some(HiddenRows::Import) {
+        let index = workbook
+            .sheets_metadata()
+            .iter()
+            .position(|one| one.name == name);
+        let rows = index.and_then(|index| hidden::rows(bytes, index));
+        let mut rows = Vec::from_iter(rows.ok_or_else(|| damaged("a link is invalid"))?);
+        rows.retain(|row| cells.rows.remove(row).is_some());
+        if choice.is_none() && !rows.is_empty() {
+            return Ok(Decoded::PartlyHidden(describe_hidden(&rows)));
+        }
+    }
+    cells.to_csv().map(Decoded::Text)
+}
+
+fn describe_hidden(rows: &[u32]) -> String {
+    let shown = rows.iter().take(PROBLEMS_SHOWN);
+    let mut lines = Vec::from_iter(shown.map(|row| (row + 1).to_string())).join(", ");
+    if rows.len() > PROBLEMS_SHOWN {
+        lines.push_str(&format!(" and {} more", rows.len() - PROBLEMS_SHOWN));
+    }
+    format!("these rows of the sheet are hidden or filtered out: {lines}")
 }
 
 /// The cells that are not empty, by row and column. calamine's own table would allocate the whole area between them.

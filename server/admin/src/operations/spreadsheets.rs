@@ -13,7 +13,8 @@
 //! host. An *absent* group is one of which no member has a row.
 //!
 //! A row without a user name is matched to an account by the person's name, so it could match a *namesake*, another person with
-//! the same name. If such a match would change an account's groups, the import is refused unless `confirm_names` is set.
+//! the same name. If such a match would change an account's groups, the import is refused unless `confirm_names` is set. So is
+//! a change of an account whose user has chosen its address.
 
 mod accounts;
 mod clashes;
@@ -31,7 +32,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eider_base::{random, tasks};
 use eider_config::{Feature, Host};
-use eider_spreadsheet::{Column, Decoded, Options, Person, ROWS_MAX, Sheet};
+use eider_spreadsheet::{Column, Decoded, HiddenRows, Options, Person, ROWS_MAX, Sheet};
 use eider_storage::ContactPolicy;
 use eider_xmpp::jid::{localpart_from_name, prepare_localpart};
 use serde::{Deserialize, Serialize};
@@ -69,6 +70,9 @@ inputs! {
         /// The sheet of that workbook, if it has several.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub sheet: Option<String>,
+        /// Whether to `import` or `skip` the rows of that sheet that are hidden or filtered out. Required if it has any.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub hidden_rows: Option<HiddenRows>,
         /// The meanings of columns, by their headings or their numbers from 1. Others are recognised by their headings.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         pub columns: BTreeMap<String, Column>,
@@ -216,7 +220,7 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
 }
 
 impl UserImport {
-    /// Returns the list as CSV text, or a question if the sheet is ambiguous. This can take a second.
+    /// Returns the list as CSV text, or a question if the sheet is ambiguous or has hidden rows. This can take a second.
     ///
     /// # Errors
     /// If the file cannot be read.
@@ -235,6 +239,7 @@ impl UserImport {
             &bytes,
             self.encoding.as_deref(),
             self.sheet.as_deref(),
+            self.hidden_rows,
         )?)
     }
 
@@ -244,6 +249,9 @@ impl UserImport {
             Decoded::Ambiguous(question) => {
                 let hint = format!("set `sheet` to one of: {}", question.sheets.join(", "));
                 return Err(Failure::usage(question.reason).hint(hint));
+            }
+            Decoded::PartlyHidden(what) => {
+                return Err(Failure::usage(what).hint("set `hidden_rows` to `import` or `skip`"));
             }
         };
         Ok(eider_spreadsheet::read(&text, &self.host, &self.options())?)
@@ -302,8 +310,8 @@ impl Operation for UserImport {
             .filter(|_| !self.confirm_names)
         {
             let what = format!(
-                "nothing was imported, because rows that could be other people would put accounts such as {account} in other \
-                 groups; give each newcomer a \"User name\" of their own, or confirm that these are the same people"
+                "nothing was imported, because rows that could be other people would rename accounts such as {account}, or put \
+                 them in other groups; give each newcomer a \"User name\" of their own, or confirm that these are the same people"
             );
             return Err(Failure::usage(what)
                 .hint("--dry-run lists them, and --confirm-names confirms them"));

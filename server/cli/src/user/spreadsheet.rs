@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args, ValueEnum as _};
 use eider_admin::operations::spreadsheets::{ImportedUsers, UserExport, UserImport};
 use eider_admin::protocol::Failure;
-use eider_spreadsheet::{Column, Decoded, FILE_BYTES, decode};
+use eider_spreadsheet::{Column, Decoded, FILE_BYTES, HiddenRows, decode};
 
 use crate::request::ask;
 use crate::{Global, output};
@@ -32,6 +32,9 @@ pub struct Import {
     /// The sheet to read, if the workbook has several
     #[arg(long)]
     sheet: Option<String>,
+    /// Whether to import or skip the sheet's rows that are hidden or filtered out; required if it has any
+    #[arg(long, value_name = "CHOICE")]
+    hidden_rows: Option<HiddenRows>,
     /// Assign a column by its heading or number, for example Pupil=name or 3=ignore; can be repeated
     #[arg(long, value_name = "COLUMN=MEANING", value_parser = parse_column)]
     column: Vec<(String, Column)>,
@@ -104,11 +107,15 @@ fn read_text(arguments: &Import) -> Result<String, Failure> {
         &bytes,
         arguments.encoding.as_deref(),
         arguments.sheet.as_deref(),
+        arguments.hidden_rows,
     )? {
         Decoded::Text(text) => Ok(text),
         Decoded::Ambiguous(question) => {
             let what = format!("{}:\n  {}", question.reason, question.sheets.join("\n  "));
             Err(Failure::usage(what).hint("name the right one with --sheet"))
+        }
+        Decoded::PartlyHidden(what) => {
+            Err(Failure::usage(what).hint("add --hidden-rows skip, or --hidden-rows import"))
         }
     }
 }

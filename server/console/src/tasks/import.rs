@@ -1,7 +1,7 @@
 //! Imports accounts from a spreadsheet. The preview carries the file in its forms, so the server keeps nothing in between.
 //!
-//! Every step posts to `run`. It asks which sheet to use if that is ambiguous, and then shows a dry run as the
-//! preview. Only the preview's form has the field `confirmed`, which makes it import.
+//! Every step posts to `run`. It asks which sheet to use if that is ambiguous, and what to do with hidden rows. It then shows a
+//! dry run as the preview. Only the preview's form has the field `confirmed`, which makes it import.
 //!
 //! With `match_groups`, the import also changes existing groups and disables leavers. The administrator confirms each of these in
 //! the preview. *Namesakes* are different people with the same name.
@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use eider_admin::operations::spreadsheets::{GroupChangeKind, ImportedUsers, UserImport};
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::tasks;
-use eider_spreadsheet::{CODE_PAGES, Decoded, Question};
+use eider_spreadsheet::{CODE_PAGES, Decoded, HiddenRows, Question};
 
 use self::columns::Reading;
 use super::{Outcome, SubmittedForm, TaskForm};
@@ -26,10 +26,11 @@ use crate::view::{Details, Notice, Page, Section, Table};
 use crate::visit::Visit;
 
 /// The fields that are passed from each step to the next, besides those of the columns.
-const CARRIED: [&str; 6] = [
+const CARRIED: [&str; 7] = [
     "file",
     "encoding",
     "sheet",
+    "hidden_rows",
     "rooms",
     "match_groups",
     "fill_down",
@@ -77,6 +78,11 @@ fn dry_run(visit: &Visit, entered: &SubmittedForm) -> UserImport {
         file_base64: entered.optional("file"),
         encoding: entered.optional("encoding"),
         sheet: entered.values.owned("sheet"),
+        hidden_rows: match entered.optional("hidden_rows").as_deref() {
+            Some("import") => Some(HiddenRows::Import),
+            Some("skip") => Some(HiddenRows::Skip),
+            _ => None,
+        },
         columns: columns::assignments(entered),
         fill_down: entered.is_on("fill_down"),
         dry_run: true,
@@ -111,6 +117,7 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
     let csv = match tasks::compute(move || file.decode()).await? {
         Decoded::Text(csv) => csv,
         Decoded::Ambiguous(question) => return show(ask(visit, entered, question)),
+        Decoded::PartlyHidden(what) => return show(ask_about_hidden(visit, entered, &what)),
     };
     let examined = input.clone();
     let reading = tasks::compute(move || Reading::new(&csv, &examined)).await?;
@@ -156,12 +163,21 @@ fn ask(visit: &Visit, entered: &SubmittedForm, question: Question) -> Page {
     let field = Field::new("sheet", "Which sheet has the list?", "")
         .select(sheets.collect())
         .control("radios");
+    question_page(visit, entered, question.reason, field)
+}
+
+fn ask_about_hidden(visit: &Visit, entered: &SubmittedForm, what: &str) -> Page {
+    let label = "Do the hidden rows belong to the list?";
+    let mut field = Field::new("hidden_rows", label, "").control("radios");
+    field.add_choice("skip", "No, skip them", false);
+    field.add_choice("import", "Yes, import them", false);
+    question_page(visit, entered, what, field)
+}
+
+fn question_page(visit: &Visit, entered: &SubmittedForm, reason: &str, field: Field) -> Page {
     let form = next_step(visit, entered, "Preview", vec![field]);
-    Page::new(
-        "Import spreadsheet",
-        &format!("{}.", capitalized(question.reason)),
-    )
-    .section(Section::new("", form).class("card narrow"))
+    Page::new("Import spreadsheet", &format!("{}.", capitalized(reason)))
+        .section(Section::new("", form).class("card narrow"))
 }
 
 /// The form that changes how the file is read.
@@ -249,7 +265,7 @@ fn confirmations(result: &ImportedUsers) -> Vec<Field> {
     let mut fields = vec![groups, leavers];
     if !result.possible_namesakes.is_empty() {
         let help = format!(
-            "Rows that could be other people put these accounts in another group: {}. Give a newcomer an unused `User name`.",
+            "Rows that could be other people change these accounts: {}. Give a newcomer an unused `User name`.",
             result.possible_namesakes.join(", ")
         );
         fields.push(

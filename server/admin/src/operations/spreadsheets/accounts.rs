@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use eider_core::account::changes::Mark;
 use eider_net::access::Rules;
 use eider_spreadsheet::{Person, Problems, Sheet};
-use eider_storage::AccountFilter;
+use eider_storage::{AccountFilter, AccountId, NamedBy, Trust};
 use eider_xmpp::jid::BareJid;
 
 use super::{Group, call};
@@ -27,7 +27,10 @@ pub(super) struct ExistingAccount {
     /// Its assigned name, which is empty if it has none or its user chose it.
     pub name: String,
     pub has_logged_in: bool,
+    /// Whether its user chose its user name, which may therefore be the one that the list means for somebody else.
+    pub is_self_named: bool,
     is_disabled: bool,
+    id: AccountId,
 }
 
 async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount>, Failure> {
@@ -44,8 +47,26 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
     Ok(Some(ExistingAccount {
         name: name.unwrap_or_default(),
         has_logged_in: summary.status.last_login.is_some(),
+        // `find_self_named` adds those that are trusted.
+        is_self_named: summary.status.trust != Trust::Trusted,
         is_disabled: summary.disabled,
+        id: summary.id,
     }))
+}
+
+async fn find_self_named(
+    context: &Context,
+    all: &mut HashMap<String, ExistingAccount>,
+) -> Result<(), Failure> {
+    let mut accounts = Vec::from_iter(all.values_mut());
+    for page in accounts.chunks_mut(PEOPLE_PER_QUERY) {
+        let ids = Vec::from_iter(page.iter().map(|one| one.id));
+        let named_by = context.storage().account_named_by(&ids).await?;
+        for account in page {
+            account.is_self_named |= named_by.get(&account.id) == Some(&NamedBy::User);
+        }
+    }
+    Ok(())
 }
 
 /// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account,
@@ -101,6 +122,7 @@ pub(super) async fn identify(
         sheet.warnings.extend(warning);
         sheet.people.push(person);
     }
+    find_self_named(context, &mut all).await?;
     Ok(all)
 }
 

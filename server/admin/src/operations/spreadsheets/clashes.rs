@@ -1,12 +1,12 @@
 //! Finds the rows that may give an existing account to another person, as when a school imports each class from its own sheet.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use eider_core::account::profile;
 use eider_spreadsheet::Person;
 
 use super::accounts::ExistingAccount;
-use super::{Group, succession};
+use super::{Group, ImportedUsers, succession};
 
 /// The most warnings of one kind.
 const WARNINGS_MAX: usize = 20;
@@ -78,6 +78,34 @@ impl Clashes {
         let (accounts, warnings) = doubtful.filter_map(warning).unzip();
         (accounts, shortened(warnings, "possible namesakes"))
     }
+}
+
+/// Adds to the possible namesakes each self-named account that gets a name from its row, or that joins a group although no
+/// administrator has named its user yet.
+pub(super) fn add_self_named(
+    result: &mut ImportedUsers,
+    existing: &HashMap<String, ExistingAccount>,
+) {
+    let known = HashSet::<String>::from_iter(result.possible_namesakes.iter().cloned());
+    let mut warnings = Vec::new();
+    for change in &result.changes {
+        let Some(account) = existing.get(&change.account) else {
+            continue;
+        };
+        let joins_unnamed = account.name.is_empty() && !change.joins.is_empty();
+        if !account.is_self_named || (change.name.is_none() && !joins_unnamed) {
+            continue;
+        }
+        warnings.push(format!(
+            "line {} changes {}, whose user chose that address; if that is another person, give the row a \"User name\" of its own",
+            change.line, change.account
+        ));
+        if !known.contains(&change.account) {
+            result.possible_namesakes.push(change.account.clone());
+        }
+    }
+    let warnings = shortened(warnings, "accounts whose users chose their addresses");
+    result.warnings.extend(warnings);
 }
 
 fn shortened(mut warnings: Vec<String>, what: &str) -> Vec<String> {

@@ -21,7 +21,7 @@ use time::OffsetDateTime;
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::accounts::{self, HostAccounts};
-use super::clashes::Clashes;
+use super::clashes::{self, Clashes};
 use super::newcomer::Newcomer;
 use super::protection::Protection;
 use super::{
@@ -71,7 +71,7 @@ impl Plan {
             .cloned()
             .unwrap_or_default();
         // The accounts of the list that already exist, by address.
-        let mut existing = accounts::identify(context, &mut sheet).await?;
+        let existing = accounts::identify(context, &mut sheet).await?;
         let clashes = Clashes {
             existing: existing.clone(),
             shows_names: context.caller.has_scope("accounts:read"),
@@ -98,7 +98,7 @@ impl Plan {
                 plan.result.skipped.push(SkippedRow { line, reason });
                 continue;
             }
-            let current_name = existing.remove(&person.account).map(|one| one.name);
+            let current_name = existing.get(&person.account).map(|one| one.name.clone());
             if current_name.is_none() {
                 accounts += 1;
                 if let Some(limit) = host
@@ -117,6 +117,7 @@ impl Plan {
             tokio::task::yield_now().await;
         }
         problems.into_result()?;
+        clashes::add_self_named(&mut plan.result, &existing);
         plan.result.skipped.sort_by_key(|row| row.line);
         check_group_count(plan.groups.len())?;
         plan.protect(context, &host, &people)?;
