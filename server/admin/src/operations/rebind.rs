@@ -3,9 +3,9 @@
 
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
-use eider_core::account::sourced::binding::{has_lapsed, subject};
+use eider_core::account::sourced::binding::{has_lapsed, is_self_named, subject};
 use eider_sources::{Found, HostSource, Steps};
-use eider_storage::{AccountSummary, DisabledBy, StatusUpdate};
+use eider_storage::{AccountSummary, DisabledBy, StatusUpdate, chosen_name_key};
 use eider_xmpp::jid::prepare_domain;
 use serde::{Deserialize, Serialize};
 
@@ -78,7 +78,8 @@ impl Rebinding<'_> {
                 return Ok(());
             }
         };
-        if new == stored.status.subject && !has_lapsed(&stored.status) {
+        let self_named = is_self_named(context.storage(), stored.id, &stored.status).await?;
+        if new == stored.status.subject && !self_named && !has_lapsed(&stored.status) {
             self.counts.unchanged += 1;
             return Ok(());
         }
@@ -95,6 +96,10 @@ impl Rebinding<'_> {
             .storage()
             .account_set_absent(stored.id, None)
             .await?;
+        if self_named {
+            let key = chosen_name_key(&account.host, stored.id);
+            context.storage().meta_remove(&key).await?;
+        }
         tracing::info!(account = jid, "account rebound by command");
         self.counts.rebound += 1;
         if matches!(found, Found::Exists(_))

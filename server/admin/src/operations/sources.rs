@@ -11,7 +11,7 @@ use eider_config::Config;
 use eider_config::sources::SourceKind;
 use eider_core::account::changes::Account;
 use eider_core::account::sourced::MISMATCH;
-use eider_core::account::sourced::binding::{Binding, subject};
+use eider_core::account::sourced::binding::{Binding, is_self_named, subject};
 use eider_sources::{Checked, Fault, Found, HostSource, Person, Source, Steps};
 use eider_storage::{AccountId, AccountStatus};
 use serde::{Deserialize, Serialize};
@@ -285,8 +285,16 @@ impl Operation for UserTest {
             .storage()
             .account_show(&account.host, &account.localpart)
             .await?;
-        let status = stored.map(|stored| stored.status);
-        self.run_with(&context.config, status.as_ref()).await
+        let status = stored.as_ref().map(|stored| &stored.status);
+        let mut tested = self.run_with(&context.config, status).await?;
+        if let Some(stored) = stored
+            && tested.passed
+            && is_self_named(context.storage(), stored.id, &stored.status).await?
+        {
+            tested.passed = false;
+            MISMATCH.clone_into(&mut tested.conclusion);
+        }
+        Ok(tested)
     }
 }
 

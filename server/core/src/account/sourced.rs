@@ -38,7 +38,7 @@ use crate::account::cache::AccountCache;
 use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
 
 /// Tells an administrator what to do about [`binding::Binding::Mismatch`].
-pub const MISMATCH: &str = "the account belongs to an earlier user of this name in the source; \
+pub const MISMATCH: &str = "the account may belong to an earlier user of this name in the source; \
                             run `eider user rebind` if both are the same person, or else `eider user remove`";
 
 /// The accounts of the hosts that have a source. Any member of a cluster can use it for any account.
