@@ -20,6 +20,7 @@ KEYS = ("name", "jid", "node", "id", "var", "mechanism")
 BY_EIDER = [r"/room\[.*/occupant-id", r"/subject/message/@(id|lang)", r"/upload\[.*/@type = application/octet-stream"]
 BY_PROSODY = [
     r"^- \S*/(room|upload|last-activity)\b",
+    r"^- \S*/user\[juliet\]/whole-vcard",
     r"^- \S*/user\[tybalt\]",
     r"/account/@created",
     r"^- \S*/scram-credentials\[SCRAM-SHA-(256|512)\]",
@@ -103,8 +104,8 @@ class Migrated(Direct):
 
 async def look_at_prosody(users: Users, before: dict[str, Any], migrated: bool) -> None:
     """Without the migrator, Prosody has the PEP nodes but not their items, and no archives."""
-    romeo, juliet = users.romeo, users.juliet
-    for client in (romeo, juliet):
+    romeo, juliet, paris = users.everyone
+    for client in users.everyone:
         await client.log_in(available=False)
     roster = await romeo.ask("get", "<query xmlns='jabber:iq:roster'/>")
     assert {item.get("jid") for item in roster[0]} == set(before["romeo's contacts"])
@@ -112,6 +113,9 @@ async def look_at_prosody(users: Users, before: dict[str, Any], migrated: bool) 
     assert sorted(item.get("jid", "") for item in blocked[0]) == before["block list"]
     card = (await juliet.ask("get", "<vCard xmlns='vcard-temp'/>", romeo.bare))[0]
     assert [card.findtext(f"{{vcard-temp}}{name}") for name in ("FN", "NICKNAME")] == before["vCard"]
+    # Juliet's avatar is for her contacts, and Paris is none.
+    card = (await paris.ask("get", "<vCard xmlns='vcard-temp'/>", juliet.bare))[0]
+    assert card.find("{vcard-temp}PHOTO") is None, "a stranger gets Juliet's photo"
     note = await romeo.ask("get", "<query xmlns='jabber:iq:private'><note xmlns='urn:example:notes'/></query>")
     assert note[0][0].text == before["private XML"]
     # The module `bookmarks` restores them from private XML.
@@ -120,7 +124,7 @@ async def look_at_prosody(users: Users, before: dict[str, Any], migrated: bool) 
     avatars = await items(romeo, juliet, "urn:xmpp:avatar:data")
     assert avatars == (before["urn:xmpp:avatar:data"] if migrated else {})
     assert await archive(juliet) == (before["juliet's archive"] if migrated else [])
-    for client in (romeo, juliet):
+    for client in users.everyone:
         await client.log_out()
 
 

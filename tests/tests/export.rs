@@ -283,3 +283,76 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     eider(&new, "user release bert@localhost").await?;
     refused(&new, "user release bert@localhost", "not held back").await
 }
+
+/// Anna's vCard is public. Bert has restricted his photo, Cleo's is a copy of an avatar for her contacts, and Dora has been
+/// assigned a name and an email address since she wrote hers.
+#[tokio::test]
+async fn only_eider_and_its_owner_get_the_private_parts_of_a_vcard() -> Result<()> {
+    const GET: &str = "<vCard xmlns='vcard-temp'/>";
+    let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
+    let image = BASE64_STANDARD.encode(b"\x89PNG\r\n\x1a\nportrait");
+    let card = |mark: &str| {
+        format!(
+            "<vCard xmlns='vcard-temp'><FN>Old Name</FN><EMAIL><USERID>old@example.net</USERID></EMAIL><NOTE>Hello</NOTE>\
+             <PHOTO><TYPE>image/png</TYPE><BINVAL>{image}</BINVAL>{mark}</PHOTO></vCard>"
+        )
+    };
+    let for_contacts = "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><configure node='urn:xmpp:avatar:data'>\
+        <x xmlns='jabber:x:data' type='submit'><field var='pubsub#access_model'><value>presence</value></field></x>\
+        </configure></pubsub>";
+    let restricted = card("<restricted xmlns='urn:eider:photo:0'/>");
+    let old = Server::start(Kind::Eider, "")?;
+    let names = ["anna", "bert", "cleo", "dora"].map(str::to_owned);
+    old.add_accounts(&names, PASSWORD).await?;
+    for (name, change) in [
+        ("anna", card("").as_str()),
+        ("bert", restricted.as_str()),
+        ("cleo", card("").as_str()),
+        ("cleo", for_contacts),
+        ("dora", card("").as_str()),
+    ] {
+        let mut client = Client::log_in(Transport::Direct, &old, (name, PASSWORD), "desk").await?;
+        let answer = client.ask("set", "change", change).await?;
+        assert_eq!(answer.attr("type"), Some("result"), "{answer}");
+    }
+    let assign = "user profile dora@localhost --name Dora --email dora@example.net";
+    eider(&old, assign).await?;
+
+    let [all, prosody] = ["all", "prosody"].map(|name| old.directory.join(name));
+    eider(&old, &format!("export {}", all.display())).await?;
+    eider(&old, &format!("export --for prosody {}", prosody.display())).await?;
+    let parts = ["Hello", "Old Name", "old@example.net", image.as_str()];
+    for (name, expected) in [
+        ("anna", [true, true, true, true]),
+        ("bert", [true, true, true, false]),
+        ("cleo", [true, true, true, false]),
+        ("dora", [true, false, false, true]),
+    ] {
+        for file in [
+            all.join(format!("localhost/{name}.xml")),
+            prosody.join(format!("{name}@localhost.xml")),
+        ] {
+            let text = std::fs::read_to_string(&file)?;
+            let standard = text.lines().find(|line| line.starts_with("<vCard"));
+            let standard = standard.context("no vCard")?;
+            let found = parts.map(|part| standard.contains(part));
+            assert_eq!(found, expected, "{}: {standard}", file.display());
+        }
+    }
+
+    // Another Eider has the photo, and still knows that it is for the accounts of the host.
+    let new = Server::start(Kind::Eider, "")?;
+    eider(&new, &format!("import {}", all.display())).await?;
+    let mut cleo = Client::log_in(Transport::Direct, &new, ("cleo", PASSWORD), "desk").await?;
+    let own = cleo.ask("get", "own", GET).await?;
+    assert!(own.to_string().contains(&image), "{own}");
+    let request = format!("<iq type='get' id='bert' to='bert@localhost'>{GET}</iq>");
+    cleo.send(request.as_bytes()).await?;
+    let berts = cleo.until(|node| node.attr("id") == Some("bert")).await?;
+    assert!(berts.to_string().contains(&image), "{berts}");
+
+    let page = log_in(&old, "bert", PASSWORD).await?;
+    let download = act(&old, page.ticket()?, "download").await?;
+    download.expect(200, &[&format!("<BINVAL>{image}")]);
+    Ok(())
+}

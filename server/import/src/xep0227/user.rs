@@ -84,6 +84,10 @@ impl Reader<'_> {
                 return self.emit(document, owner, Kind::Upload, upload);
             }
             (ns::VCARD, "vCard") => (Kind::VCard, vcard),
+            // It follows the public part, and so replaces it.
+            (ns::EIDER_EXPORT, "whole-vcard") => {
+                return self.each(document, owner, Kind::VCard, &vcard);
+            }
             // Prosody does not declare the namespace of a `presence`, which then inherits that of XEP-0227.
             (ns::CLIENT | ns::PIE, "presence") => (Kind::Request, request),
             (ns::MAM, "prefs") => (Kind::ArchivePreferences, archive_preferences),

@@ -39,6 +39,13 @@ pub(super) fn with_mark(mut card: Element, is_wanted: bool) -> Element {
     card.with_child(photo)
 }
 
+/// Whether anybody may read those of the avatar nodes that exist.
+fn are_open(models: &[Option<AccessModel>]) -> bool {
+    models
+        .iter()
+        .all(|model| matches!(model, None | Some(AccessModel::Open)))
+}
+
 impl VCards {
     /// Whether a `new` vCard restricts a photo that would otherwise be public. The mark never adds readers to an avatar that its
     /// owner has limited in another way.
@@ -55,9 +62,15 @@ impl VCards {
             return Ok(true);
         }
         let models = self.avatars.pep().avatar_access(&request.to).await?;
-        Ok(models
-            .iter()
-            .all(|model| matches!(model, None | Some(AccessModel::Open))))
+        Ok(are_open(&models))
+    }
+
+    /// A stored vCard without its photo, unless anybody may see that. `models` are the access models of the avatar nodes.
+    pub fn with_public_photo_only(mut card: Element, models: &[Option<AccessModel>]) -> Element {
+        if is_marked(&card) || !are_open(models) {
+            card.retain_children(|child| !child.is("PHOTO", ns::VCARD));
+        }
+        card
     }
 
     /// The stored vCard of `owner`, without its photo if the requester may not see that.

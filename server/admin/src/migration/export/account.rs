@@ -3,12 +3,14 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eider_core::account::privacy::Lists;
+use eider_core::account::profile::vcard_for_strangers;
 use eider_core::roster::shared_groups::{HostGroups, merged_roster};
 use eider_net::stream::accepts_own_password;
 use eider_storage::{
     AccountId, AccountSummary, ArchiveDefault, ArchivePreferences, Credentials, LoginRecord,
     RosterItem, ScramKeys, Subscription,
 };
+use eider_xep::vcard::VCards;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::mam::{DefaultPolicy, Preferences};
@@ -43,7 +45,8 @@ impl Export {
                 }
                 lists(out, &jid, &record)?;
                 self.contacts(out, id, &jid).await?;
-                self.stored_xml(out, id, &jid).await?;
+                self.vcard(out, id, &jid).await?;
+                self.private_xml(out, id, &jid).await?;
                 self.nodes(out, &jid).await?;
                 self.archive(out, id, &jid, None).await?;
                 self.uploads(out, account, files).await?;
@@ -114,16 +117,39 @@ impl Export {
         Ok(out.drain().await?)
     }
 
-    async fn stored_xml(
+    /// Other servers show a vCard to anybody, so the standard element has only what strangers get from Eider.
+    async fn vcard(&mut self, out: &mut Output, id: AccountId, jid: &str) -> Result<(), Error> {
+        let stored = self.storage.vcard_get(id).await?;
+        let Some(whole) = stored.and_then(|card| self.parse(jid, card.xml.as_bytes())) else {
+            return Ok(());
+        };
+        if self.reader == Reader::User {
+            out.element(&whole, ns::PIE);
+            return Ok(());
+        }
+
+        let models = [
+            self.access_model(jid, ns::AVATAR_DATA).await?,
+            self.access_model(jid, ns::AVATAR_METADATA).await?,
+        ];
+        let profile = self.storage.profile_get(id).await?;
+        let public = VCards::with_public_photo_only(whole.clone(), &models);
+        let public = vcard_for_strangers(public, &profile);
+        out.element(&public, ns::PIE);
+        // Prosody changes its files in place, so an outdated extension would replace the user's new vCard in a later import.
+        if public != whole && self.reader == Reader::Server {
+            let extension = Element::new("whole-vcard", ns::EIDER_EXPORT).with_child(whole);
+            out.element(&extension, ns::PIE);
+        }
+        Ok(())
+    }
+
+    async fn private_xml(
         &mut self,
         out: &mut Output,
         id: AccountId,
         jid: &str,
     ) -> Result<(), Error> {
-        let vcard = self.storage.vcard_get(id).await?;
-        if let Some(vcard) = vcard.and_then(|vcard| self.parse(jid, vcard.xml.as_bytes())) {
-            out.element(&vcard, ns::PIE);
-        }
         let private = self.storage.private_list(id).await?;
         if !private.is_empty() {
             let mut query = Element::new("query", ns::PRIVATE);

@@ -37,6 +37,19 @@ impl Export {
         Ok(())
     }
 
+    /// A node's access model, or `None` if the node does not exist. A damaged configuration counts as a whitelist.
+    pub(super) async fn access_model(
+        &mut self,
+        service: &str,
+        node: &str,
+    ) -> Result<Option<AccessModel>, Error> {
+        let node = self.storage.pubsub_node(service, node).await?;
+        Ok(node.map(|node| {
+            let config = serde_json::from_slice::<NodeConfig>(&node.config);
+            config.map_or(AccessModel::Whitelist, |config| config.access_model)
+        }))
+    }
+
     /// §4.10.1: writes a node's configuration, affiliations and subscriptions.
     async fn node(
         &mut self,
