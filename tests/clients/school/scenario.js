@@ -39,8 +39,8 @@ const INSULT = "You are all stupid";
 const admin = await administrator(env.EIDER_ROMEO);
 let zoe, bob, teacher, room, phone;
 
-/** Writes a workbook with a title, each class in a merged cell, and a total. Returns its path. */
-function workbook(classes) {
+/** Writes a workbook with a title, each class in a merged cell, and a total. The row `hidden` is filtered out. Returns its path. */
+function workbook(classes, hidden) {
   const rows = ["学生名单", "班级,学号,姓名"];
   let merged = "";
   for (const [name, people] of Object.entries(classes)) {
@@ -49,7 +49,10 @@ function workbook(classes) {
   }
   rows.push(`合计,${rows.length - 2}`);
   const cell = (text) => `<c t="inlineStr"><is><t>${text}</t></is></c>`;
-  const data = rows.map((row) => `<row>${row.split(",").map(cell).join("")}</row>`).join("");
+  const start = (row) => (row === `,${hidden}` ? '<row hidden="1">' : "<row>");
+  const data = rows
+    .map((row) => `${start(row)}${row.split(",").map(cell).join("")}</row>`)
+    .join("");
   const types = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
   const link = (type, target) =>
     `<Relationships><Relationship Id="r" Type="${types}/${type}" Target="${target}"/></Relationships>`;
@@ -157,6 +160,21 @@ await step(
 await step("the same file changes nothing", async () => {
   await preview(workbook(FIRST_YEAR));
   await shows(admin.page, "h1", "Nothing to import");
+});
+await step("a hidden row is imported or skipped as the administrator chooses", async () => {
+  const hidden = "t2,Tom Former";
+  const path = workbook({ ...FIRST_YEAR, 教师: [...FIRST_YEAR.教师, hidden] }, hidden);
+  await preview(path);
+  await admin.sees("school-hidden", "hidden or filtered out: 7.");
+  await admin.fill({ "No, skip them": true });
+  await admin.go("Preview");
+  await shows(admin.page, "h1", "Nothing to import");
+
+  await preview(path);
+  await admin.fill({ "Yes, import them": true });
+  await admin.go("Preview");
+  await admin.go("Update preview");
+  await admin.sees("school-hidden-preview", "Tom Former");
 });
 await step("pupils see the teachers, and only teachers talk to the outside", async () => {
   await admin.go("Overview");
