@@ -581,6 +581,27 @@ await step(
     await anna.open("Bert");
   },
 );
+await step("a new member does not write in the clear to a group whose past is hidden", async () => {
+  const [erik, fritz] = ["erik", "fritz"].map((name) => `${name}@${env.EIDER_HOST}`);
+  await succeed("room", "set", ROOM, "hidehistory=1");
+  for (const account of [erik, fritz]) {
+    await succeed("user", "add", account);
+    await succeed("group", "set", `Family@${env.EIDER_HOST}`, "--add", account);
+  }
+  const untrusted = await visit();
+  await untrusted.press("This is a trusted device");
+  await untrusted.logIn(erik);
+  await untrusted.open("Family");
+  await untrusted.say("Secret that Erik keeps");
+  await untrusted.sees("p", "is encrypted, but this browser cannot encrypt");
+  await untrusted.inspect("encryption-hidden-past");
+  await untrusted.page.close();
+
+  const trusted = await login(fritz);
+  await trusted.open("Family");
+  await trusted.control(LOCK);
+  await trusted.page.close();
+});
 await step("the server's files and log have none of the encrypted texts", async () => {
   assert.deepEqual(
     app.lines.filter((line) => line.error),
