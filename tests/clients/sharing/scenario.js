@@ -355,9 +355,10 @@ await step(
   "as a member she is offered only what she may do, takes over when he leaves, and deletes the group",
   async () => {
     await romeo.press("Chat options", "Group info", "Add members", env.EIDER_JULIET, "Add");
-    await romeo.press("Options for Juliet", "Allow to write", "Close");
+    // She has no name, and beside her address the group does not show the nickname under which she wrote anonymously.
+    await romeo.press(`Options for ${env.EIDER_JULIET}`, "Allow to write", "Close");
     await juliet.control("Message");
-    await romeo.sees("[role=log] .event", "Juliet was added");
+    await romeo.sees("[role=log] .event", env.EIDER_JULIET.split("@")[0], "was added");
     await romeo.say("Welcome");
     await juliet.reads("Welcome");
     await romeo.reads("Welcome", "Read");
