@@ -6,6 +6,7 @@
 
 mod ended;
 mod guesses;
+mod strangers;
 
 use std::path::PathBuf;
 use std::process::Stdio;

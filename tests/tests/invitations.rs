@@ -77,6 +77,15 @@ async fn register(client: &mut Client, name: &str, password: &str) -> Result<Str
     Ok(client.ask("set", "register", &query).await?.summary())
 }
 
+/// Chooses a name on localhost with a new invitation. Returns false if the name is not available.
+pub async fn register_by_invitation(server: &Server, name: &str, password: &str) -> Result<bool> {
+    let link = create(server, &["invite", "--host", "localhost"])?;
+    let mut invitee = admitted(server, &link).await?;
+    let answer = register(&mut invitee, name, password).await?;
+    ensure!(answer == DONE || answer.ends_with("conflict"), "{answer}");
+    Ok(answer == DONE)
+}
+
 async fn log_in(server: &Server, name: &str, password: &str) -> Result<Client> {
     Client::log_in(Transport::Direct, server, (name, password), "phone").await
 }

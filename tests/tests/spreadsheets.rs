@@ -32,6 +32,39 @@ async fn export(server: &Server) -> Result<String> {
 }
 
 #[tokio::test]
+async fn an_account_whose_user_chose_its_name_joins_a_class_only_if_confirmed() -> Result<()> {
+    use crate::invitations::register_by_invitation;
+
+    let server = Server::start(Kind::Eider, "")?;
+    for name in ["anna.berg", "bo"] {
+        ensure!(register_by_invitation(&server, name, "first-password").await?);
+    }
+    let (anna, bo) = ("Name,Class\nAnna Berg,5a", "User name,Class\nbo,5b");
+    let before = export(&server).await?;
+    for file in [anna, bo, "User name,Name\nbo,Bo Lind"] {
+        for options in ["", "--match-groups --confirm-proposed"] {
+            let error = import_with(&server, file.as_bytes(), options).await.err();
+            let error = error.with_context(|| format!("{file} is imported"))?;
+            ensure!(error.to_string().contains("--confirm-names"), "{error}");
+        }
+    }
+    assert_eq!(export(&server).await?, before);
+
+    for file in [anna, bo] {
+        import_with(&server, file.as_bytes(), "--confirm-names").await?;
+        import(&server, file.as_bytes()).await?;
+    }
+    // Anna now has an assigned name, like any other pupil.
+    import(&server, b"User name,Groups\nanna.berg,\"5a, Choir\"").await?;
+    let list = export(&server).await?;
+    ensure!(
+        list.contains("anna.berg,Anna Berg,5a,Choir") && list.contains("bo,,5b"),
+        "{list}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_code_page_and_an_unknown_heading_must_be_named() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     // The name is 张伟 in GBK. `Nimi` is a heading that the import does not know.

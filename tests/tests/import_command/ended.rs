@@ -8,7 +8,7 @@ use super::guesses::removes;
 use super::{document, import};
 
 /// A row of Prosody's SQL storage.
-fn row(host: &str, user: &str, store: &str, key: &str, json: &str) -> String {
+pub(super) fn row(host: &str, user: &str, store: &str, key: &str, json: &str) -> String {
     format!(
         "INSERT INTO prosody (host, \"user\", store, key, type, value) VALUES ('{host}', '{user}', '{store}', '{key}', 'json', '{json}');\n"
     )
@@ -113,6 +113,34 @@ fn tombstones_of_prosody_hold_names_and_end_what_an_earlier_pass_imported() -> R
     ensure!(is_released()?);
     import(&server, &second.concat(), &[])?;
     ensure!(!is_released()?);
+    Ok(())
+}
+
+#[test]
+fn accounts_and_rooms_that_are_merely_missing_are_named_until_they_are_ended() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let with_room = |name| {
+        let room = |key, json| row("conference.localhost", name, "config", key, json);
+        row("localhost", name, "accounts", "created", "1")
+            + &room("_data", r#"{"persistent":true}"#)
+            + &room("anna@localhost", r#""owner""#)
+    };
+    let second = with_room("anna");
+    import(&server, &(with_room("bert") + &second), &[])?;
+
+    for (flags, is_named) in [
+        (&["--dry-run"][..], true),
+        (&[], true),
+        (&["--complete"], false),
+        (&[], false),
+    ] {
+        let report = import(&server, &second, flags)?;
+        for address in ["bert@localhost", "bert@conference.localhost"] {
+            let warning = format!("{address} is from an earlier import");
+            ensure!(report.has("warning", &warning) == is_named, "{report:?}");
+        }
+        ensure!(!report.has("warning", "anna@"), "{report:?}");
+    }
     Ok(())
 }
 

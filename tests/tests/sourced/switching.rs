@@ -15,6 +15,7 @@ use super::{
 };
 use crate::commands::{refused, run};
 use crate::device_passwords::scram;
+use crate::invitations::register_by_invitation;
 
 const IN_DIRECTORY: &str = "directory-password";
 
@@ -96,6 +97,34 @@ async fn people_keep_their_data_and_only_listed_accounts_keep_their_passwords() 
     )
     .await?;
     online(&server, "u4").await.map(drop)
+}
+
+#[tokio::test]
+async fn an_account_whose_user_chose_its_name_waits_for_the_administrator() -> Result<()> {
+    let slapd = directory(&["bert"])?;
+    slapd.add_user("anna", IN_DIRECTORY)?;
+    let short_passwords = "registration.password_min_characters = 6\n[federation]";
+    let server = Server::start(Kind::Eider, short_passwords)?;
+    server.add_accounts(&["bert".to_owned()], PASSWORD).await?;
+    ensure!(register_by_invitation(&server, "anna", PASSWORD).await?);
+    let (mut phone, token) = with_token(&server).await?;
+    phone.close().await?;
+
+    // Neither the invitee nor the directory's Anna gets in, because they may be two people.
+    reload(&server, &config(&slapd, "recheck_seconds = 1")).await?;
+    until("anna is disabled", async || {
+        is_disabled(&server, "anna").await
+    })
+    .await?;
+    failure(&server, "anna", IN_DIRECTORY).await?;
+    assert_ne!(token_login(&server, &token).await?, "success");
+    refused(&server, "user test anna@localhost", "eider user rebind").await?;
+    online(&server, "bert").await?;
+
+    run(&server, "user rebind localhost --include-disabled", "").await?;
+    Client::log_in(Transport::Direct, &server, ("anna", IN_DIRECTORY), "desk").await?;
+    assert_eq!(token_login(&server, &token).await?, "success");
+    Ok(())
 }
 
 #[tokio::test]
