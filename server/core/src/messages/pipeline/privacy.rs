@@ -76,7 +76,13 @@ impl Pipeline {
             Err(refusal) if !is_exempt(out, stanza, &refusal) => Err(refusal.own_error()),
             _ => Ok(()),
         };
-        check(out.to)?;
+        match check(out.to) {
+            // A user who has blocked somebody can still delete what she has sent him.
+            Err(error)
+                if error == Refusal::BlockList.own_error()
+                    && stanza.has("retract", ns::RETRACTION) => {}
+            checked => checked?,
+        }
         invitation_parties(account, stanza, "to")
             .iter()
             .try_for_each(check)
