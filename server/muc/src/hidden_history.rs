@@ -3,13 +3,15 @@
 use eider_storage::{Position, Timestamp};
 use eider_xep::archive::HiddenEncryption;
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::muc::{Affiliation, HistoryWanted, Role};
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::{Affiliation, HistoryWanted, Join, Role};
 use eider_xmpp::stanza::Stanza;
 
 use crate::access::History;
 use crate::history::Place;
 use crate::role;
 use crate::room::{Incoming, Room};
+use crate::task::{RoomState, Task};
 
 impl Room {
     /// The position up to which the archive is hidden from an account. `is_inside` is true for occupants and subscribers.
@@ -49,6 +51,7 @@ impl Room {
         let readable = self.access().history(account, true);
         self.history
             .wanted(wanted, now, |place| match (&readable, place) {
+                (_, Place::Archived(position)) if Some(position) <= self.deleted_by_joiner => false,
                 (History::All, _) | (History::After(_), Place::AfterEveryStart) => true,
                 (History::After(start), Place::Archived(position)) => position > *start,
                 (History::After(_), Place::Unknown) | (History::Hidden, _) => false,
@@ -59,5 +62,21 @@ impl Room {
     pub(crate) fn shows_subject_to(&self, account: &BareJid) -> bool {
         !self.config.past.has_private_subject
             || self.affiliations.of(account) >= Affiliation::Member
+    }
+}
+
+impl Task {
+    /// Prepares the room for the join of a user who may have deleted her conversation with it. A failure does not stop the join.
+    pub(crate) async fn look_up_deletion(&mut self, input: &Incoming) {
+        let RoomState::Room(room) = &mut self.state else {
+            return;
+        };
+        room.deleted_by_joiner = None;
+        let join = input.stanza.child("x", ns::MUC).map(|x| Join::parse(&x));
+        let wants_history = join.is_some_and(|join| join.history.max_stanzas != Some(0));
+        if wants_history && room.history.rows() > 0 {
+            let deleted = Box::pin(self.shared.deleted_up_to(room, &input.from)).await;
+            room.deleted_by_joiner = deleted.unwrap_or_default();
+        }
     }
 }

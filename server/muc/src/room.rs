@@ -330,6 +330,8 @@ pub struct Room {
     pub(crate) recent_private: RecentPrivate,
     pub(crate) muted_nicks: MutedNicks,
     pub(crate) shown_nicks: ShownNicks,
+    /// The position up to which the user who is joining has deleted her conversation with the room.
+    pub(crate) deleted_by_joiner: Option<Position>,
     pub(crate) named_sender: Option<NamedSender>,
     pub(crate) earlier_pseudonyms: Option<EarlierPseudonyms>,
     /// When the cached presences were last dropped.
@@ -378,6 +380,7 @@ impl Room {
             recent_private: RecentPrivate::default(),
             muted_nicks: MutedNicks::default(),
             shown_nicks: ShownNicks::default(),
+            deleted_by_joiner: None,
             named_sender: None,
             earlier_pseudonyms: None,
             caches_dropped_at: Timestamp::default(),

@@ -449,6 +449,7 @@ impl Task {
             && input.stanza.has("x", ns::MUC)
         {
             delivery::note_blocks(&self.shared.cache, &input.from).await;
+            self.look_up_deletion(input).await;
             let room = self.room();
             if room.is_some_and(|room| room.occupants().of(input.from.key).is_none()) {
                 joiner = Some(input.from.clone());
