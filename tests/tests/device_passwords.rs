@@ -260,6 +260,7 @@ async fn an_erasure_leaves_only_the_devices_with_a_token_and_only_for_a_year() -
     run(&server, "user erase anna@localhost", "").await?;
     assert_eq!(count()?, 0);
 
+    run(&server, "user release anna@localhost --with-rights", "").await?;
     server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
     with_token(&server, PASSWORD).await?;
     run(&server, "user erase anna@localhost", "").await?;

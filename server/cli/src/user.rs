@@ -12,13 +12,13 @@ mod unread;
 
 use std::time::Duration;
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use eider_admin::account_status::TrustLevel;
 use eider_admin::operations::devices::UserRevokeTokens;
 use eider_admin::operations::invitations::{InvitationReset, UserRelease};
 use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::users::{
-    FormerRoom, UserAdd, UserEnable, UserPasswd, UserRemove, UserSet, UserShow,
+    FormerRoom, UserAdd, UserEnable, UserPasswd, UserRemove, UserSet, UserShow, inherited_rights,
 };
 use eider_admin::protocol::{AccountInfo, Count, Failure, FailureKind};
 
@@ -86,10 +86,7 @@ pub enum User {
     /// Release the name of a removed account, so that it can be registered again
     ///
     /// Contacts and rooms on other servers may take its next owner for the previous one.
-    Release {
-        /// The removed account, for example anna@example.org
-        account: String,
-    },
+    Release(Release),
     /// List accounts
     ///
     /// A TIME is an age such as 2h or 30d, or a time in UTC such as 2026-03-01 or 2026-03-01T12:00:00Z.
@@ -168,6 +165,15 @@ pub enum User {
     },
 }
 
+#[derive(Debug, Args)]
+pub struct Release {
+    /// The removed account, for example anna@example.org
+    account: String,
+    /// Give its next owner the rights that the configuration gives this address, for example in a host's admins
+    #[arg(long)]
+    with_rights: bool,
+}
+
 pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
     match command {
         User::Add {
@@ -200,7 +206,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::Erase(erase) => erase::run(global, erase).await,
         User::Import(import) => spreadsheet::import(global, import).await,
         User::Export(export) => spreadsheet::export(global, export).await,
-        User::Release { account } => release(global, account).await,
+        User::Release(arguments) => release(global, arguments).await,
         User::List(list) => list::run(global, *list).await,
         User::Set {
             account,
@@ -245,8 +251,17 @@ async fn add(
 ) -> Result<(), Failure> {
     let password = password.map(|source| source.read(&account)).transpose()?;
     let info: AccountInfo = ask(global, UserAdd { account, password }).await?;
+    let mut state = "and can log in";
+    if !info.enabled {
+        state = "but is disabled until you run `eider user enable`";
+    }
+    if info.disabled_by.as_deref() == Some("approval") {
+        let reason = inherited_rights(&info.account);
+        let hint = reason.hint.unwrap_or_default();
+        output::warn(format_args!("{}; {hint}", reason.what));
+    }
     report(global, &info, || {
-        format!("{} was created and can log in", info.account)
+        format!("{} was created {state}", info.account)
     })
 }
 
@@ -258,9 +273,11 @@ async fn reset(global: &Global, account: String, valid: Option<Duration>) -> Res
     invite::create(global, request).await
 }
 
-async fn release(global: &Global, account: String) -> Result<(), Failure> {
+async fn release(global: &Global, arguments: Release) -> Result<(), Failure> {
+    let account = arguments.account;
     let request = UserRelease {
         account: account.clone(),
+        with_rights: arguments.with_rights.then_some(true),
     };
     let released = ask(global, request).await?;
     report(global, &released, || {

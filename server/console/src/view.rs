@@ -138,7 +138,8 @@ impl Notice {
 
 /// A part of a hint that advises a command, and the hint that names the console's button instead.
 #[rustfmt::skip]
-const BUTTON_HINTS: [(&str, &str); 6] = [
+const BUTTON_HINTS: [(&str, &str); 7] = [
+    ("--with-rights", "choose another name, or ask the operator to pass the rights on"),
     ("--withdraw-mechanisms", "set a new password first, or choose \"Withdraw mechanisms\" under \"More options\""),
     ("eider user enable", "open the account, and choose \"Enable\""),
     ("eider user passwd", "to change its password, open the account and choose \"Set password\""),

@@ -12,6 +12,7 @@ pub mod privacy;
 pub mod profile;
 pub mod reach;
 pub mod sourced;
+pub mod stored_admins;
 pub mod succession;
 pub mod user_search;
 pub mod vcard_fields;

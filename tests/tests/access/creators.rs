@@ -124,6 +124,7 @@ async fn an_administrators_link_works_only_while_she_is_one() -> Result<()> {
 
     // A new account with the same name does not get the old one's links back.
     eider(&server, "user remove root@localhost").await?;
+    eider(&server, "user release root@localhost --with-rights").await?;
     eider(&server, "user add root@localhost").await?;
     get(&server, &path, "").await?.expect(404, &[]);
     ensure!(server.json_rows(&["invite", "list"])?.is_empty());
@@ -165,6 +166,31 @@ async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_keeps_invitations
     eider(&server, "token remove app").await?;
     server.token("app --scope all").await?;
     get(&server, &invited, "").await?.expect(404, &[]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_invitation_for_an_administrator_is_paused_when_its_token_expires() -> Result<()> {
+    let server = start().await?;
+    set_admins(&server, "'root@localhost', 'deputy@localhost'", "").await?;
+    let token = server.token("app --scope all").await?;
+    let invite = async |name: &str| {
+        let answer = server.api(&token, "invitation-create", json!({ "name": name }));
+        link(&answer.await?.body)
+    };
+    let (deputy, bert) = (invite("deputy").await?, invite("bert").await?);
+    get(&server, &deputy, "").await?.expect(200, &[]);
+
+    let file = server.directory.join("data/eider.sqlite");
+    rusqlite::Connection::open(file)?.execute_batch("UPDATE api_token SET expires_at = 1")?;
+    get(&server, &deputy, "").await?.expect(404, &[]);
+    get(&server, &bert, "").await?.expect(200, &[]);
+
+    let links = server.json_rows(&["invite", "list"])?;
+    let paused = links.iter().find(|one| one["paused"].is_string());
+    let id = paused.and_then(|one| one["id"].as_str()).context("no id")?;
+    eider(&server, &format!("invite adopt -- {id}")).await?;
+    get(&server, &deputy, "").await?.expect(200, &[]);
     Ok(())
 }
 
@@ -230,6 +256,7 @@ async fn the_hook_of_a_removed_administrator_is_paused_until_it_is_adopted() -> 
     // A new administrator with the same name is not the hook's creator, so the hook stays paused.
     eider(&server, "user remove root@localhost").await?;
     set_admins(&server, "'root@localhost'", "").await?;
+    eider(&server, "user release root@localhost --with-rights").await?;
     eider(&server, "user add root@localhost").await?;
     // Removing and adding root has queued events for the hook. They are deleted while the server is stopped, because the check
     // below expects its own event to be the only one.

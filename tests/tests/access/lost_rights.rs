@@ -380,7 +380,11 @@ async fn no_longer_an_administrator_by_a_command() -> Result<()> {
 /// A new account of her name gets nothing back, so what is paused needs to be adopted.
 #[tokio::test]
 async fn removed() -> Result<()> {
-    let take = ["user remove anna@localhost", "user add anna@localhost"];
+    let take = [
+        "user remove anna@localhost",
+        "user release anna@localhost --with-rights",
+        "user add anna@localhost",
+    ];
     let give = ["hook adopt own", "hook adopt by-token"];
     Scene::of_host_admin()
         .await?

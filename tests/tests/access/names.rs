@@ -44,7 +44,7 @@ async fn an_invitation_does_not_pass_on_the_rights_of_a_name() -> Result<()> {
     expect(&invite(&signup, "bert").await?, 200, "preauth")?;
     expect(&invite(&full, "anna").await?, 200, "preauth")?;
     expect(&invite(&full, "root").await?, 409, "user release")?;
-    eider(&server, "user release root@one.example").await?;
+    eider(&server, "user release root@one.example --with-rights").await?;
     expect(&invite(&full, "root").await?, 200, "preauth")
 }
 
@@ -86,6 +86,7 @@ async fn tokens_hooks_and_invitations_end_with_their_account() -> Result<()> {
         listed(&server, "invite list")?,
     ];
     ensure!(left == ["other", "other", ""], "{left:?}");
+    eider(&server, "user release root@one.example --with-rights").await?;
     eider(&server, "user add root@one.example").await?;
     expect(
         &server.http("POST", "/console/login", &[], login).await?,

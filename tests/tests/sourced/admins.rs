@@ -24,6 +24,7 @@ async fn the_next_user_with_an_administrators_name_needs_approval() -> Result<()
 
     failure(&server, "anna", PASSWORD).await?;
     ensure!(is_disabled(&server, "anna").await?);
+    run(&server, "user release anna@localhost --with-rights", "").await?;
     run(&server, "user enable anna@localhost", "").await?;
     online(&server, "anna").await?;
     let page = server

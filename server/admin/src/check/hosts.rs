@@ -34,7 +34,8 @@ const SHADOWED: Kind = Kind {
     severity: Severity::Note,
     symptom: Symptom::Start,
     what: "{host} is defined both in the configuration file and in the database",
-    effect: "its stored options, except `keep_together`, are ignored until the file no longer defines it",
+    effect: "its stored options, except `keep_together`, are ignored until the file no longer defines it; stored \
+             `admins` that the file does not name are deleted",
     remedy: "nothing, if the file is meant to define it; otherwise delete its `[[hosts]]` section and run `eider reload`",
 };
 

@@ -14,13 +14,13 @@ use std::collections::BTreeSet;
 
 use eider_base::tasks;
 use eider_config::{Config, Host, HostOptions};
-use eider_core::account::changes::Mark;
+use eider_core::account::changes::{Account, Mark};
+use eider_core::account::stored_admins;
 use eider_core::peers::messages;
 use eider_storage::{StoredHost, StoredHostState};
 use eider_tls::acme;
 use eider_xep::pep::token;
 use eider_xmpp::jid::prepare_domain;
-use serde_json::Value;
 
 use super::{
     HOSTS_MAX, HostChanged, HostInfo, HostState, Snapshot, erase, load, own_name, together, unknown,
@@ -182,7 +182,9 @@ pub(super) async fn erase_locked(context: &Context, name: String) -> Result<Host
     // A later host of the same name must inherit nothing: no hooks, no rights on other hosts, and no console sessions or audit
     // entries. The mark records the time of the erasure for the last two.
     crate::operations::hooks::registry::erase_host(context, &name).await?;
-    dismiss_admins(context, &name).await?;
+    let suffix = format!("@{name}");
+    stored_admins::dismiss(context.storage(), &|_, admin| admin.ends_with(&suffix)).await?;
+    hold_privileged_names(context, &name).await?;
     context.accounts().end_host_grants(&name).await?;
     Mark::HostErased(&name).set(context.storage()).await?;
     // If the row has `keep_together`, clear it, and have the members confirm that before the name becomes free again.
@@ -200,37 +202,23 @@ pub(super) async fn erase_locked(context: &Context, name: String) -> Result<Host
     Ok(changed)
 }
 
-/// Removes the accounts of an erased host from the `admins` of other stored hosts. Otherwise the domain's next owner could
-/// administer those hosts.
-async fn dismiss_admins(context: &Context, erased: &str) -> Result<(), Failure> {
-    let snapshot = Snapshot::read(context).await?;
-    for row in &snapshot.rows {
-        let name = row.name.as_str();
-        if name == erased || snapshot.is_in_file(name) || without_admins(row, erased).is_none() {
-            continue;
+/// Holds the names of an erased host to which the configuration file still gives rights, so that the domain's next owner does not
+/// get those. The erasure has released all its other names.
+async fn hold_privileged_names(context: &Context, host: &str) -> Result<(), Failure> {
+    let (config, suffix) = (Snapshot::read(context).await?.config, format!("@{host}"));
+    let mut addresses = BTreeSet::from_iter(config.administrators());
+    addresses.extend(&config.alerts.recipients);
+    addresses.extend(config.hooks.iter().filter_map(|hook| hook.jid.as_ref()));
+    for address in addresses {
+        if let Some(localpart) = address.strip_suffix(&suffix) {
+            let account = Account {
+                localpart: localpart.to_owned(),
+                host: host.to_owned(),
+            };
+            Mark::Held(&account).set(context.storage()).await?;
         }
-        let edit = |now: &Snapshot| -> Result<Row, Failure> {
-            let row = now.row(name).ok_or_else(|| unknown(name))?;
-            let options = without_admins(row, erased).unwrap_or_else(|| row.options.clone());
-            Ok(Some((row.state, options)))
-        };
-        change(context, name, &edit).await?;
-        tracing::info!(
-            host = name,
-            erased,
-            "the accounts of an erased host no longer administer this one"
-        );
     }
     Ok(())
-}
-
-/// A host's stored options without its administrators from `domain`, or `None` if it has none.
-fn without_admins(row: &StoredHost, domain: &str) -> Option<String> {
-    let mut options: Value = serde_json::from_str(&row.options).ok()?;
-    let admins = options.get_mut("admins")?.as_array_mut()?;
-    let (count, suffix) = (admins.len(), format!("@{domain}"));
-    admins.retain(|admin| !admin.as_str().is_some_and(|admin| admin.ends_with(&suffix)));
-    (admins.len() < count).then(|| options.to_string())
 }
 
 fn being_erased(name: &str) -> Failure {
@@ -461,6 +449,8 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     #[test]

@@ -93,6 +93,7 @@ impl Operation for UserErase {
         let owned = rooms_owned_alone(context, &account).await;
         super::removed_members::exclude_from_links(context, &account).await?;
         let (existed, done) = eraser.erase(&context.config, &account, scope).await?;
+        crate::hosts::follow_removal(context).await;
         if let Ok(live) = context.live() {
             // Shared groups store the account's name until they have removed it from their members' rosters, so wait for that.
             live.groups.wait_until_applied().await;

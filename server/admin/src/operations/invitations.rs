@@ -101,6 +101,8 @@ inputs! {
     pub struct UserRelease {
         /// The removed account's bare JID.
         pub account: String,
+        /// Gives the name's next owner the rights that the configuration gives this address, for example in `admins`.
+        pub with_rights: Option<bool>,
     }
 }
 
@@ -416,17 +418,24 @@ impl Operation for UserRelease {
         .title("Release a removed name")
         .success("The name was released.");
     concerns!(account);
-    audit!(account);
+    audit!(account, with_rights);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (storage, account) = (context.storage(), context.account(&self.account)?);
-        if storage
-            .account_id(&account.host, &account.localpart)
-            .await?
-            .is_some()
-        {
+        let id = storage.account_id(&account.host, &account.localpart);
+        if id.await?.is_some() && !super::users::waits_for_rights(context, &account).await? {
             let what = format!("the name {} is in use by an account", account.jid());
             return Err(Failure::new(FailureKind::Exists, what).hint("remove the account first"));
+        }
+        if account.would_inherit(storage, &context.config).await? {
+            if self.with_rights != Some(true) {
+                return Err(super::users::inherited_rights(&account.jid()));
+            }
+            // The rights are the operator's to give. A host's administrator may be the domain's next owner.
+            if context.caller.hosts != super::Limit::All {
+                let what = "only an administrator of the whole server may pass on these rights";
+                return Err(Failure::new(FailureKind::Forbidden, what));
+            }
         }
         // This mark reserves the name of a removed account, because remote servers still trust the address.
         if !Mark::Held(&account).clear(storage).await? {
@@ -577,7 +586,7 @@ fn failure(error: Error) -> Failure {
         )
         .hint("for a forgotten password, run: eider user reset ACCOUNT"),
         Error::NameHasRights => Failure::new(FailureKind::Exists, what)
-            .hint("take it out of `admins` and other options, or pass the rights on with: eider user release ACCOUNT"),
+            .hint("take it out of `admins` and other options, or pass the rights on with: eider user release ACCOUNT --with-rights"),
         Error::NotAllowed => Failure::new(FailureKind::Failed, "invitations are off for this host")
             .hint("set invitations = \"admins\" in its [[hosts]] section; a host with an account source has none"),
         _ => Failure::new(FailureKind::Failed, what),

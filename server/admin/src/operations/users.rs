@@ -1,6 +1,6 @@
 //! Operations on accounts.
 
-use eider_core::account::changes::{Account, Change};
+use eider_core::account::changes::{Account, Change, Mark};
 use eider_core::account::succession;
 use eider_core::spam::withdraw::withdraw;
 use eider_storage::{AccountFilter, StatusUpdate};
@@ -15,7 +15,7 @@ use crate::account_status::{TrustLevel, parse_disabled, parse_policy, parse_sour
 use crate::accounts;
 use crate::operations::sessions::listing;
 use crate::paging::Page;
-use crate::protocol::{AccountInfo, Count, Failure, Names, Password};
+use crate::protocol::{AccountInfo, Count, Failure, FailureKind, Names, Password};
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UserAdd>(),
@@ -34,7 +34,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 const WORDS_BYTES_MAX: usize = 1_000;
 
 inputs! {
-    /// Creates an account.
+    /// Creates an account. It is disabled if it would get the rights of a removed one.
     pub struct UserAdd {
         /// The account's bare JID.
         pub account: String,
@@ -274,6 +274,7 @@ impl Operation for UserRemove {
             storage.upload_keep(id, Some(&account.jid())).await?;
         }
         count += apply(context, &account, Change::Remove).await?.count;
+        crate::hosts::follow_removal(context).await;
         let rooms = former_rooms(context, owned).await;
         Ok(RemovedAccount { count, rooms })
     }
@@ -310,6 +311,36 @@ impl Operation for UserSet {
     }
 }
 
+/// Whether an account is disabled and unused, and has the name of a removed one to which the configuration still gives rights.
+pub(super) async fn waits_for_rights(
+    context: &Context,
+    account: &Account,
+) -> Result<bool, Failure> {
+    if !account.is_privileged(&context.config) {
+        return Ok(false);
+    }
+    let storage = context.storage();
+    let found = storage.account_show(&account.host, &account.localpart);
+    let Some(found) = found.await? else {
+        return Ok(false);
+    };
+
+    // After a restore, the removed account itself can be back.
+    let removed_at = Mark::Held(account).get(storage).await?;
+    let is_successor = removed_at.is_some_and(|at| at <= found.created_at);
+    Ok(is_successor && found.disabled && found.status.last_login.is_none())
+}
+
+/// The refusal to pass on the rights of a removed account without a confirmation.
+pub fn inherited_rights(account: &str) -> Failure {
+    let what = format!(
+        "{account} would get the rights of a removed account, because the configuration still names that address"
+    );
+    Failure::new(FailureKind::Exists, what).hint(format!(
+        "take it out of `admins` and other options, or pass the rights on with: eider user release {account} --with-rights"
+    ))
+}
+
 impl Operation for UserEnable {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-enable")
@@ -330,6 +361,9 @@ impl Operation for UserEnable {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
+        if self.enabled && waits_for_rights(context, &account).await? {
+            return Err(inherited_rights(&account.jid()));
+        }
         if self.enabled && self.withdraw_mechanisms != Some(true) {
             super::mechanisms::check_enabling(context, &account).await?;
         }

@@ -31,7 +31,7 @@ pub use self::hashed_marks::HashedMark;
 pub use self::names::{Mark, declared_password_key, keep_room_claim};
 pub use self::rooms::{ChangedRoom, exclude_from_links};
 use crate::account::cache::AccountCache;
-use crate::account::leftovers;
+use crate::account::{leftovers, stored_admins};
 use crate::hooks::account_events;
 use crate::messages::federation::RemoteDomains;
 use crate::peers::payload::ChangeError;
@@ -424,6 +424,7 @@ impl AccountChanges {
                     .await?
                     .is_some()
                 {
+                    self.dismiss_admin(config, account).await?;
                     events.extend(leftovers::delete(self, storage, config, &jid).await?);
                 }
                 self.notify_contacts_of_removal(&jid).await?;
@@ -465,6 +466,22 @@ impl AccountChanges {
             }
             Ok(closed)
         })
+    }
+
+    /// Takes an account that is being removed out of the `admins` of stored hosts, where the name's next owner would replace it.
+    async fn dismiss_admin(&self, config: &Config, account: &Account) -> Result<(), Error> {
+        // The erasure of a host does this once for all its accounts.
+        if config.host(&account.host).is_none() {
+            return Ok(());
+        }
+        let jid = account.jid();
+        let changed = stored_admins::dismiss(&*self.storage, &|_, admin| admin == jid).await?;
+        // A member reads all hosts again, whichever one the message names.
+        if let Some(host) = changed.into_iter().next() {
+            let message = messages::HostsChanged { host };
+            self.sessions.peers.ask_all(&message).await;
+        }
+        Ok(())
     }
 
     /// A temporary error stops the removal, because the name's next owner would inherit the remaining subscriptions. An account

@@ -68,11 +68,11 @@ pub(super) async fn create(
         None => Credentials::default(),
     };
     let mut origin = new.origin.clone();
-    if origin.source != AccountSource::Local && account.would_inherit(storage, config).await? {
+    if account.would_inherit(storage, config).await? {
         origin.awaits_approval = true;
         tracing::warn!(
             account = account.jid(),
-            "this account awaits approval, because it would get the rights of a removed one; see `eider user enable`"
+            "this account awaits approval, because it would get the rights of a removed one; see `eider user release`"
         );
     }
     let lost_key = lost_disabling(storage, account, &origin).await?;

@@ -70,19 +70,24 @@ impl<'a> LinkCheck<'a> {
             return Ok(self.grants.check_active(rights).err());
         }
         // An invitation for a name with special rights, or that of a removed account, needs the scope for accounts too.
+        let named = link.localpart.clone().map(|localpart| Account {
+            localpart,
+            host: link.host.clone(),
+        });
         if rights.lacks_scope("accounts:write")
-            && let Some(name) = &link.localpart
-            && let Ok(jid) = BareJid::new(Some(name.as_str()), &link.host)
-            && Account::of(&jid)
-                .is_protected(self.storage, self.config)
-                .await?
+            && let Some(account) = &named
+            && account.is_protected(self.storage, self.config).await?
         {
             return Ok(Some(GrantProblem::Demoted));
         }
-        Ok(self
-            .grants
-            .check_link(rights, link, clock::timestamp())
-            .err())
+        // An invitation for a name with special rights would let an expired token regain rights, as a reset link would.
+        let now = clock::timestamp();
+        if matches!(rights, Rights::Token { expires_at, .. } if *expires_at <= now)
+            && named.is_some_and(|account| account.is_privileged(self.config))
+        {
+            return Ok(Some(GrantProblem::Expired));
+        }
+        Ok(self.grants.check_link(rights, link, now).err())
     }
 }
 
