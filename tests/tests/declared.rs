@@ -117,6 +117,32 @@ async fn with_team() -> Result<Server> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_file_demotes_people_and_no_command_pretends_to() -> Result<()> {
+    let server = with_team().await?;
+    for command in [
+        format!("room set {ROOM} --none Anna@localhost"),
+        format!("room set {ROOM} --owner anna@localhost --member bot@localhost"),
+        "group set 运维@localhost --remove bot@localhost".to_owned(),
+        "group set 运维@localhost --no-room".to_owned(),
+        "group remove 运维@localhost".to_owned(),
+    ] {
+        refused(&server, &command, "the configuration declares").await?;
+    }
+    assert_eq!(eider(&server, "config plan").await?, IN_SYNC);
+    eider(&server, "group set 运维@localhost --add anna@localhost").await?;
+    eider(&server, "group set 运维@localhost --remove anna@localhost").await?;
+
+    server.change_config(&format!(
+        "rooms = [{{ name = '{ROOM}', owners = ['anna@localhost'], members = ['bot@localhost'] }}]"
+    ))?;
+    eider(&server, "reload").await?;
+    let shown = server.json_rows(&["room", "show", ROOM])?;
+    assert_eq!(shown[0]["owners"], json!(["anna@localhost"]));
+    assert_eq!(shown[0]["members"], json!(["bot@localhost"]));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_team_keeps_its_bot_and_rooms_in_the_file() -> Result<()> {
     let server = with_team().await?;
     log_in(&server, "bot", "declared-one").await?;
@@ -128,7 +154,7 @@ async fn a_team_keeps_its_bot_and_rooms_in_the_file() -> Result<()> {
 
     // Declared parts are put back, and the others stay, also after a crash.
     eider(&server, "user passwd bot@localhost").await?;
-    let change = "roomname=Mine roomdesc=Kept --member eve@far.example --none anna@localhost";
+    let change = "roomname=Mine roomdesc=Kept --member eve@far.example --admin anna@localhost";
     eider(&server, &format!("room set {ROOM} {change}")).await?;
     let before = applied(&server)?;
     server.kill();

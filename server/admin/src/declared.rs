@@ -12,6 +12,7 @@ pub(crate) mod apply;
 pub mod members;
 mod passwords;
 pub(crate) mod plan;
+pub(crate) mod removals;
 pub(crate) mod stored;
 mod validate;
 

@@ -5,6 +5,7 @@
 
 pub(crate) mod channels;
 pub(crate) mod directory;
+pub(crate) mod outsiders;
 pub(crate) mod rooms;
 
 use std::collections::{BTreeMap, BTreeSet};

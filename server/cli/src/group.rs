@@ -1,6 +1,7 @@
 //! `eider group`: lists and changes shared groups.
 
 use clap::{Args, Subcommand};
+use eider_admin::address::normal_form;
 use eider_admin::operations::groups::{
     GroupAdd, GroupInfo, GroupList, GroupRemove, GroupSet, GroupShow, GroupSync,
 };
@@ -101,6 +102,10 @@ pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
             let info = ask(global, GroupShow { group }).await?;
             list(global, std::slice::from_ref(&info));
             output::remark(global, format_args!("\n{}", info.members.join("\n")));
+            if !info.room_outsiders.is_empty() {
+                let people = info.room_outsiders.join(", ");
+                output::remark(global, format_args!("\nonly in its room: {people}"));
+            }
         }
         Group::Add {
             group,
@@ -129,7 +134,10 @@ pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
                 shown_to: set.shown_to,
                 everybody: (set.everybody || set.not_everybody).then_some(set.everybody),
             };
-            list(global, &[ask(global, request).await?]);
+            let removed = request.remove.clone();
+            let info = ask(global, request).await?;
+            warn_of_staying(&info, &removed);
+            list(global, &[info]);
         }
         Group::Remove { group } => {
             ask(global, GroupRemove { group }).await?;
@@ -142,6 +150,19 @@ pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// Names those of the `removed` members who keep their place in the group's room.
+fn warn_of_staying(info: &GroupInfo, removed: &[String]) {
+    let Some(room) = &info.room else { return };
+    for account in removed.iter().map(|one| normal_form(one)) {
+        if info.room_outsiders.contains(&account) {
+            output::warn(format_args!(
+                "{account} stays in the room, as an owner or because the group did not give that membership; \
+                 to end it, run: eider room set {room} --none {account}"
+            ));
+        }
+    }
 }
 
 fn list(global: &Global, groups: &[GroupInfo]) {

@@ -89,7 +89,7 @@ impl Declared {
         all.add(group.everybody.is_some(), "everybody", &["everybody"]);
         all.add_lists(group.members.is_some(), group.complete);
         all.remarks
-            .push("If it is removed, it is created again.".to_owned());
+            .push("It cannot be removed here, and nor can its declared members.".to_owned());
         all
     }
 

@@ -22,6 +22,15 @@ const OPEN_ROOMS: Kind = Kind {
     remedy: "if a room is meant only for its members, run `eider room set ROOM membersonly=1 publicroom=0`",
 };
 
+const ROOM_OUTSIDERS: Kind = Kind {
+    id: "group-room-outsiders",
+    severity: Severity::Note,
+    symptom: Symptom::Messages,
+    what: "these people are in the room {room}, but not in its shared group: {accounts}",
+    effect: "they read its messages; owners, and members whom the group did not add, stay in the room when they leave the group",
+    remedy: "for each who should not be there, run `eider room set {room} --none ACCOUNT`",
+};
+
 const INCOMPLETE_CHANNEL: Kind = Kind {
     id: "channel-incomplete",
     severity: Severity::Note,
@@ -52,6 +61,7 @@ const OLD_PASSWORDS: Kind = Kind {
 pub const KINDS: &[&Kind] = &[
     &OWNERLESS,
     &OPEN_ROOMS,
+    &ROOM_OUTSIDERS,
     &INCOMPLETE_CHANNEL,
     &SOURCE_REMOVED,
     &OLD_PASSWORDS,
@@ -66,6 +76,10 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     }
     if !open.open_rooms.is_empty() {
         findings.push(OPEN_ROOMS.finding(&[("rooms", &open.open_rooms.join(", "))]));
+    }
+    for (room, people) in &open.room_outsiders {
+        let people = people.join(", ");
+        findings.push(ROOM_OUTSIDERS.finding(&[("room", room), ("accounts", &people)]));
     }
     for room in &open.incomplete_channels {
         findings.push(INCOMPLETE_CHANNEL.finding(&[("room", room)]));

@@ -62,6 +62,13 @@ pub(super) struct Grant {
 }
 
 impl Grant {
+    /// Whether the end of the grant takes this affiliation away. An admin's rank rests on the membership that the group gave. An
+    /// owner stays, and so do the admins of a channel that ends for everybody.
+    pub fn takes_back(&self, affiliation: &str) -> bool {
+        let is_promoted = affiliation == "admin" && self.channel.is_none();
+        self.affiliation && (affiliation == "member" || is_promoted)
+    }
+
     /// Whether an account without an affiliation is still to be added, and has not been removed by an admin. The room can store a
     /// membership without this grant recording it, for example before a crash, so a removal shows only in `last_change`. Store
     /// the grant before adding the account.
@@ -305,8 +312,8 @@ impl SharedGroups {
                 continue;
             };
             match (group_of(grant, &groups), &grant.name) {
-                // The account has left the group, and still has the affiliation that the group gave it.
-                (None, _) if grant.affiliation && affiliation == "member" => {
+                // The account has left the group, and is still in its room.
+                (None, _) if grant.takes_back(&affiliation) => {
                     let update = updates.entry(grant.room.clone()).or_default();
                     update.left.push(account.to_string());
                 }
@@ -340,7 +347,7 @@ impl SharedGroups {
         Ok((grants.len() > known).then_some(grants))
     }
 
-    /// Has a room add and remove members, by their bare JIDs. It leaves those alone who have been banned or promoted meanwhile.
+    /// Has a room add and remove members, by their bare JIDs. It leaves those alone who were banned or made owners meanwhile.
     /// Success does not mean that the room has stored the change.
     async fn regroup(
         &self,
@@ -484,15 +491,14 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// Undoes a grant. If the group gave the affiliation and the account has since been promoted to admin or owner, the account
-    /// keeps both its affiliation and its bookmark.
+    /// Undoes a grant. If the group gave the affiliation and the account has a rank that stays, it keeps its bookmark too.
     async fn revoke(&self, account: &BareJid, id: AccountId, grant: &Grant) -> Result<(), Failure> {
         let affiliation = self.affiliation(account, grant.room_id).await?;
         match affiliation.as_deref() {
-            Some("admin" | "owner") if grant.affiliation => return Ok(()),
-            Some("member") if grant.affiliation => {
+            Some(current) if grant.takes_back(current) => {
                 self.set_member(account, &grant.room, false).await?
             }
+            Some("admin" | "owner") if grant.affiliation => return Ok(()),
             _ => {}
         }
         if grant.bookmark {
@@ -549,7 +555,7 @@ impl SharedGroups {
             .storage
             .room_affiliation_of(room.domain(), name, account.as_str())
             .await?;
-        if row.is_some_and(|row| row.affiliation == "member") != is_member {
+        if row.is_some_and(|row| row.is_member()) != is_member {
             let what = format!("{room} has not stored the affiliation");
             return Err(Failure::new(FailureKind::Failed, what));
         }

@@ -1,5 +1,6 @@
 //! Operations on what Eider leaves to the operator: large deletions that wait, and decisions that are still open.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use eider_config::{Config, Host};
@@ -43,6 +44,9 @@ pub struct OpenDecisions {
     /// The rooms that have members although anybody can enter them, up to 1,000 for each host.
     #[serde(default)]
     pub open_rooms: Vec<String>,
+    /// The rooms of shared groups that have other members too, each with some of those.
+    #[serde(default)]
+    pub room_outsiders: BTreeMap<String, Vec<String>>,
     /// The channels for everybody that some accounts are not members of yet.
     #[serde(default)]
     pub incomplete_channels: Vec<String>,
@@ -140,6 +144,8 @@ impl Operation for DecisionList {
             for name in eider_muc::open_with_members(storage, &service, OPEN_ROOMS_MAX).await? {
                 open.open_rooms.push(format!("{name}@{service}"));
             }
+            let outsiders = crate::groups::outsiders::of_host(storage, &host.name);
+            open.room_outsiders.extend(outsiders.await?);
             if has_lost_source(storage, host, None).await? {
                 open.hosts_without_source.push(host.name.clone());
                 if has_lost_source(storage, host, Some(OwnPassword::Current)).await? {

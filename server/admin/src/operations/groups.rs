@@ -14,8 +14,9 @@ use serde_json::{Value, json};
 use super::removed_members::pause_group_links;
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement, host_of};
 use crate::account_status::policy_text;
+use crate::declared::removals;
 use crate::groups;
-use crate::groups::{GROUPS_MAX, MEMBERS_MAX, lock_editing, rooms};
+use crate::groups::{GROUPS_MAX, MEMBERS_MAX, lock_editing, outsiders, rooms};
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
 
@@ -155,6 +156,9 @@ pub struct GroupInfo {
     pub everybody: bool,
     /// The default contact policy of its members.
     pub talks_to: Option<String>,
+    /// Up to 100 members, admins and owners of its room who are in no group with that room. Left out in a list of groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub room_outsiders: Vec<String>,
 }
 
 fn info(host: &str, group: &SharedGroup) -> GroupInfo {
@@ -168,6 +172,7 @@ fn info(host: &str, group: &SharedGroup) -> GroupInfo {
         shown_to: group.shown_to.clone(),
         everybody: group.everybody,
         talks_to: group.talks_to.as_ref().map(policy_text),
+        room_outsiders: Vec::new(),
         members: group
             .members
             .iter()
@@ -320,14 +325,19 @@ async fn rename(
     Ok(())
 }
 
-/// Applies a change to `group`, except for its room, and stores nothing. Returns the accounts that join.
+/// Applies a change to `group`, except for a new room, and stores nothing. Returns the accounts that join.
 async fn edit(
     context: &Context,
     host: &str,
     group: &mut SharedGroup,
     change: &GroupSet,
 ) -> Result<Vec<Account>, Failure> {
+    let before = group.clone();
     let joining = change_members(context, host, group, change)?;
+    if change.no_room {
+        group.room = None;
+    }
+    removals::check_group(&context.config, host, &before, Some(group))?;
     change_viewers(context, host, group, change).await?;
     if let Some(name) = change.rename.as_ref().filter(|name| **name != group.name) {
         rename(context, host, group, name).await?;
@@ -386,7 +396,6 @@ async fn store(
         Some(room) => {
             group.room = Some(rooms::open(storage, &context.config, host, &group.name, room).await?)
         }
-        None if change.no_room => group.room = None,
         None => {}
     }
     if let Some(before) = before {
@@ -419,6 +428,7 @@ async fn show(context: &Context, group: &str) -> Result<GroupInfo, Failure> {
     );
     let named = |jid: &String| Some((jid.clone(), all.name_of(jid)?.to_owned()));
     info.names = info.members.iter().filter_map(named).collect();
+    info.room_outsiders = outsiders::of_group(context.storage(), host, &group).await?;
     Ok(info)
 }
 
@@ -478,7 +488,7 @@ impl Operation for GroupShow {
 
 /// The empty values that replace these fields of `GroupInfo` in a change's result, if the caller lacks the scope `groups:read`.
 fn group_details() -> Value {
-    json!({ "room": null, "members": [], "names": {}, "shown_to": [], "talks_to": null })
+    json!({ "room": null, "members": [], "names": {}, "shown_to": [], "talks_to": null, "room_outsiders": [] })
 }
 
 impl Operation for GroupAdd {
@@ -586,6 +596,7 @@ impl Operation for GroupRemove {
         let (host, _) = parse_group(context, &self.group)?;
         let editing = lock_editing(host).await;
         let (_, group) = existing(context, &self.group).await?;
+        removals::check_group(&context.config, host, &group, None)?;
         context.storage().group_put(host, &group.name, None).await?;
         drop(editing);
         tracing::info!(group = self.group, "shared group removed by command");

@@ -112,6 +112,10 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         ("Room", room(&visit, &info)),
         ("Managed by", source(&info)),
     ];
+    if !info.room_outsiders.is_empty() {
+        let people = text(info.room_outsiders.join(", "));
+        details.push(("In the room, but not in the group", people));
+    }
     if info.pending > 0 {
         details.push(("Members still to be updated", cell::number(info.pending)));
     }

@@ -16,7 +16,7 @@ const PERSISTENT: &str = "persistentroom";
 /// Pairs of a field's name and a value, or of an address and an affiliation.
 type Pairs = Vec<(String, String)>;
 
-fn rank(affiliation: &str) -> usize {
+pub(crate) fn rank(affiliation: &str) -> usize {
     let ranks = ["member", "admin", "owner"];
     let found = ranks.iter().position(|one| *one == affiliation);
     found.map_or(0, |at| at + 1)
@@ -271,7 +271,7 @@ impl Planner<'_> {
                 };
                 let is_demotion = rank(old) > rank(wanted);
                 match refusal {
-                    _ if old == wanted || (is_demotion && !is_complete(declared, old)) => {}
+                    _ if old == wanted => {}
                     Some(refusal) if !is_demotion => {
                         refused.entry(refusal).or_default().push(jid.clone());
                     }

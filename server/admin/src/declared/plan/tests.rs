@@ -193,7 +193,12 @@ fn lists_add_people_and_remove_them_only_if_complete() {
     let rows = "anna=owner bert=admin carl=member dora=outcast spam.example=outcast";
     let stays = "! its owners stay, because it would have no other";
     for (keys, expected) in [
-        ("members = ['bert@']", vec![]),
+        ("members = ['bert@']", vec!["change room R: member bert"]),
+        ("members = ['anna@']", vec![stays]),
+        (
+            "owners = ['carl@']\nmembers = ['anna@']",
+            vec!["change room R: owner carl, member anna"],
+        ),
         ("admins = ['carl@']", vec!["change room R: admin carl"]),
         (
             "members = []\ncomplete = true",

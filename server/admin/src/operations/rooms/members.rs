@@ -15,6 +15,8 @@ use eider_xmpp::jid::BareJid;
 use futures_util::future::join_all;
 
 use super::{RoomInfo, RoomList, host_of, info};
+use crate::address::normal_form;
+use crate::declared::removals;
 use crate::operations::Context;
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
@@ -165,6 +167,12 @@ pub(super) async fn prepare(
     }
     let known: HashMap<&str, &RoomAffiliation> =
         known.iter().map(|one| (one.jid.as_str(), one)).collect();
+    for (jid, after) in &change.affiliations {
+        if let Some(row) = known.get(normal_form(jid).as_str()) {
+            let (config, before) = (&context.config, &row.affiliation);
+            removals::check_affiliation(config, room.as_str(), &row.jid, before, after)?;
+        }
+    }
     let mut added = invite_outsiders(context, room, &known, change).await?;
     let mut existing = HashSet::new();
     if subscribe == Some(true) {

@@ -129,8 +129,8 @@ impl AccountChanges {
         self.presence.order_room(room, order).await;
     }
 
-    /// Has the running room make those of `joined` members who have no affiliation, and remove those of `left` who are plain
-    /// members. As for [`AccountChanges::include_in_room`], the caller must check the cluster's level and read the result.
+    /// Has the running room make those of `joined` members who have no affiliation, and remove those of `left` who are members
+    /// or admins. As for [`AccountChanges::include_in_room`], the caller must check the cluster's level and read the result.
     pub async fn regroup_room(&self, room: &BareJid, joined: Vec<String>, left: Vec<String>) {
         let order = RoomOrder::Regroup { joined, left };
         self.presence.order_room(room, order).await;
