@@ -12,15 +12,36 @@ use eider_tests::scripts::run::PASSWORD;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use crate::pages;
+
 const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// The file into which the site that nginx already serves is logged.
+const LOG: &str = "site.log";
 
 #[tokio::test]
 async fn nginx() -> Result<()> {
-    let (server, _, _nginx) = start(|ports, certificate| {
+    let (server, _, nginx) = start(|ports, certificate| {
         let block = ReverseProxy::block_from_manual(Ipv4Addr::LOCALHOST, ports.web)?;
-        ReverseProxy::nginx(Ipv4Addr::LOCALHOST, ports.https, certificate, &block)
+        let log = certificate.with_file_name(LOG);
+        let site = format!("access_log {0};\nerror_log {0};\n{block}", log.display());
+        ReverseProxy::nginx(Ipv4Addr::LOCALHOST, ports.https, certificate, &site)
     })?;
-    web_clients_chat(&server).await
+    web_clients_chat(&server).await?;
+
+    // A link's token reaches no log, also while Eider is down.
+    let link = pages::link(&server, &["invite"])?;
+    let host = "Host: localhost\r\n";
+    let page = pages::get(&server, &link, host).await?;
+    assert_eq!(page.between("HTTP/1.1 ", ' ')?, "200");
+    server.terminate()?;
+    let page = pages::get(&server, &link, host).await?;
+    assert_eq!(page.between("HTTP/1.1 ", ' ')?, "502");
+    pages::get(&server, "/website", host).await?;
+    drop(nginx);
+    let log = server.directory.join("data/local-authority").join(LOG);
+    let log = std::fs::read_to_string(log)?;
+    ensure!(log.contains("/website") && !log.contains(&link), "{log}");
+    Ok(())
 }
 
 #[tokio::test]
