@@ -2,8 +2,8 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared` and `viewers`, and those of deleted files, details and pubsub
-//! content.
+//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared`, `viewers` and `trust`, and those of deleted files, details and
+//! pubsub content.
 //!
 //! | Subject | Stands for |
 //! |---|---|
@@ -19,6 +19,7 @@
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
 //! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
 //! | `policy ACCOUNT`, `default HOST`, `default HOST GROUP`, `access NODE` | A contact policy, and a node's access rules |
+//! | `trust ACCOUNT` | The limits of an account's messages to strangers |
 //! | `deleted NODE`, `purged NODE`, `item NODE DIGEST` | A deleted node, the purge of its items, and a retracted item |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
 //! | `cleared OWNER`, `cleared ACCOUNT FIELD` | A cleared archive, and a field that was removed from a vCard |
@@ -60,6 +61,7 @@ use self::lists::List;
 pub use self::messages::{Clearing, DeletedPeers, LostDeletion};
 pub(crate) use self::messages::{record_chat, record_tombstones};
 use self::policies::Holder;
+pub(crate) use self::policies::record_trust;
 pub use self::replaced::{Replaced, read_replaced};
 use self::rooms::Member;
 pub use self::rooms::VOID_PASSWORD_PREFIX;

@@ -1,4 +1,4 @@
-//! The steps of `removals.rs` for contact policies, who sees a shared group, and the access rules of pubsub nodes.
+//! The steps of `removals.rs` for contact policies, trust, who sees a shared group, and the access rules of pubsub nodes.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::Server;
@@ -36,6 +36,8 @@ pub(super) async fn fill(server: &Server) -> Result<()> {
     let commands = [
         "user set listed@localhost --talks-to a.test,b.test",
         "user set grown@localhost --talks-to server",
+        "user set grown@localhost --trust new",
+        "user set listed@localhost --trust ordinary",
         "group add Class@localhost pupil@localhost",
         "group add Office@localhost grown@localhost",
         "group add Board@localhost listed@localhost --shown-to Class --shown-to Office",
@@ -62,6 +64,11 @@ pub(super) async fn take_away(server: &Server) -> Result<()> {
         "user set grown@localhost --talks-to everyone",
         "user set pardoned@localhost --talks-to host",
         "user set pardoned@localhost --talks-to default",
+        "user set child@localhost --trust ordinary",
+        "user set listed@localhost --trust new",
+        "user set grown@localhost --trust trusted",
+        "user set pardoned@localhost --trust new",
+        "user set pardoned@localhost --trust trusted",
         "user policy localhost --group Class --talks-to host",
         "group set Class@localhost --add newcomer@localhost",
         "group set Board@localhost --rename Council --shown-to Office",
@@ -85,6 +92,7 @@ pub(super) async fn check(server: &Server, said: &str) -> Result<()> {
         "eider user set child@localhost --talks-to",
         "eider user policy localhost --group \"Class\" --talks-to",
         "eider user policy school.test --talks-to",
+        "eider user set child@localhost --trust",
         "\"closed\" of pubsub.localhost was restricted",
     ] {
         ensure!(said.contains(hint), "{hint}: {said}");
@@ -94,6 +102,15 @@ pub(super) async fn check(server: &Server, said: &str) -> Result<()> {
         assert_eq!(shown["talks_to"], policy, "{user}");
         let is_default = ["pardoned", "pupil"].contains(&user);
         assert_eq!(shown["talks_to_is_default"], is_default, "{user}");
+    }
+    for (user, trust) in [
+        ("child", "ordinary"),
+        ("listed", "new"),
+        ("grown", "new"),
+        ("pardoned", "trusted"),
+    ] {
+        let shown = show(server, "user", &format!("{user}@localhost"))?;
+        assert_eq!(shown["trust"], trust, "{user}");
     }
     let host = server.json_rows(&["user", "policy", "school.test"])?;
     assert_eq!(host[0]["talks_to"], "server");

@@ -63,6 +63,7 @@ pub(super) fn describe(revoked: Revoked) -> String {
             "{jid} lost rights in the pubsub node {node:?} of {service} after the backup; an owner can give them back"
         ),
         Revoked::Policy(arguments) => describe_policy(&arguments),
+        Revoked::Trust(account) => describe_trust(&account),
         Revoked::Node(service, node) => describe_node(&service, &node),
         Revoked::DeletedNode(service, node) => describe_deleted("the", &service, &node),
         Revoked::DeletedItems(service, node) => describe_deleted("items of the", &service, &node),
@@ -111,6 +112,12 @@ fn describe_options(host: &str, keys: &str) -> String {
 fn describe_policy(arguments: &str) -> String {
     format!(
         "a contact policy was restricted after the backup, and stays so; `eider user {arguments} --talks-to ...` changes it"
+    )
+}
+
+fn describe_trust(account: &str) -> String {
+    format!(
+        "the trust of {account} was lowered after the backup, and stays so; `eider user set {account} --trust ...` changes it"
     )
 }
 

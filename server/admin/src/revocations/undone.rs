@@ -73,6 +73,7 @@ fn phrase(revoked: Revoked) -> String {
         Revoked::Policy(arguments) => {
             return format!("the contact policy from `eider user {arguments} --talks-to`");
         }
+        Revoked::Trust(account) => ("the lower trust of", account),
         Revoked::Node(service, node) => ("the restriction of", pubsub(&service, &node)),
         Revoked::DeletedNode(service, node) => ("the deletion of", pubsub(&service, &node)),
         Revoked::DeletedItems(service, node) => ("deletions in", pubsub(&service, &node)),

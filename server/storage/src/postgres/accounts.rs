@@ -245,6 +245,7 @@ impl Accounts for Postgres {
             (sql, StatusValue::Text(value)) => sqlx::query(sql).bind(value),
         };
         let changed = self.write_with(statement.bind(id.0), events).await?;
+        crate::revocations::record_trust(self, id, update).await?;
         Ok(changed.is_some())
     }
 

@@ -161,6 +161,8 @@ pub enum Revoked {
     Contacts(String),
     /// The arguments of `eider user` that name whose contact policy was made stricter.
     Policy(String),
+    /// An account whose trust was lowered.
+    Trust(String),
     /// The service and the name of a pubsub node whose access rules were made stricter.
     Node(String, String),
     /// The service and the name of a pubsub node that was deleted again.

@@ -1,14 +1,14 @@
-//! Revocations of who may reach whom: contact policies, and the access rules of pubsub nodes.
+//! Revocations of who may reach whom: contact policies, trust, and the access rules of pubsub nodes.
 //!
 //! They are applied in the order of their subjects, so an account is compared with the defaults that its host and groups keep.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Plan, Revoked, Stamp, digest_of};
+use super::{Plan, Revoked, Stamp, digest_of, record};
 use crate::account_status::group_policy;
 use crate::sql::{Sql, statement};
-use crate::{ContactPolicy, Error};
+use crate::{AccountId, ContactPolicy, Error, StatusUpdate, Trust};
 
 /// From the strictest to the loosest.
 const PUBLISH_MODELS: [&str; 3] = ["publishers", "subscribers", "open"];
@@ -30,6 +30,7 @@ const HOST_POLICIES: &str = "SELECT 'policy ' || CAST($1 AS text), (SELECT conta
 pub enum Policy {
     /// Without the host's default. An account's includes that of its groups, which it may not be in after a restore.
     TalksTo(ContactPolicy),
+    Trust(Trust),
     Node(NodeRules),
 }
 
@@ -48,6 +49,8 @@ pub struct NodeRules {
 #[derive(Clone, Copy)]
 pub(super) enum Holder<'a> {
     Account(Stamp),
+    /// An account, for its [`Trust`].
+    Sender(Stamp),
     /// The host and the name.
     Group(&'a str, &'a str),
     Host(&'a str),
@@ -67,6 +70,7 @@ impl<'a> Holder<'a> {
     pub(super) fn parse(subject: &'a str) -> Option<Holder<'a>> {
         Some(match Vec::from_iter(subject.splitn(3, ' '))[..] {
             ["policy", id, at] => Holder::Account(Stamp::parse(id, at)?),
+            ["trust", id, at] => Holder::Sender(Stamp::parse(id, at)?),
             ["default", host, name] => Holder::Group(host, name),
             ["default", host] => Holder::Host(host),
             ["access", id, at] => Holder::Node(Stamp::parse(id, at)?),
@@ -81,7 +85,7 @@ impl<'a> Holder<'a> {
             }
             Holder::Group(host, name) => statement!(GROUP_POLICIES, host, name),
             Holder::Host(host) => statement!(HOST_POLICIES, host),
-            Holder::Node(_) => return Ok(None),
+            Holder::Sender(_) | Holder::Node(_) => return Ok(None),
         };
         sql.select(query).await?.first(|row| {
             Ok(Layers {
@@ -95,6 +99,10 @@ impl<'a> Holder<'a> {
 
     /// `None` if the holder does not exist.
     pub(super) async fn read<S: Sql + ?Sized>(self, sql: &S) -> Result<Option<Policy>, Error> {
+        if let Holder::Sender(account) = self {
+            let found = read_trust(sql, account).await?;
+            return Ok(found.map(|(_, trust)| Policy::Trust(trust)));
+        }
         if let Holder::Node(node) = self {
             let found = StoredNode::read(sql, node).await?;
             return Ok(found.map(|found| Policy::Node(found.rules())));
@@ -116,6 +124,9 @@ impl<'a> Holder<'a> {
         let newest = match (self, newest) {
             (Holder::Node(node), Policy::Node(rules)) => {
                 return reduce_node(sql, node, rules, plan).await;
+            }
+            (Holder::Sender(account), Policy::Trust(trust)) => {
+                return reduce_trust(sql, account, *trust, plan).await;
             }
             (_, Policy::TalksTo(policy)) => policy.encode(),
             _ => return Ok(()),
@@ -145,11 +156,55 @@ impl<'a> Holder<'a> {
                 statement!(text, host, name, own)
             }
             Holder::Host(host) => statement!(crate::groups::PUT_HOST_POLICY, host, own),
-            Holder::Node(_) => return Ok(()),
+            Holder::Sender(_) | Holder::Node(_) => return Ok(()),
         });
         plan.revoked.push(Revoked::Policy(found.arguments));
         Ok(())
     }
+}
+
+/// Records a stored update, if it has changed the account's trust. No trigger watches that column.
+pub(crate) async fn record_trust<S: Sql + ?Sized>(
+    sql: &S,
+    account: AccountId,
+    update: &StatusUpdate,
+) -> Result<(), Error> {
+    if matches!(update, StatusUpdate::Trust(_)) {
+        let subjects =
+            "SELECT 'trust ' || id || ' ' || created_at AS subject FROM account WHERE id = $1";
+        let text = record(sql.dialect(), subjects);
+        sql.execute(statement!(text, account)).await?;
+    }
+    Ok(())
+}
+
+/// An account's address and trust, if it exists.
+async fn read_trust<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+) -> Result<Option<(String, Trust)>, Error> {
+    let text =
+        "SELECT localpart || '@' || host, new_since FROM account WHERE id = $1 AND created_at = $2";
+    let query = statement!(text, account.id, account.created_at);
+    let rows = sql.select(query).await?;
+    rows.first(|row| Ok((row.get(0)?, Trust::decode(row.get(1)?))))
+}
+
+async fn reduce_trust<S: Sql + ?Sized>(
+    sql: &S,
+    account: Stamp,
+    newest: Trust,
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    // Full trust is `None`, and a later time keeps an account new for longer.
+    if let Some((address, old)) = read_trust(sql, account).await?
+        && newest.encode() > old.encode()
+    {
+        let text = "UPDATE account SET new_since = $2 WHERE id = $1";
+        plan.add(statement!(text, account.id, newest.encode()));
+        plan.revoked.push(Revoked::Trust(address));
+    }
+    Ok(())
 }
 
 struct StoredNode {

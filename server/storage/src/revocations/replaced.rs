@@ -34,8 +34,9 @@ const LATER_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'na
                                   WHERE blocked_version > 0 OR archive_preferences IS NOT NULL
                               UNION ALL SELECT 'contacts ' || id || ' ' || created_at FROM account
                                   WHERE id IN (SELECT account FROM roster UNION SELECT account FROM roster_removed)";
-/// The subjects of the contact policies, and of the nodes that were configured after their creation.
+/// The subjects of the contact policies, of limited trust, and of the nodes that were configured after their creation.
 const POLICY_SUBJECTS: &str = "SELECT 'policy ' || id || ' ' || created_at FROM account
+                               UNION ALL SELECT 'trust ' || id || ' ' || created_at FROM account WHERE new_since IS NOT NULL
                                UNION ALL SELECT 'default ' || host FROM host_policy
                                UNION ALL SELECT 'default ' || host || ' ' || name FROM shared_group
                                UNION ALL SELECT 'access ' || id || ' ' || created_at FROM pubsub_node WHERE version > 1";

@@ -248,14 +248,16 @@ impl Accounts for Sqlite {
         events: &[HookEvent],
     ) -> Result<bool, Error> {
         let ((sql, value), events) = (update.statement(), events.to_vec());
-        self.write(move |c| {
+        let written = self.write(move |c| {
             let changed = match value {
                 StatusValue::Number(value) => optional(c, sql, params![value, id.0], |_| Ok(())),
                 StatusValue::Text(value) => optional(c, sql, params![value, id.0], |_| Ok(())),
             };
             hooks::insert_if(c, changed?.is_some(), &events)
-        })
-        .await
+        });
+        let is_changed = written.await?;
+        crate::revocations::record_trust(self, id, update).await?;
+        Ok(is_changed)
     }
 
     async fn account_remove(
