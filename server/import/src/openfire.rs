@@ -45,6 +45,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         properties: BTreeMap::new(),
         passwords: passwords::Passwords::default(),
         group_rooms: GroupRooms::default(),
+        served_since: BTreeMap::new(),
     };
     let mut first: Vec<&str> = tables::LOOKUPS
         .iter()
@@ -67,6 +68,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         tables::find(row.table()).map_or(Ok(()), |table| (table.read)(reader, row))
     })?;
     std::mem::take(&mut reader.group_rooms).emit(reader.sink)?;
+    reader.keep_logs_private()?;
     reader.line = 0;
     dump.warnings()
         .iter()
@@ -88,6 +90,8 @@ struct Reader<'a> {
     properties: BTreeMap<&'static str, String>,
     passwords: passwords::Passwords,
     group_rooms: GroupRooms<'a>,
+    /// For each room, the time of the first message that the monitoring plugin served, or `i64::MAX` if it served none.
+    served_since: BTreeMap<Owner, i64>,
 }
 
 impl<'a> Reader<'a> {
@@ -132,11 +136,13 @@ impl<'a> Reader<'a> {
 
     /// Handles a row in the first pass: saves the properties, password samples and rows that the second pass looks up.
     fn collect(&mut self, row: &Row) -> Outcome {
-        const PROPERTIES: [&str; 4] = [
+        const PROPERTIES: [&str; 6] = [
             "xmpp.domain",
             "passwordKey",
             "provider.auth.className",
             "conversation.roomArchiving",
+            "conversation.roomsArchived",
+            "conversation.maxRetrievable",
         ];
         match row.table() {
             "ofproperty" => {
@@ -185,7 +191,10 @@ impl<'a> Reader<'a> {
         }
         let provider = self.properties.get("provider.auth.className");
         if provider.is_some_and(|class| !class.ends_with(".DefaultAuthProvider")) {
-            self.warn("Openfire used an external source of accounts, such as LDAP. Accounts that are not in ofUser are not imported")?;
+            self.warn(
+                "Openfire used an external source of accounts, such as LDAP. Users who are not in ofUser are imported only if that \
+                 source is configured as the host's account source before the import",
+            )?;
         }
         for (table, kind) in tables::EXPECTED {
             if !tables.contains(&table.to_lowercase()) {

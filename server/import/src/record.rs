@@ -239,7 +239,8 @@ pub struct Room {
     pub past: PrivatePast,
 }
 
-/// What outsiders do not read in a room that was opened. Only Eider's own export has it.
+/// What outsiders do not read in a room that was opened. Eider's own export has it; other readers call
+/// [`Sink::private_past`](crate::Sink::private_past).
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct PrivatePast {
     /// The time of the last message before the room was opened.

@@ -142,6 +142,12 @@ pub trait Sink {
         Ok(())
     }
 
+    /// Declares that a room's messages up to the time `until` are only for its members, because the old server stored them, but
+    /// may not have shown them to everybody who could join.
+    fn private_past(&mut self, _room: &Owner, _until: i64) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Reports something that loses no record, such as an unknown field. Equal texts are printed once, with their number.
     fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error>;
 }

@@ -38,7 +38,7 @@ const COUNTS_MAX: usize = 200_000;
 ///
 /// `owner.head` is the `seq` of the owner's account or room record, and `spelling` its name as that record wrote it. `hashes` has
 /// a bit for each of the three SCRAM hashes that the account can use, so 7 is all. `rank` is the order of the import, and
-/// `problem` is why the owner is skipped.
+/// `problem` is why the owner is skipped. `private_until` is from [`Sink::private_past`].
 ///
 /// `record.key` and `record.digest` are fingerprints of [`Record::key`] and of the whole record. `at` orders messages, items and
 /// uploads, and `size` is that of an uploaded file. `member` has the members of shared groups, by the `key` of their group.
@@ -54,7 +54,7 @@ const SCHEMA: &str = "
     BEGIN;
     CREATE TABLE owner (
         id INTEGER PRIMARY KEY, host TEXT, is_room INTEGER, name TEXT, head INTEGER, spelling TEXT,
-        hashes INTEGER DEFAULT 7, rank INTEGER, problem TEXT, UNIQUE (host, is_room, name));
+        hashes INTEGER DEFAULT 7, rank INTEGER, problem TEXT, private_until INTEGER, UNIQUE (host, is_room, name));
     CREATE TABLE record (
         seq INTEGER PRIMARY KEY, owner INTEGER, kind INTEGER, at INTEGER, key INTEGER, digest INTEGER, size INTEGER,
         file INTEGER, line INTEGER, json TEXT);
@@ -434,6 +434,13 @@ impl Sink for Staging {
             "DELETE FROM present WHERE owner = ? AND source = ?",
             [id, self.source],
         )
+    }
+
+    fn private_past(&mut self, room: &Owner, until: i64) -> Result<(), Error> {
+        let (id, _) = self.owner_id(room)?;
+        let sql =
+            "UPDATE owner SET private_until = max(coalesce(private_until, ?1), ?1) WHERE id = ?2";
+        self.run(sql, [until, id])
     }
 
     fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error> {

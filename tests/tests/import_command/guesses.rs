@@ -376,3 +376,119 @@ fn a_backup_of_message_keys_has_its_own_space() -> Result<()> {
     ensure!(report.counts("item") == [2, 0, 0], "{report:?}");
     Ok(())
 }
+
+/// Which of these texts a user gets from a room after joining it, in its history or from its archive.
+async fn reads<const N: usize>(
+    server: &Server,
+    login: (&str, &str),
+    room: &str,
+    texts: [&str; N],
+) -> Result<[bool; N]> {
+    let mut client = Client::log_in(Transport::Direct, server, login, "desk").await?;
+    let join = format!(
+        "<presence to='{room}/{}'><x xmlns='http://jabber.org/protocol/muc'/></presence>",
+        login.0
+    );
+    let query = format!("<iq type='set' id='q' to='{room}'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    let seen = std::cell::RefCell::new(String::new());
+    for (request, end) in [(join, "<subject"), (query, "<fin")] {
+        client.send(request.as_bytes()).await?;
+        let answer = client.until(|node| {
+            let text = node.to_string();
+            seen.borrow_mut().push_str(&text);
+            text.contains(end)
+        });
+        answer.await?;
+    }
+    client.close().await?;
+    Ok(texts.map(|text| seen.borrow().contains(text)))
+}
+
+/// The sample's room is opened here. Romeo is a member, and the nurse is not. Its log begins before the plugin's archive.
+#[tokio::test]
+async fn non_members_read_only_what_openfire_served_of_a_room() -> Result<()> {
+    const BALL: &str = "ball@conference.localhost";
+    let sample = include_str!("../../../server/import/tests/data/openfire.sql");
+    let open = sample.replace("1, 0, 'mask'", "0, 0, NULL");
+    let dump = open.replace("example.org", "localhost")
+        + "INSERT INTO ofMucConversationLog (roomID, messageID, sender, nickname, logTime, body) VALUES
+           (7, 2, 'juliet@localhost', 'Jules', '001600000000000', 'Only in the log');\n";
+    let property = |name: &str, value: &str| {
+        format!(
+            "INSERT INTO ofProperty (name, propValue) VALUES ('conversation.{name}', '{value}');\n"
+        )
+    };
+    let plugin = property("roomArchiving", "true");
+    let texts = ["Only in the log", "Only in the plugin", "In both", "Today"];
+    for (properties, is_served) in [
+        (String::new(), false),
+        (plugin.clone(), true),
+        (
+            plugin.clone() + &property("roomsArchived", "hall,ball"),
+            true,
+        ),
+        (plugin.clone() + &property("roomsArchived", "hall"), false),
+        (plugin.clone() + &property("maxRetrievable", "30"), false),
+    ] {
+        let server = Server::start(Kind::Eider, "")?;
+        let dump = dump.clone() + &properties;
+        let report = import(&server, &dump, &[])?;
+        ensure!(report.code == Some(0), "{report:?}");
+        let (nurse, romeo) = (("nurse", "ladybird"), ("romeo", "pencil"));
+        let read = reads(&server, nurse, BALL, texts).await?;
+        assert_eq!(read, [false, is_served, is_served, false], "{properties}");
+
+        // A repeated import does not hide what has been written on Eider.
+        let mut writer = Client::log_in(Transport::Direct, &server, romeo, "phone").await?;
+        let message = format!(
+            "<presence to='{BALL}/Pilgrim'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
+             <message type='groupchat' id='today' to='{BALL}'><body>Today</body></message>"
+        );
+        writer.send(message.as_bytes()).await?;
+        writer
+            .until(|node| node.attr("id") == Some("today"))
+            .await?;
+        // Romeo's login has added keys that the dump lacks.
+        let report = import(&server, &dump, &["--withdraw-mechanisms"])?;
+        ensure!(report.code == Some(0), "{report:?}");
+        let read = reads(&server, nurse, BALL, texts).await?;
+        assert_eq!(read, [false, is_served, is_served, true], "{properties}");
+        assert_eq!(reads(&server, romeo, BALL, texts).await?, [true; 4]);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_members_read_the_log_of_a_room_of_metronome() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let root = server.directory.join("metronome");
+    let account = r#"["password"] = "pencil""#;
+    for (directory, file, content) in [
+        ("localhost/accounts", "anna.dat", account),
+        ("localhost/accounts", "bert.dat", account),
+        (
+            "conference%2elocalhost/config",
+            "tea.dat",
+            r#"["_data"] = { ["persistent"] = true; ["logging"] = true; }; ["_affiliations"] = { ["anna@localhost"] = "owner"; }"#,
+        ),
+        (
+            "conference%2elocalhost/stanza_log/20240301",
+            "tea.dat",
+            r#"{ ["from"] = "tea@conference.localhost/Anna"; ["type"] = "groupchat"; ["body"] = "Long ago";
+                 ["uid"] = "1"; ["timestamp"] = 1709290000; }"#,
+        ),
+    ] {
+        let directory = root.join(directory);
+        std::fs::create_dir_all(&directory)?;
+        std::fs::write(directory.join(file), format!("return {{ {content}; }};"))?;
+    }
+    run(&server, &format!("import {}", root.display()), "").await?;
+    for (name, is_member) in [("anna", true), ("bert", false)] {
+        let (login, room) = ((name, "pencil"), "tea@conference.localhost");
+        assert_eq!(
+            reads(&server, login, room, ["Long ago"]).await?,
+            [is_member]
+        );
+    }
+    Ok(())
+}

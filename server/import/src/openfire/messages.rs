@@ -5,9 +5,11 @@ use eider_xmpp::{Element, ns};
 use super::{Failure, Outcome, Reader, non_empty, optional, parse, standalone, time};
 use crate::dump::Row;
 use crate::record::{Message, Owner, Record};
+use crate::sink::Error;
 
 /// A room's log and the plugin record the same message at most this many microseconds apart.
 const DUPLICATE_WINDOW_US: i64 = 2_000_000;
+const DAY_US: i64 = 86_400_000_000;
 
 impl Reader<'_> {
     pub(super) fn offline(&mut self, row: &Row) -> Outcome {
@@ -98,6 +100,11 @@ impl Reader<'_> {
             .ok_or("its room was temporary or has been deleted")?;
         // The plugin stores the sender's nickname as the resource of the room's address.
         let (nick, at) = (optional(row, "tojidresource")?, sent_at(row, "sentdate")?);
+        if self.is_archived_by_plugin(room) {
+            let since = self.served_since.entry(room.clone()).or_insert(at);
+            *since = at.min(*since);
+        }
+
         // Skip the message if the room's log has it too. Its time there may fall into a neighbouring window.
         for near in [
             at - DUPLICATE_WINDOW_US,
@@ -113,6 +120,30 @@ impl Reader<'_> {
         message.id = message.id.or(non_empty(optional(row, "messageid")?));
         message.peer = Some(sender);
         self.emit(room, Record::Archived(message))
+    }
+
+    /// Whether the monitoring plugin archives this room. An empty list of rooms means all.
+    pub(super) fn is_archived_by_plugin(&self, room: &Owner) -> bool {
+        let property = |name: &str| self.properties.get(name).map_or("", |text| text.trim());
+        let listed = property("conversation.roomsArchived");
+        property("conversation.roomArchiving") == "true"
+            && (listed.is_empty() || listed.split(',').any(|name| name.trim() == room.name))
+    }
+
+    /// Keeps from non-members the messages that they could not query. Openfire itself answers no queries for a room's log, and the
+    /// plugin serves only its own archive, up to the age in `conversation.maxRetrievable`.
+    pub(super) fn keep_logs_private(&mut self) -> Result<(), Error> {
+        let days = self.properties.get("conversation.maxRetrievable");
+        let oldest_retrievable = match days.and_then(|days| days.trim().parse::<i64>().ok()) {
+            Some(days @ 1..) => self.dumped_at - days.saturating_mul(DAY_US),
+            _ => 0,
+        };
+        for (room, since) in &self.served_since {
+            // The plugin's first message is imported with its time in the log, which can be earlier.
+            let until = oldest_retrievable.max(since - DUPLICATE_WINDOW_US);
+            self.sink.private_past(room, until)?;
+        }
+        Ok(())
     }
 
     /// Remembers a message of a room's log in the first pass, so that the plugin's copy of it is skipped as a duplicate.

@@ -44,8 +44,7 @@ impl Reader<'_> {
         }
         let password = optional(row, "roompassword")?;
         // The monitoring plugin can archive rooms whose own log is off.
-        let by_plugin = self.properties.get("conversation.roomArchiving");
-        let is_archived = row.boolean("logenabled")? || by_plugin.is_some_and(|on| on == "true");
+        let is_archived = row.boolean("logenabled")? || self.is_archived_by_plugin(&owner);
         // Openfire does not store temporary rooms.
         set("persistentroom", &flag(true));
         set("enablearchiving", &flag(is_archived));
@@ -91,6 +90,7 @@ impl Reader<'_> {
             created_at: time(row, "creationdate")?,
             ..Room::default()
         };
+        self.served_since.entry(owner.clone()).or_insert(i64::MAX);
         self.emit(&owner, Record::Room(room))
     }
 

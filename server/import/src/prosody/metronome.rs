@@ -39,6 +39,8 @@ impl Reader<'_> {
         at: ReadLocation<'_>,
         table: &Value,
     ) -> Result<(), Error> {
+        // Users could query this log only with `mod_muc_log_mam`, and the data does not say whether that was loaded.
+        self.sink.private_past(&at.room(), i64::MAX)?;
         for entry in table.list() {
             let record = message(entry, entry.get("from"), entry.get("resource"));
             self.emit(at, &at.room(), Kind::Archived, record)?;

@@ -90,6 +90,10 @@ impl Staging {
             if let Record::Group { name, members, .. } = &mut record {
                 *members = self.members(cursor.owner, key, name, (file, line))?;
             }
+            if let Record::Room(room) = &mut record {
+                let last = self.last_private_message(cursor.owner)?;
+                room.past.private_until = room.past.private_until.max(last);
+            }
             cursor.after = (kind, at, seq);
             let Some(record) = self.without_shared_part(cursor.owner, record)? else {
                 continue;
@@ -104,6 +108,14 @@ impl Staging {
         }
         cursor.is_done = true;
         Ok((records, origins))
+    }
+
+    /// The time of the last message in a room's private past. A later time could also hide what has been written on Eider.
+    fn last_private_message(&self, room: i64) -> Result<Option<i64>, Error> {
+        let sql = "SELECT max(at) FROM record
+            WHERE owner = ?1 AND kind = ?2 AND at <= (SELECT private_until FROM owner WHERE id = ?1)";
+        let mut query = self.db.prepare_cached(sql)?;
+        Ok(query.query_row(params![room, Kind::Archived as u8], |row| row.get(0))?)
     }
 
     /// Leaves to the imported groups what they give an account's contact, so that it ends with a membership. `None` if nothing
