@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use eider_base::clock;
 use eider_config::{Config, Host, HostProblems, KEEP_TOGETHER};
-use eider_core::account::stored_admins;
 use eider_storage::{Error, HOSTS_VERSION_KEY, Storage, StoredHost, StoredHostState};
 use eider_xmpp::jid::prepare_domain;
 
@@ -54,30 +53,11 @@ pub async fn refresh(storage: &dyn Storage, reloader: &Arc<Reloader>) {
 }
 
 /// Calls [`refresh`] regularly, until it is dropped. A single server needs this after a write whose outcome was unknown.
-/// It also calls `dismiss_overridden` for each new configuration.
 pub async fn poll(storage: Arc<dyn Storage>, reloader: Arc<Reloader>) {
-    let (mut config, mut is_due) = (reloader.watch(), true);
     loop {
-        if is_due {
-            let current = config.borrow_and_update().clone();
-            is_due = dismiss_overridden(&*storage, &current).await.is_err();
-        }
-        tokio::select! {
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
-            Ok(()) = config.changed() => is_due = true,
-        }
+        tokio::time::sleep(POLL_INTERVAL).await;
         refresh(&*storage, &reloader).await;
     }
-}
-
-/// If the file defines a stored host, the stored `admins` that it does not name have lost their right. They must not get it back
-/// when the host is deleted from the file.
-async fn dismiss_overridden(storage: &dyn Storage, config: &Config) -> Result<(), Error> {
-    let is_former = |host: &str, admin: &str| {
-        let host = config.host(host);
-        host.is_some_and(|host| !host.is_stored && !host.admins.iter().any(|one| one == admin))
-    };
-    stored_admins::dismiss(storage, &is_former).await.map(drop)
 }
 
 /// Applies at once what the removal of an account has changed in the stored hosts.

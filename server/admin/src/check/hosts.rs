@@ -34,8 +34,7 @@ const SHADOWED: Kind = Kind {
     severity: Severity::Note,
     symptom: Symptom::Start,
     what: "{host} is defined both in the configuration file and in the database",
-    effect: "its stored options, except `keep_together`, are ignored until the file no longer defines it; stored \
-             `admins` that the file does not name are deleted",
+    effect: "its stored options, except `keep_together`, are ignored until the file no longer defines it",
     remedy: "nothing, if the file is meant to define it; otherwise delete its `[[hosts]]` section and run `eider reload`",
 };
 
