@@ -78,6 +78,7 @@ impl Plan {
         };
         let (mut plan, people) = Self::compare(context, input.clone(), sheet, clashes).await?;
         plan.result.warn_of_paused_links(input.dry_run);
+        plan.check_leaving(context, &host.name).await?;
         for leaver in plan.result.leavers.iter().filter(|one| one.is_confirmed) {
             let disable = UserEnable {
                 account: leaver.account.clone(),
@@ -185,6 +186,34 @@ impl Plan {
             Ok((plan, sheet.people))
         })
         .await
+    }
+
+    /// Refuses to remove a declared member of a group, and names those who leave a group but stay in its room.
+    async fn check_leaving(&mut self, context: &Context, host: &str) -> Result<(), Failure> {
+        let storage = context.storage();
+        for group in self.groups.values().filter(|one| !one.leaving.is_empty()) {
+            let name = group.stored_name.as_deref().unwrap_or_default();
+            let Some(before) = groups::find(storage, host, name).await? else {
+                continue;
+            };
+            let mut after = before.clone();
+            let stays = |member: &String| !group.leaving.contains(&format!("{member}@{host}"));
+            after.members.retain(stays);
+            crate::declared::removals::check_group(&context.config, host, &before, Some(&after))?;
+
+            let Some((room, id)) = &before.room else {
+                continue;
+            };
+            let rows = storage.room_rows_of(*id, &group.leaving).await?;
+            let staying = groups::outsiders::staying(storage, room, rows).await?;
+            if !staying.is_empty() {
+                self.result.warnings.push(format!(
+                    "these people leave {name}, but stay in the room {room} until you remove them there: {}",
+                    staying.join(", ")
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Plans the requests for one row. `current_name` is `None` if the account does not exist. Otherwise it is the display name
