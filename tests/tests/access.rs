@@ -5,6 +5,7 @@ mod audit;
 mod console;
 mod creators;
 mod faults;
+mod leavers;
 mod lost_rights;
 mod names;
 mod tokens;

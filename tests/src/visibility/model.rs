@@ -308,7 +308,7 @@ pub struct Model {
     pub profiles: BTreeMap<ValueId, Profile>,
     pub room_values: BTreeMap<ValueId, RoomValue>,
     pub grants: Vec<Grant>,
-    /// Who is in the `admins` of their host. The name stays there if its account is removed.
+    /// Who is in the `admins` of their host. If the account is removed, the name's next holder is appointed again.
     pub is_admin: [bool; PEOPLE],
     /// For each host, whether `invitations` is `admins` instead of `accounts`.
     pub only_admins_invite: [bool; 3],

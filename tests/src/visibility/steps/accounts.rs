@@ -185,11 +185,12 @@ pub async fn reuse(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.model.accounts[step.who].created = life.model.now;
     life.model.accounts[step.who].password_since = life.model.now;
     life.add_account(step.who).await?;
-    // The new holder administers the host too, and still must not revive what the old one has made.
+    life.log_in(&[step.who]).await?;
+    // The new holder is appointed too, and still must not revive what the old one has made.
     if life.model.is_admin[step.who] {
         rights::set_admins(life, HOST[step.who]).await?;
     }
-    life.log_in(&[step.who]).await
+    Ok(())
 }
 
 /// A life has one bot at most, because changing the hook's account discards its waiting events.

@@ -110,7 +110,8 @@ pub async fn promote(life: &mut Life<'_>, step: Step) -> Result<()> {
 
 /// Gives a host the administrators that the model has.
 pub async fn set_admins(life: &Life<'_>, host: Host) -> Result<()> {
-    let admins = LOCALS.filter(|one| HOST[*one] == host && life.model.is_admin[*one]);
+    let is_admin = |one: &usize| life.model.is_admin[*one] && life.model.exists(*one);
+    let admins = LOCALS.filter(|one| HOST[*one] == host).filter(is_admin);
     let admins = Vec::from_iter(admins.map(|one| life.names.jid(one)));
     let fields = json!({ "host": host.domain(), "options": { "admins": admins } });
     life.site.call(host, "host-set", fields).await
