@@ -429,6 +429,24 @@ await step("a message that arrives behind the dialog stops the deletion of its c
   await ida.press("Delete chat");
   await ida.lacks(CHATS, "One more thing");
 });
+await step("a group's private messages can be deleted, and their menu has no flags", async () => {
+  const forum = `forum-readers@conference.${env.EIDER_HOST}`;
+  await succeed("room", "create", forum, "membersonly=0", "--owner", OTHERS[0], "--member", IDA);
+  await bert.join(forum, "Whisperer");
+  const isIda = (one) =>
+    one.is("presence") && one.attrs.from.startsWith(forum) && String(one).includes(IDA);
+  const { from } = (await bert.client.stanza("Ida's join", isIda)).attrs;
+  await bert.say(from, "Between us");
+  await ida.sees(CHATS, "Whisperer", "Between us");
+  await ida.press("Options for Whisperer");
+  await ida.control("Delete chat");
+  assert.deepEqual(await ida.texts("[role=menuitem]"), ["Mark as read", "Delete chat"]);
+  await ida.press("Delete chat");
+  await ida.sees(".dialog-body", "Other apps and people keep their copy");
+  await ida.press("Delete chat");
+  await ida.lacks(CHATS, "Between us");
+  await succeed("room", "destroy", forum);
+});
 await step("a logout reaches the untrusted tabs, and asks in one with unsent work", async () => {
   const tabs = [];
   for (let count = 0; count < 3; count++) {
