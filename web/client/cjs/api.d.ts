@@ -317,6 +317,11 @@ export interface Conversation {
         message: Message,
         options?: SendOptions & { mayBeUnencrypted?: boolean },
     ): Promise<string>;
+    /**
+     * Whether the message may be from before `setPublic` opened its group. It cannot be edited then, and a reply sends neither its
+     * text nor its author.
+     */
+    isPrivate(message: Message): boolean;
     /** Without `mentions`, those remain whose names are still in the text. */
     edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
     /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
@@ -391,6 +396,11 @@ export interface TimelineState {
     isLoading: boolean;
     hasOlder: boolean;
     hasNewer: boolean;
+    /**
+     * Set once the oldest message is loaded, if those before the user has joined, or those that she has deleted, are encrypted.
+     * It is `unknown` if the server does not tell, for example to a muted member.
+     */
+    hiddenHistory?: 'encrypted' | 'unknown';
     /** Why the history cannot be read, for example `forbidden` after a removal from the group. The loaded messages remain. */
     error?: Reason;
 }
@@ -610,6 +620,8 @@ export interface GroupRights {
     isForEverybody?: boolean;
     /** Whether it is public and shows addresses only to admins. Others may then get only the admins from `members`. */
     isAnonymous?: boolean;
+    /** The random nickname that the user has got in a group that has become public, until she chooses one with `join`. */
+    neutralNickname?: string;
     /** False for a muted user, and for the readers of a channel. */
     mayWrite?: boolean;
     mayInvite: boolean;
@@ -627,7 +639,7 @@ export interface Groups {
     >;
     /** Creates a private group, invites the members, and returns its address. */
     create(options: { name: string; members?: readonly string[] }): Promise<string>;
-    /** Joins on all of the user's devices. This also accepts an invitation. */
+    /** Joins on all of the user's devices. This also accepts an invitation, or changes her nickname. */
     join(group: string, options?: { nickname?: string; password?: string }): Promise<void>;
     /**
      * Leaves on all of the user's devices. This also declines an invitation. It rejects with `last-owner` if a private group
@@ -640,8 +652,8 @@ export interface Groups {
     setProfile(group: string, changes: Profile): Promise<void>;
     /**
      * Decides, as an owner, whether people can join without an invitation. They read only what is written from then on. A public
-     * group shows addresses and the presence of ordinary members only to admins, and cannot be encrypted. When it becomes private
-     * again, its members see each other as before.
+     * group shows addresses and the presence of ordinary members only to admins, and cannot be encrypted. On Eider, each member
+     * gets a `neutralNickname`. When the group becomes private again, its members see each other as before.
      */
     setPublic(group: string, isPublic: boolean): Promise<void>;
     /** Decides, as an owner of a group on Eider, whether only admins and owners write. */

@@ -21,7 +21,7 @@ __export(calls_exports, {
   calls: () => calls
 });
 module.exports = __toCommonJS(calls_exports);
-var import_chunk_ZROR3XJK = require("./chunk-ZROR3XJK.js");
+var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var GROUPS_MAX = 200;
@@ -43,11 +43,6 @@ var Callers = class {
   isKnown(address) {
     const isPresent = ({ info, isPublic, occupants }) => info && !isPublic && [...occupants.values()].some((one) => one.address === address);
     return this.#parts.contacts.has(address) || this.#groups().some(isPresent);
-  }
-  /** @param {string} address That of a person, or of a device. */
-  isBlocked(address) {
-    const entries = [address, (0, import_chunk_RFGHASBJ.bare)(address), (0, import_chunk_RFGHASBJ.domainOf)(address)];
-    return this.#parts.contacts.blocked.get().some((one) => entries.includes(one));
   }
   /** Whether the user is known to be allowed to ring at somebody's devices. @param {string} address */
   async ringsAt(address) {
@@ -327,6 +322,7 @@ var keyOf = (peer, id) => `${peer} ${id}`;
 var Inbox = class {
   #session;
   #callers;
+  #contacts;
   #listener;
   /** The calls that have rung, or that must not ring any more. @type {Set<string>} */
   #settled = /* @__PURE__ */ new Set();
@@ -338,6 +334,7 @@ var Inbox = class {
   constructor(parts, callers, listener) {
     this.#session = parts.session;
     this.#callers = callers;
+    this.#contacts = parts.contacts;
     this.#listener = listener;
     for (const { on } of [parts.groups.changed, parts.groups.listed])
       on(() => this.#undecided.forEach((proposal) => this.#search(proposal)));
@@ -359,7 +356,7 @@ var Inbox = class {
       else if (from === this.#session.connection?.fullAddress && call.id === this.#listener.call()?.id)
         this.#proposedAt = record.time;
       else if ((0, import_chunk_RFGHASBJ.bare)(from) === record.conversation && from !== record.conversation && call.id.length <= ID_LENGTH_MAX) {
-        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_ZROR3XJK.RING_MS;
+        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_NCM4EILU.RING_MS;
         this.#receiveProposal({ ...call, from, endsAt, stanza });
       }
     }
@@ -418,9 +415,9 @@ var Inbox = class {
   /** @param {Arrived} proposal */
   #ring(proposal) {
     this.#settle(keyOf((0, import_chunk_RFGHASBJ.bare)(proposal.from), proposal.id));
-    if (this.#callers.isBlocked(proposal.from)) return;
+    if (this.#contacts.isBlocked(proposal.from)) return;
     if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
-    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_ZROR3XJK.RING_MS;
+    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_NCM4EILU.RING_MS;
   }
   /** @param {string} key */
   #settle(key) {
@@ -477,7 +474,7 @@ var Requests = class {
       session.stanzas.on((stanza) => {
         const { from, type } = stanza.attrs;
         if (!stanza.is("presence") || from !== device) return;
-        const isLibrary = stanza.getChild("c", import_chunk_WYRSUOJD.CAPS)?.attrs.node === (0, import_chunk_ZROR3XJK.capabilities)().attrs.node;
+        const isLibrary = stanza.getChild("c", import_chunk_WYRSUOJD.CAPS)?.attrs.node === (0, import_chunk_NCM4EILU.capabilities)().attrs.node;
         if (!type && (hasLeft || isLibrary)) this.#wake();
         hasLeft = type === "unavailable";
       })
@@ -2103,7 +2100,7 @@ function inSession(call, event) {
       return finish(call, event.lacksRelay ? "no-relay" : "failed", "failed-transport");
   }
 }
-var TIMEOUTS_MS = { calling: import_chunk_ZROR3XJK.RING_MS, connecting: 3e4, reconnecting: 45e3 };
+var TIMEOUTS_MS = { calling: import_chunk_NCM4EILU.RING_MS, connecting: 3e4, reconnecting: 45e3 };
 var RECONNECT_MS = 2e3;
 function calls(options = {}) {
   return new Calls(options);
@@ -2175,7 +2172,8 @@ var Calls = class {
     session.savers.push(async () => this.#apply({ type: "leave" }));
     contacts.blocked.subscribe(() => {
       const call = this.#ongoing;
-      if (call && callers.isBlocked(call.device ?? call.peer)) this.#apply({ type: "leave" });
+      if (call && contacts.isBlocked(call.device ?? call.peer))
+        this.#apply({ type: "leave" });
     });
     this.#noteAttached();
   }
@@ -2329,7 +2327,7 @@ var Calls = class {
     if (contacts.seesPresence(peer)) return;
     this.#sharesPresence = true;
     messages.connection?.send(
-      (0, import_chunk_RFGHASBJ.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_ZROR3XJK.capabilities)(session.features))
+      (0, import_chunk_RFGHASBJ.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_NCM4EILU.capabilities)(session.features))
     );
   }
   async #openDevices() {

@@ -19,16 +19,16 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_WYRSUOJD.ChatError,
-  createChat: () => import_chunk_IJLIXDEQ.createChat,
+  createChat: () => import_chunk_OBOWV5DS.createChat,
   findLinks: () => findLinks,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_IJLIXDEQ.memoryStore,
+  memoryStore: () => import_chunk_OBOWV5DS.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_IJLIXDEQ = require("./chunk-IJLIXDEQ.js");
+var import_chunk_OBOWV5DS = require("./chunk-OBOWV5DS.js");
 var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
-var import_chunk_ZROR3XJK = require("./chunk-ZROR3XJK.js");
+var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var INVISIBLE = String.raw`\xad\u061c\u180e\u200b-\u200f\u202a-\u202e\u2060-\u206f`;
@@ -82,7 +82,7 @@ function findLinks(text) {
 }
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_IJLIXDEQ.Connection((0, import_chunk_IJLIXDEQ.checkOptions)(options));
+  const connection = new import_chunk_OBOWV5DS.Connection((0, import_chunk_OBOWV5DS.checkOptions)(options));
   const host = (0, import_chunk_RFGHASBJ.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, content), host);
   try {

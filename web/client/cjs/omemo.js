@@ -1506,16 +1506,26 @@ var Conversations = class {
     for (const { record, stanza } of page?.rows ?? []) {
       if (record && stanza) await this.note(record, stanza, { includesOwn });
     }
-    this.#searched.set(address, connection);
+    if (page?.hiddenHistory === "encrypted") await this.noteHidden(address);
+    if (page?.hiddenHistory !== "unknown") this.#searched.set(address, connection);
     return this.isEncrypted(address);
   }
   /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
   async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
-    const { groups, vault, isOff } = this.#base;
+    const { vault } = this.#base;
     const encrypted = stanza.getChild("encrypted", OMEMO);
     const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
-    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_RFGHASBJ.resourceOf)(conversation))
-      return;
+    if (kind !== "message" || !encrypted?.getChild("payload")) return;
+    if (!isFromThisDevice || includesOwn) await this.#turnOn(conversation, time);
+  }
+  /** For encrypted messages that the user cannot read. They count as older than any choice of hers. @param {string} address */
+  noteHidden(address) {
+    return this.#turnOn(address, 0);
+  }
+  /** @param {string} conversation @param {number} time That of an encrypted message. */
+  async #turnOn(conversation, time) {
+    const { groups, isOff } = this.#base;
+    if (isOff || (0, import_chunk_RFGHASBJ.resourceOf)(conversation)) return;
     const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
     if (!isNews(this.get(conversation))) return;
     const group = groups.find(conversation);
@@ -3972,6 +3982,7 @@ async function assemble(parts, tools, options) {
     features,
     isEncrypted: (address) => conversations.isEncrypted(address),
     wasEncrypted: async (connection, address) => Boolean(conversations.get(address)) || conversations.isEncryptedByNow(connection, address),
+    noteHidden: (address) => conversations.noteHidden(address).catch(tools.logUnexpected),
     decrypt: (record, stanza, source) => receiver.decrypt(record, stanza, source),
     encrypt: (connection, entry, isGroup) => sender.encrypt(connection, entry, isGroup),
     encryptFile: async (connection, entry, file) => await sender.mustEncrypt(connection, entry) ? encryptFile(file, entry.file?.name) : void 0,

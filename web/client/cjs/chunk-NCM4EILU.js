@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_ZROR3XJK_exports = {};
-__export(chunk_ZROR3XJK_exports, {
+var chunk_NCM4EILU_exports = {};
+__export(chunk_NCM4EILU_exports, {
   Archive: () => Archive,
   OWN_FEATURES: () => OWN_FEATURES,
   PAGE_ROWS: () => PAGE_ROWS,
@@ -36,7 +36,7 @@ __export(chunk_ZROR3XJK_exports, {
   recordsOf: () => recordsOf,
   stanzaFor: () => stanzaFor
 });
-module.exports = __toCommonJS(chunk_ZROR3XJK_exports);
+module.exports = __toCommonJS(chunk_NCM4EILU_exports);
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var FEATURES = [
@@ -91,6 +91,7 @@ async function describe(connection, address) {
     hidesHistory: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
     isChannel: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
     isForEverybody: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
+    enforcesNicknames: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_reservednick") ?? void 0),
     fileBytesMax: Number((0, import_chunk_RFGHASBJ.fieldOf)(info, "max-file-size")) || void 0
   };
 }
@@ -171,6 +172,7 @@ function markerOf({ attrs }, group, reader) {
   return (0, import_chunk_RFGHASBJ.readRecord)(marker, reader, {});
 }
 var isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.["deleted-at"]);
+var isEncrypted = (record) => record.kind === "message" && record.content.unsupported === "encrypted";
 var Archive = class {
   #connection;
   #groups;
@@ -196,10 +198,12 @@ var Archive = class {
   /** @param {Query} query */
   async page(query) {
     const page = await this.rawPage(query);
+    if (page.hiddenHistory === "encrypted" && this.#address)
+      await this.#groups.cipher?.noteHidden(this.#address);
     return { ...page, rows: await decryptRows(this.#groups.cipher, page.rows) };
   }
   /** @param {Query} query */
-  async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf }) {
+  async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf, asksAboutHidden }) {
     const group = this.#group;
     if (before === void 0) after ??= group?.marks?.deleted;
     const filter = (0, import_chunk_RFGHASBJ.form)({
@@ -217,12 +221,15 @@ var Archive = class {
       before !== void 0 && (0, import_chunk_RFGHASBJ.export_xml)("before", {}, before),
       after && (0, import_chunk_RFGHASBJ.export_xml)("after", {}, after)
     );
-    const option = this.#listsReaders && (0, import_chunk_RFGHASBJ.export_xml)("readers", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM });
+    const options = [
+      this.#listsReaders && (0, import_chunk_RFGHASBJ.export_xml)("readers", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM }),
+      asksAboutHidden && (0, import_chunk_RFGHASBJ.export_xml)("hidden-encryption", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM })
+    ];
     const { results, fin } = await collect(
       this.#connection,
       "set",
       group?.address ?? this.#connection.account,
-      (queryid) => (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging, option)
+      (queryid) => (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging, ...options)
     ).catch(import_chunk_WYRSUOJD.expectReturn);
     const { account, now } = this.#groups;
     const reader = group ? { account, now, find: (address) => address === group.address ? group : void 0 } : this.#groups;
@@ -235,8 +242,14 @@ var Archive = class {
     const first = isLast ? void 0 : fin?.getChild("set")?.getChildText("first");
     const compared = fin?.getChild("whole-words", import_chunk_WYRSUOJD.EIDER_MAM)?.attrs.beyond;
     const readers = fin?.getChild("readers", import_chunk_WYRSUOJD.EIDER_MAM)?.getChildren("reader") ?? [];
+    const hasDeletedEncrypted = recordsOf(rows.slice(0, deleted)).some(isEncrypted);
+    const reported = fin?.getChild("hidden-encryption", import_chunk_WYRSUOJD.EIDER_MAM)?.attrs.state;
     return {
       rows: rows.slice(deleted),
+      hiddenHistory: (
+        /** @type {import('../../api.js').TimelineState['hiddenHistory']} */
+        hasDeletedEncrypted ? "encrypted" : reported
+      ),
       readers: readers.flatMap(
         (one) => (group && markerOf(one, group.address, reader)) ?? []
       ),
@@ -247,10 +260,11 @@ var Archive = class {
   }
   /** The newest page that has a written message. A few calls fill a page. */
   async lastWrittenPage() {
-    let page = await this.rawPage({ before: "" });
+    let page = await this.rawPage({ before: "", asksAboutHidden: true });
     for (let pages = 1; pages < STEP_PAGES_MAX; pages++) {
       if (page.isComplete || recordsOf(page.rows).some(import_chunk_RFGHASBJ.isWritten)) break;
-      page = await this.rawPage({ before: page.rows[0].id, max: PAGE_ROWS_MAX });
+      const before = page.rows[0].id;
+      page = await this.rawPage({ before, max: PAGE_ROWS_MAX, asksAboutHidden: true });
     }
     return page;
   }

@@ -16,21 +16,23 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_IJLIXDEQ_exports = {};
-__export(chunk_IJLIXDEQ_exports, {
+var chunk_OBOWV5DS_exports = {};
+__export(chunk_OBOWV5DS_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_IJLIXDEQ_exports);
+module.exports = __toCommonJS(chunk_OBOWV5DS_exports);
 var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
-var import_chunk_ZROR3XJK = require("./chunk-ZROR3XJK.js");
+var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
+var stores = /* @__PURE__ */ new WeakSet();
+var isInMemory = (store) => !store || stores.has(store);
 function memoryStore() {
   const values = /* @__PURE__ */ new Map();
-  return {
+  const store = {
     get: async (key) => values.get(key),
     async update(key, change) {
       const value = change(values.get(key));
@@ -38,6 +40,8 @@ function memoryStore() {
       else values.delete(key);
     }
   };
+  stores.add(store);
+  return store;
 }
 var Draft = class {
   #session;
@@ -494,7 +498,7 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
     (0, import_chunk_RFGHASBJ.export_xml)("select", { xmlns: import_chunk_WYRSUOJD.CONVERSATIONS, groups: "all", totals }, items),
     paging
   );
-  const { results, fin } = await (0, import_chunk_ZROR3XJK.collect)(connection, "get", connection.account, () => request);
+  const { results, fin } = await (0, import_chunk_NCM4EILU.collect)(connection, "get", connection.account, () => request);
   return {
     results,
     isComplete: fin?.attrs.complete !== "false",
@@ -504,9 +508,9 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
   };
 }
 async function readLatest(result, groups) {
-  const row = (0, import_chunk_ZROR3XJK.readRow)(result, groups);
+  const row = (0, import_chunk_NCM4EILU.readRow)(result, groups);
   try {
-    const [{ record }] = await (0, import_chunk_ZROR3XJK.decryptRows)(groups.cipher, [row], "list");
+    const [{ record }] = await (0, import_chunk_NCM4EILU.decryptRows)(groups.cipher, [row], "list");
     return record;
   } catch (error) {
     if (error instanceof import_chunk_WYRSUOJD.ChatError) throw error;
@@ -597,7 +601,7 @@ async function changeFlags(parts, address, change) {
 async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted, row: checked }) {
   const last = unlisted.lastId(group.address);
   if (deleted) {
-    const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, group.address);
+    const archive = new import_chunk_NCM4EILU.Archive(connection, groups, group.address);
     const row = checked ?? (await archive.page({ before: "", max: 1 }).catch(import_chunk_WYRSUOJD.ignoreRefusal))?.rows[0];
     const unarchived = group.hasArchive ? {} : { deleted: last };
     const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
@@ -651,11 +655,11 @@ async function archivedAfter({ groups }, connection, address, ids, since) {
     if (seen2 === "" || seen2 && ids.has(seen2)) return { later: [], seen: seen2 };
   }
   if (group?.membership === "removed") return { later: [] };
-  const found = await new import_chunk_ZROR3XJK.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  const found = await new import_chunk_NCM4EILU.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_WYRSUOJD.ignoreRefusal);
   if (!found) return { later: [] };
   const row = found.rows.at(-1);
   const seen = group?.isLocal === false ? void 0 : row?.id ?? "";
-  return { later: fold((0, import_chunk_ZROR3XJK.recordsOf)(found.rows), { hasOlder: true }), seen, row };
+  return { later: fold((0, import_chunk_NCM4EILU.recordsOf)(found.rows), { hasOlder: true }), seen, row };
 }
 var CLOCK_ERROR_MS = 1e4;
 function furthest(message, known2, isPosition) {
@@ -690,7 +694,7 @@ async function laterChanges(archive, records, last) {
       const ids = new Set(versions.flatMap(idsOf));
       const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_WYRSUOJD.ignoreRefusal);
       if (!page) return changes;
-      const found = (0, import_chunk_ZROR3XJK.recordsOf)(page.rows);
+      const found = (0, import_chunk_NCM4EILU.recordsOf)(page.rows);
       changes.push(...found);
       if (page.isComplete) break;
       versions.push(...found.filter(isMessage));
@@ -934,7 +938,7 @@ var Timeline = class {
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
     if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
-    return new import_chunk_ZROR3XJK.Archive(connection, this.#parts.groups, this.#address, {
+    return new import_chunk_NCM4EILU.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
       withReaders: true
     });
@@ -1060,18 +1064,21 @@ var Timeline = class {
   /** @param {Archive} archive @param {'hasOlder' | 'hasNewer'} side */
   async #extend(archive, side) {
     const isOlder = side === "hasOlder";
-    const isEnough = (messages) => messages >= STEP_MESSAGES && (0, import_chunk_ZROR3XJK.recordsOf)(this.#rows).some(import_chunk_RFGHASBJ.isWritten);
-    for (let pages = 0, messages = 0; pages < import_chunk_ZROR3XJK.STEP_PAGES_MAX && !isEnough(messages); pages++) {
-      const query = isOlder ? { before: this.#rows[0]?.id ?? "" } : { after: this.#rows.at(-1)?.id };
+    const isEnough = (messages) => messages >= STEP_MESSAGES && (0, import_chunk_NCM4EILU.recordsOf)(this.#rows).some(import_chunk_RFGHASBJ.isWritten);
+    for (let pages = 0, messages = 0; pages < import_chunk_NCM4EILU.STEP_PAGES_MAX && !isEnough(messages); pages++) {
+      const query = isOlder ? { before: this.#rows[0]?.id ?? "", asksAboutHidden: true } : { after: this.#rows.at(-1)?.id };
       const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
-      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_ZROR3XJK.PAGE_ROWS : import_chunk_ZROR3XJK.PAGE_ROWS_MAX;
-      const { rows, readers, isComplete } = await archive.page({ ...query, max });
+      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_NCM4EILU.PAGE_ROWS : import_chunk_NCM4EILU.PAGE_ROWS_MAX;
+      const page = await archive.page({ ...query, max });
+      const { rows, readers, isComplete, hiddenHistory } = page;
+      if (isOlder && (hiddenHistory || this.#window.hiddenHistory))
+        this.#window.hiddenHistory = hiddenHistory;
       this.#addReaders(readers);
       if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
       this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
       this.#window[side] = !isComplete;
       if (isComplete) return;
-      messages += (0, import_chunk_ZROR3XJK.recordsOf)(rows).filter(
+      messages += (0, import_chunk_NCM4EILU.recordsOf)(rows).filter(
         (record) => this.#onlyFiles ? hasFile(record) : record.kind === "message" && !record.target
       ).length;
     }
@@ -1079,7 +1086,7 @@ var Timeline = class {
   /** @param {Row[]} rows */
   #noteMissed(rows) {
     const live = new Set(this.#live.map((record) => record.ids.stanza));
-    this.#parts.feed.noteMissed((0, import_chunk_ZROR3XJK.recordsOf)(rows.filter((row) => !live.has(row.id))));
+    this.#parts.feed.noteMissed((0, import_chunk_NCM4EILU.recordsOf)(rows.filter((row) => !live.has(row.id))));
   }
   /** @param {Archive} archive */
   async #loadChanges(archive) {
@@ -1087,13 +1094,13 @@ var Timeline = class {
       return;
     const { records, covered } = this.#later;
     const rows = this.#rows.filter((row) => !covered.has(row));
-    records.push(...await laterChanges(archive, (0, import_chunk_ZROR3XJK.recordsOf)(rows), this.#rows.at(-1)?.id));
+    records.push(...await laterChanges(archive, (0, import_chunk_NCM4EILU.recordsOf)(rows), this.#rows.at(-1)?.id));
     records.sort((one, other) => one.time - other.time);
     for (const row of rows) covered.add(row);
   }
   #publish() {
     const { feed, outbox } = this.#parts;
-    const archived = (0, import_chunk_ZROR3XJK.recordsOf)(this.#rows);
+    const archived = (0, import_chunk_NCM4EILU.recordsOf)(this.#rows);
     const unarchived = feed.unarchived(this.#address);
     const unsent = (0, import_chunk_RFGHASBJ.reuse)(
       this.#unsent.get(),
@@ -1189,12 +1196,12 @@ async function firstUnread({ session, groups, markers }, address) {
     groups.find(address)?.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal),
     markers.loadPosition(connection, address)
   ]);
-  const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, address);
+  const archive = new import_chunk_NCM4EILU.Archive(connection, groups, address);
   const marked = /* @__PURE__ */ new Set();
   let first;
   for (let pages = 0, before = ""; pages < PAGES_MAX2; pages++) {
-    const { rows, isComplete } = await archive.page({ before, max: import_chunk_ZROR3XJK.PAGE_ROWS_MAX });
-    for (const record of (0, import_chunk_ZROR3XJK.recordsOf)(rows).reverse()) {
+    const { rows, isComplete } = await archive.page({ before, max: import_chunk_NCM4EILU.PAGE_ROWS_MAX });
+    for (const record of (0, import_chunk_NCM4EILU.recordsOf)(rows).reverse()) {
       if (record.kind === "event" && record.event?.address === session.account) return first;
       if (record.kind === "read" && record.author === import_chunk_RFGHASBJ.OWN) marked.add(record.target);
       if (record.kind !== "message" || record.target || record.content.sources) continue;
@@ -1323,6 +1330,7 @@ var Conversation = class {
       id: this.#reference(replyTo),
       to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
       text: quote(replyTo),
+      time: replyTo.time,
       isEncrypted: replyTo.encryption && true
     };
     const payload = {
@@ -1359,12 +1367,18 @@ var Conversation = class {
       options
     );
   }
+  /** @param {api.Message} message */
+  isPrivate(message) {
+    return Boolean(this.#parts.groups.find(this.address)?.mayBePrivate(message));
+  }
   /** @param {api.Message} message @param {string} text @param {Pick<api.Content, 'mentions'>} options */
   async edit(message, text, options = {}) {
     const { key, ids, file, moreFiles } = this.#own(message);
     if (!ids.id || message.retracted || message.state === "failed" || file && !file.url || moreFiles) {
       throw (0, import_chunk_WYRSUOJD.invalid)("This message cannot be edited.");
     }
+    if (this.isPrivate(message))
+      throw (0, import_chunk_WYRSUOJD.invalid)("An edit could publish a message from when the group was private.");
     if (typeof text !== "string") throw (0, import_chunk_WYRSUOJD.invalid)("The text must be a string.");
     if (!text && !file) throw (0, import_chunk_WYRSUOJD.invalid)("A message needs a text.");
     if (["delivered", "read"].includes(message.state)) {
@@ -1525,6 +1539,38 @@ var Conversation = class {
     return id;
   }
 };
+var RESERVATIONS_AT_ONCE = 100;
+var neutralNickname = () => `anon-${(0, import_chunk_RFGHASBJ.randomId)().slice(-6)}`;
+var isNeutral = (nickname = "") => /^anon-[\da-f]{6}$/.test(nickname);
+async function reservedNickname(connection, group) {
+  const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_INFO, node: "x-roomuser-item" });
+  const answer = await connection.request("get", query, group).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+  return answer?.getChild("identity")?.attrs.name;
+}
+function reserveNickname(connection, group, nickname) {
+  const fields = (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.MUC}#register`, "muc#register_roomnick": nickname });
+  const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, fields);
+  return connection.request("set", query, group);
+}
+async function reserveNeutralNicknames(connection, group) {
+  const request = (type, items) => connection.request(type, (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MUC_ADMIN }, items), group);
+  const taken = /* @__PURE__ */ new Set();
+  for (const affiliation of ["owner", "admin", "member"]) {
+    const list = await request("get", [(0, import_chunk_RFGHASBJ.export_xml)("item", { affiliation })]);
+    const items = [];
+    for (const item of list?.getChildren("item") ?? []) {
+      const { jid } = item.attrs;
+      if (!jid?.includes("@")) continue;
+      let nick;
+      do
+        nick = neutralNickname();
+      while (taken.has(nick));
+      taken.add(nick);
+      items.push((0, import_chunk_RFGHASBJ.export_xml)("item", { jid, affiliation, nick }, item.getChild("reason")));
+    }
+    while (items.length > 0) await request("set", items.splice(0, RESERVATIONS_AT_ONCE));
+  }
+}
 var isAdmin = (role) => role === "owner" || role === "admin";
 var roleIn = (members, account) => members.find(({ address }) => address === account)?.role ?? "none";
 function rightsIn(group, members, account) {
@@ -1539,6 +1585,7 @@ function rightsIn(group, members, account) {
     isChannel,
     isForEverybody,
     isAnonymous: group.isAnonymousAndPublic,
+    ...group.hidesNames && isNeutral(group.nickname) && { neutralNickname: group.nickname },
     mayWrite: isChannel ? hasVoice : !isMuted,
     mayInvite: isAdmin(role) || isOpenToInvitations && group.takesPart && !isMuted,
     mayEdit: isOwner,
@@ -1569,12 +1616,19 @@ var PRIVATE_GROUP = {
   announcemembers: "1",
   ...HIDDEN_HISTORY
 };
-var PUBLIC_GROUP = { membersonly: "0", whois: "moderators", presencebroadcast: "moderator" };
+var HIDDEN_MEMBERS = { whois: "moderators", presencebroadcast: "moderator" };
 var SHOWN_MEMBERS = {
   whois: "anyone",
-  presencebroadcast: ["moderator", "participant", "visitor"]
+  presencebroadcast: ["moderator", "participant", "visitor"],
+  reservednick: "0"
 };
-var OWN_SETTINGS = ["announcemembers", "hidehistory", "onlyadminswrite", "openhistory"];
+var OWN_SETTINGS = [
+  "announcemembers",
+  "hidehistory",
+  "onlyadminswrite",
+  "openhistory",
+  "reservednick"
+];
 var fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? "x-" : ""}muc#roomconfig_${name}`;
 function configuration(settings) {
   const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
@@ -1616,7 +1670,11 @@ var GroupActions = class {
     this.onMembers = groups.membersChanged.on;
     this.invitations = (0, import_chunk_RFGHASBJ.derive)(
       session.storage.invitations,
-      (all) => all.map(({ group, name, from, reason }) => ({ group, name, from, reason }))
+      (all) => all.map(({ group, name, from, reason, isDirect }) => {
+        const services = session.services ?? session.storage.device.get()?.services;
+        const isProven = isDirect || (0, import_chunk_RFGHASBJ.domainOf)(group) === services?.rooms;
+        return { group, name, from: isProven ? from : group, reason };
+      })
     );
     groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(import_chunk_WYRSUOJD.logUnexpected));
   }
@@ -1650,7 +1708,7 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_ZROR3XJK.describe)(connection, (0, import_chunk_RFGHASBJ.normalise)(address));
+    const info = await (0, import_chunk_NCM4EILU.describe)(connection, (0, import_chunk_RFGHASBJ.normalise)(address));
     if (!info.features.includes(import_chunk_WYRSUOJD.MUC)) throw (0, import_chunk_WYRSUOJD.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
@@ -1706,7 +1764,7 @@ var GroupActions = class {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
         refusal = (0, import_chunk_WYRSUOJD.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_ZROR3XJK.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_NCM4EILU.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1728,7 +1786,15 @@ var GroupActions = class {
     const change = (settings) => connection.request("set", configuration(settings), to);
     if (isPublic) {
       const needsMark = isSet("whois", ["anyone"]) && isSet("announcemembers", ["0"]);
-      await change({ ...PUBLIC_GROUP, ...needsMark && { announcemembers: "1" } });
+      const hidden = { ...HIDDEN_MEMBERS, ...needsMark && { announcemembers: "1" } };
+      const mayHideNames = isSet("reservednick", ["0", "1"]);
+      if (!isSet("membersonly") || !mayHideNames) {
+        await change({ ...hidden, membersonly: "0" });
+        return;
+      }
+      await change(hidden);
+      await reserveNeutralNicknames(connection, to);
+      await change({ membersonly: "0", reservednick: "1" });
       return;
     }
     await change({ membersonly: "1" });
@@ -1746,7 +1812,7 @@ var GroupActions = class {
   /** @param {string} address */
   async isHistoryHidden(address) {
     const connection = await this.#session.connected();
-    return (await (0, import_chunk_ZROR3XJK.describe)(connection, (0, import_chunk_RFGHASBJ.normalise)(address))).hidesHistory;
+    return (await (0, import_chunk_NCM4EILU.describe)(connection, (0, import_chunk_RFGHASBJ.normalise)(address))).hidesHistory;
   }
   /** @param {string} address @param {boolean} isHidden */
   async setHistoryHidden(address, isHidden) {
@@ -1870,12 +1936,16 @@ var GroupActions = class {
   /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
   async #bookmark(connection, group, autojoin, password) {
     const secret = password ?? group.bookmark?.getChildText("password");
+    const nickname = isNeutral(group.nickname) ? void 0 : group.nickname;
+    const extensions = (group.bookmark?.getChild("extensions")?.getChildElements() ?? []).filter((child) => child !== group.privateMark);
+    if (group.info && !group.isPublic || isNeutral(group.nickname))
+      extensions.push((0, import_chunk_RFGHASBJ.export_xml)("private", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }));
     const bookmark = (0, import_chunk_RFGHASBJ.export_xml)(
       "conference",
       { xmlns: import_chunk_WYRSUOJD.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-      group.nickname && (0, import_chunk_RFGHASBJ.export_xml)("nick", {}, group.nickname),
+      nickname && (0, import_chunk_RFGHASBJ.export_xml)("nick", {}, nickname),
       secret && (0, import_chunk_RFGHASBJ.export_xml)("password", {}, secret),
-      group.bookmark?.getChild("extensions")
+      extensions.length > 0 && (0, import_chunk_RFGHASBJ.export_xml)("extensions", {}, extensions)
     );
     await (0, import_chunk_JGKO7X5Y.publishPrivate)(
       connection,
@@ -1893,16 +1963,6 @@ function membershipOf(facts) {
   if (bookmark || listing === "left") return "left";
   if (listing !== "member" && !isAdded) return "none";
   return facts.isInviterTrusted || facts.hasWritten ? "occupant" : "invited";
-}
-async function reservedNickname(connection, group) {
-  const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_INFO, node: "x-roomuser-item" });
-  const answer = await connection.request("get", query, group).catch(import_chunk_WYRSUOJD.ignoreRefusal);
-  return answer?.getChild("identity")?.attrs.name;
-}
-function reserveNickname(connection, group, nickname) {
-  const fields = (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.MUC}#register`, "muc#register_roomnick": nickname });
-  const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, fields);
-  return connection.request("set", query, group).catch(import_chunk_WYRSUOJD.ignoreRefusal);
 }
 var SELF_PING_MS = 6e4;
 var MEMBERS_BURST_MS = 1e3;
@@ -1934,6 +1994,8 @@ var Group = class {
   #entering;
   /** The connection that has joined. @type {Connection | undefined} */
   #joined;
+  /** Since this time, the session has been in the group, and `hidesNames` has not changed. */
+  #followedSince = 0;
   /** @param {import('../session.js').Session} session @param {import('./groups.js').Groups} groups @param {string} address */
   constructor(session, groups, address) {
     this.address = address;
@@ -1994,6 +2056,24 @@ var Group = class {
   get isAnonymousAndPublic() {
     return this.isPublic && !this.showsAddresses;
   }
+  /** Whether it holds its members to reserved nicknames, so that strangers do not learn their names. See `setPublic`. */
+  get hidesNames() {
+    return this.isAnonymousAndPublic && Boolean(this.info?.enforcesNicknames);
+  }
+  /** In the bookmark, it says that the user has not agreed to show her name to strangers. */
+  get privateMark() {
+    return this.bookmark?.getChild("extensions")?.getChild("private", import_chunk_WYRSUOJD.EIDER_CLIENT);
+  }
+  /**
+   * Whether a message may be from before the group became public. The group does not say when that was.
+   * @param {{nickname?: string, time?: number}} message
+   */
+  mayBePrivate({ nickname, time = 0 }) {
+    const own = this.occupants.get(this.nickname ?? "");
+    const isVisitor = own?.affiliation === "none" && !this.privateMark;
+    const isRecent = this.#joined && time >= this.#followedSince;
+    return this.hidesNames && !isVisitor && !isRecent && !isNeutral(nickname);
+  }
   /** Mentions there name a nickname, by which the server finds an absent member only if it is reserved or in her bookmark. */
   get #needsReservation() {
     const isKnown = this.isSubscribed || this.bookmark?.getChildText("nick");
@@ -2023,11 +2103,17 @@ var Group = class {
     const isAddedAgain = details && !this.#facts.details && this.membership === "removed";
     this.learn({ details, ...subscription, ...others });
     if (isAddedAgain) this.update();
+    const { connection } = this.#session;
+    if (connection && this.info && details && details.isPublic !== this.isPublic)
+      this.describe(connection).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
   /** @param {string | undefined} nickname That of the user's subscription, if she has one. @returns {Facts} */
   subscribedAs(nickname) {
     if (nickname === void 0) return { isSubscribed: false };
-    if (!this.#joined) this.nickname = nickname;
+    if (!this.#joined) {
+      if (this.nickname && this.nickname !== nickname) this.noteMembers();
+      this.nickname = nickname;
+    }
     return { isSubscribed: true, isRemoved: false };
   }
   update() {
@@ -2064,12 +2150,18 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    const info = await (0, import_chunk_ZROR3XJK.describe)(connection, this.address);
-    const { info: before, showsAddresses } = this;
+    const info = await (0, import_chunk_NCM4EILU.describe)(connection, this.address);
+    const { info: before, showsAddresses, hidesNames } = this;
     this.info = info;
+    if (before && !showsAddresses && this.showsAddresses && !this.isSubscribed)
+      this.nickname = void 0;
     if (before && this.#joined === connection && showsAddresses !== this.showsAddresses) {
       this.#forgetSession();
       this.update();
+      this.noteMembers();
+    }
+    if (before && hidesNames !== this.hidesNames) {
+      this.#followedSince = this.#session.clock.now();
       this.noteMembers();
     }
     const { isChannel, isForEverybody } = this.info;
@@ -2082,7 +2174,7 @@ var Group = class {
   /**
    * Joins, which creates the group if it does not exist.
    * @param {Connection} connection
-   * @param {{nickname?: string, password?: string}} [options]
+   * @param {JoinOptions} [options]
    */
   join(connection, options = {}) {
     return this.#inTurn(async () => {
@@ -2093,13 +2185,32 @@ var Group = class {
     });
   }
   /**
+   * Returns the user's reserved nickname, if she has or needs one. A group that hides names allows her no other.
    * @param {Connection} connection
-   * @param {{nickname?: string, password?: string}} options
-   * @returns {Promise<void>}
+   * @param {JoinOptions} options
    */
-  async #join(connection, { nickname, password }) {
-    const reserved = this.#needsReservation && await reservedNickname(connection, this.address);
-    const chosen = nickname || this.bookmark?.getChildText("nick") || reserved || this.nickname;
+  async #reservation(connection, { nickname, isAutomatic }) {
+    if (!this.hidesNames && !this.#needsReservation) return void 0;
+    const reserved = await reservedNickname(connection, this.address);
+    if (!this.hidesNames) return reserved;
+    if (reserved && nickname) {
+      await reserveNickname(connection, this.address, nickname).catch((error) => {
+        this.update();
+        throw error;
+      });
+      return nickname;
+    }
+    const hasChosenGroup = !isAutomatic || this.bookmark && !this.privateMark;
+    if (reserved || hasChosenGroup) return reserved;
+    const neutral = neutralNickname();
+    await reserveNickname(connection, this.address, neutral).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    return neutral;
+  }
+  /** @param {Connection} connection @param {JoinOptions} options @returns {Promise<void>} */
+  async #join(connection, options) {
+    const { nickname, password } = options;
+    const reserved = await this.#reservation(connection, options);
+    const chosen = nickname || reserved || this.bookmark?.getChildText("nick") || this.nickname;
     const user = (0, import_chunk_RFGHASBJ.userOf)(connection.account);
     const wanted = chosen || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
@@ -2130,6 +2241,7 @@ var Group = class {
       if (error.code !== "conflict" || attempt === NICKNAME_ATTEMPTS) throw error;
     }
     this.#joined = connection;
+    this.#followedSince = this.#session.clock.now();
     this.isGone = false;
     this.learn({ isRemoved: false });
     if (this.#needsReservation && !reserved)
@@ -2227,7 +2339,7 @@ var Group = class {
     try {
       await this.describe(connection).catch(import_chunk_WYRSUOJD.expectReturn);
       if (!this.wantsJoin) return;
-      await this.join(connection).catch(import_chunk_WYRSUOJD.expectReturn);
+      await this.join(connection, { isAutomatic: true }).catch(import_chunk_WYRSUOJD.expectReturn);
       if (!this.wantsJoin) this.#leave();
     } catch (error) {
       this.isGone ||= (0, import_chunk_WYRSUOJD.reasonOf)(error).code === "gone";
@@ -2432,7 +2544,7 @@ var Groups = class {
     const { storage, services } = this.#session;
     for (const { group, isMember: known2 } of storage.invitations.get()) {
       if (known2 !== void 0 || (0, import_chunk_RFGHASBJ.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_ZROR3XJK.describe)(connection, group).catch(import_chunk_WYRSUOJD.ignoreRefusal) ?? {};
+      const { name, features = [] } = await (0, import_chunk_NCM4EILU.describe)(connection, group).catch(import_chunk_WYRSUOJD.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -2496,11 +2608,10 @@ function followInviters({ session, groups, contacts, entries }) {
   entries.settled.on(() => {
     if (entries.isCurrent) listedAtStart ??= new Set(entries.addresses());
   });
-  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_RFGHASBJ.domainOf)(address));
   function isTrusted(group) {
     const invitation = invitations.get(group);
     const inviter = inviterOf(group, invitation);
-    if (isBlocked(inviter)) return false;
+    if (contacts.isBlocked(inviter)) return false;
     if (inviter === group.address) {
       const isInvited = Boolean(invitation && !invitation.isDirect);
       return group.isAddedByOperator || isInvited && !group.isAddedByUser;
@@ -2514,7 +2625,8 @@ function followInviters({ session, groups, contacts, entries }) {
     group.learn({ isInviterTrusted: isTrusted(group) });
     const isNew = listedAtStart && !listedAtStart.has(group.address);
     const missing = archived ?? (isNew ? void 0 : questionFor(group));
-    if (!missing || stored || group.membership !== "invited" || isBlocked(missing.from)) return;
+    if (!missing || stored || group.membership !== "invited" || contacts.isBlocked(missing.from))
+      return;
     await groups.addInvitation(missing);
     if (group.bookmark) await groups.removeInvitation(group.address);
   }
@@ -2543,7 +2655,7 @@ function questionFor(group) {
 async function readArchivedInvitation(connection, group) {
   const filter = (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: import_chunk_WYRSUOJD.MAM, with: group });
   const paging = (0, import_chunk_RFGHASBJ.export_xml)("set", { xmlns: import_chunk_WYRSUOJD.RSM }, (0, import_chunk_RFGHASBJ.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_RFGHASBJ.export_xml)("before"));
-  const page = await (0, import_chunk_ZROR3XJK.collect)(
+  const page = await (0, import_chunk_NCM4EILU.collect)(
     connection,
     "set",
     connection.account,
@@ -4152,7 +4264,11 @@ var Unlisted = class {
   /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers'>} parts */
   constructor(parts) {
     this.#parts = parts;
-    parts.session.online.on(() => this.#loaded.clear());
+    parts.session.online.on(() => {
+      this.#loaded.clear();
+      for (const [address, { messages }] of this.#recent)
+        if ((0, import_chunk_RFGHASBJ.resourceOf)(address) && messages.at(-1)?.ids.stanza) this.restore(address);
+    });
     parts.groups.cleared.on((address) => this.forget(address));
     for (const { on } of [parts.groups.entered, parts.groups.cleared, parts.feed.rewritten]) {
       on((address = "") => this.#loaded.delete(address) && this.load(address));
@@ -4198,12 +4314,12 @@ var Unlisted = class {
   /** @param {import('../protocol/connection.js').Connection} connection @param {string} address */
   async #readArchive(connection, address) {
     const covered = new Set(this.#records(address));
-    const { rows } = await new import_chunk_ZROR3XJK.Archive(connection, this.#parts.groups, address).page({
+    const { rows } = await new import_chunk_NCM4EILU.Archive(connection, this.#parts.groups, address).page({
       before: "",
       max: UNREAD_MAX
     });
     this.#set(address, [
-      ...(0, import_chunk_ZROR3XJK.recordsOf)(rows),
+      ...(0, import_chunk_NCM4EILU.recordsOf)(rows),
       ...this.#records(address).filter((record) => !covered.has(record))
     ]);
   }
@@ -4763,7 +4879,7 @@ var Search = class {
       { address: conversation },
       ...others.map(({ address }) => ({ address, mayRefuse: true }))
     ].map((archive) => ({ ...archive, before: "", rows: /* @__PURE__ */ new Map(), changes: [] }));
-    return findOnServer(this.#parts, words, archives, import_chunk_ZROR3XJK.PAGE_ROWS);
+    return findOnServer(this.#parts, words, archives, import_chunk_NCM4EILU.PAGE_ROWS);
   }
   /** @param {Connection} connection @param {string} words @param {string} address */
   async #findOnDevice(connection, words, address) {
@@ -4773,7 +4889,7 @@ var Search = class {
     if (group?.hasArchive === false)
       return { messages: matches(feed.unarchived(address), words, true) };
     const known2 = this.#loaded?.address === address ? this.#loaded : void 0;
-    const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, address);
+    const archive = new import_chunk_NCM4EILU.Archive(connection, groups, address);
     const newest = await archive.backTo(
       ({ id }) => id === known2?.rows.at(-1)?.id,
       ON_DEVICE_ROWS
@@ -4783,18 +4899,18 @@ var Search = class {
     const rows = all.slice(-ON_DEVICE_ROWS);
     const isComplete = (continued ?? newest).isComplete && rows.length === all.length;
     this.#loaded = { address, rows, isComplete };
-    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_ZROR3XJK.PAGE_ROWS);
+    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_NCM4EILU.PAGE_ROWS);
   }
 };
 function resultsAmong(parts, words, loaded, limit) {
   const { address, rows, isComplete } = loaded;
-  const found = matches((0, import_chunk_ZROR3XJK.recordsOf)(rows), words, true);
+  const found = matches((0, import_chunk_NCM4EILU.recordsOf)(rows), words, true);
   async function loadOlder() {
-    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_ZROR3XJK.PAGE_ROWS);
-    const archive = new import_chunk_ZROR3XJK.Archive(await parts.session.connected(), parts.groups, address);
+    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_NCM4EILU.PAGE_ROWS);
+    const archive = new import_chunk_NCM4EILU.Archive(await parts.session.connected(), parts.groups, address);
     const older = await archive.backTo(() => false, ON_DEVICE_ROWS, rows[0].id);
     const extended = { address, rows: [...older.rows, ...rows], isComplete: older.isComplete };
-    return resultsAmong(parts, words, extended, found.length + import_chunk_ZROR3XJK.PAGE_ROWS);
+    return resultsAmong(parts, words, extended, found.length + import_chunk_NCM4EILU.PAGE_ROWS);
   }
   const hasOlder = found.length > limit || !isComplete;
   return { messages: found.slice(0, limit), ...hasOlder && { loadOlder } };
@@ -4815,19 +4931,19 @@ async function findOnServer(parts, words, earlier, limit) {
   const archives = await Promise.all(
     earlier.map((progress) => searchFurther(parts, connection, words, progress))
   );
-  const records = (0, import_chunk_ZROR3XJK.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
+  const records = (0, import_chunk_NCM4EILU.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
   records.sort((one, other) => one.time - other.time);
   const changes = archives.flatMap((archive) => archive.changes);
   const addresses = new Set(records.map((record) => record.conversation));
   const found = [...addresses].flatMap((address) => resultsIn(address, records, changes, words)).sort((one, other) => other.time - one.time);
   const hasOlder = found.length > limit || archives.some(({ before }) => before !== void 0);
   const messages = found.slice(0, limit);
-  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_ZROR3XJK.PAGE_ROWS);
+  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_NCM4EILU.PAGE_ROWS);
   return { messages, ...hasOlder && { loadOlder } };
 }
 async function searchFurther({ groups }, connection, words, progress) {
   const { address, mayRefuse } = progress;
-  const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, address);
+  const archive = new import_chunk_NCM4EILU.Archive(connection, groups, address);
   const rows = new Map(progress.rows);
   let added = [];
   let { before } = progress;
@@ -4837,9 +4953,9 @@ async function searchFurther({ groups }, connection, words, progress) {
     before = page?.olderBefore;
     added = [...page?.rows.filter(({ id }) => !rows.has(id)) ?? [], ...added];
     for (const row of added) rows.set(row.id, row);
-    if (added.length >= import_chunk_ZROR3XJK.PAGE_ROWS) break;
+    if (added.length >= import_chunk_NCM4EILU.PAGE_ROWS) break;
   }
-  const records = (0, import_chunk_ZROR3XJK.recordsOf)(added).sort((one, other) => one.time - other.time);
+  const records = (0, import_chunk_NCM4EILU.recordsOf)(added).sort((one, other) => one.time - other.time);
   const later = await laterChanges(archive, records, records[0]?.ids.stanza);
   return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
@@ -5063,7 +5179,7 @@ var CHUNK_BYTES = 65536;
 var failedSlots = /* @__PURE__ */ new WeakMap();
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
-  (0, import_chunk_ZROR3XJK.assertCipher)(session.cipher, entry);
+  (0, import_chunk_NCM4EILU.assertCipher)(session.cipher, entry);
   let cancelBeat = () => {
   };
   let beatAt = performance.now();
@@ -5428,10 +5544,13 @@ var Sender = class {
     const { groups, session } = this.#parts;
     const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
     await group?.ready(connection);
-    const archive = new import_chunk_ZROR3XJK.Archive(connection, groups, entry.to);
+    const archive = new import_chunk_NCM4EILU.Archive(connection, groups, entry.to);
     if (entry.attempt && await this.#wasStored(connection, archive, entry, entry.attempt))
       return;
-    const stanza = await (0, import_chunk_ZROR3XJK.stanzaFor)(session.cipher, connection, entry, Boolean(group));
+    const { reply } = entry;
+    const isPrivate = reply && group?.mayBePrivate({ ...reply, nickname: (0, import_chunk_RFGHASBJ.resourceOf)(reply.to ?? "") });
+    const content = isPrivate ? { ...entry, reply: { id: reply.id, text: "" } } : entry;
+    const stanza = await (0, import_chunk_NCM4EILU.stanzaFor)(session.cipher, connection, content, Boolean(group));
     const first = entry.attempt ?? {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
@@ -5574,7 +5693,7 @@ async function lookUp(archive, { id, attempt }) {
 }
 var unconfirmed = () => new import_chunk_WYRSUOJD.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
 function guardUnloading(session, unsent) {
-  if (session.options.store || !globalThis.addEventListener) return;
+  if (!isInMemory(session.options.store) || !globalThis.addEventListener) return;
   const ask = (event) => event.preventDefault();
   function update() {
     if (unsent.get().length > 0 && !session.isStopped) addEventListener("beforeunload", ask);
@@ -6077,6 +6196,11 @@ var Contacts = class {
   /** @param {string} address */
   has(address) {
     return this.items.has(address);
+  }
+  /** An entry also blocks what belongs to it: a domain its users, and a person her devices. @param {string} address */
+  isBlocked(address) {
+    const entries = [address, (0, import_chunk_RFGHASBJ.bare)(address), (0, import_chunk_RFGHASBJ.domainOf)(address)];
+    return this.blocked.get().some((one) => entries.includes(one));
   }
   /** @param {string} address */
   seesPresence(address) {
@@ -6739,7 +6863,7 @@ var Session = class {
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** The features that it announces. The other entry points add theirs before the first connection. */
-  features = import_chunk_ZROR3XJK.OWN_FEATURES;
+  features = import_chunk_NCM4EILU.OWN_FEATURES;
   /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
   handlers = /* @__PURE__ */ new Map();
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -6803,7 +6927,7 @@ var Session = class {
       (0, import_chunk_RFGHASBJ.export_xml)(
         "presence",
         {},
-        (0, import_chunk_ZROR3XJK.capabilities)(this.features),
+        (0, import_chunk_NCM4EILU.capabilities)(this.features),
         this.show && (0, import_chunk_RFGHASBJ.export_xml)("show", {}, this.show)
       )
     );
@@ -6918,7 +7042,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_ZROR3XJK.findServices)(connection);
+    const services = await (0, import_chunk_NCM4EILU.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -6932,7 +7056,7 @@ var Session = class {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
       const handler = isRequest && this.handlers.get(element.getChildElements()[0]?.getNS());
       if (handler) return handler(element, connection);
-      if (isRequest) connection.send((0, import_chunk_ZROR3XJK.answerTo)(element, this.account, this.features));
+      if (isRequest) connection.send((0, import_chunk_NCM4EILU.answerTo)(element, this.account, this.features));
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -6997,13 +7121,13 @@ function createChat(options) {
   waitInRemoteGroups(parts, hasPush);
   let loadCalls;
   session.prepare = async () => {
-    loadCalls = (0, import_chunk_ZROR3XJK.followCalls)(parts, await options.calls);
+    loadCalls = (0, import_chunk_NCM4EILU.followCalls)(parts, await options.calls);
     const extension = (
       /** @type {import('./cipher.js').Extension | undefined} */
       await options.encryption
     );
     session.cipher = await extension?.attach(parts, {
-      Archive: import_chunk_ZROR3XJK.Archive,
+      Archive: import_chunk_NCM4EILU.Archive,
       ChatError: import_chunk_WYRSUOJD.ChatError,
       Job: import_chunk_WYRSUOJD.Job,
       expectReturn: import_chunk_WYRSUOJD.expectReturn,
