@@ -203,6 +203,38 @@ async fn a_refresh_token_outlasts_the_join_secret() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_token_key_deletes_no_device_password() -> Result<()> {
+    let provider = OidcProvider::start()?;
+    let server = Server::start(Kind::Eider, &config(&provider))?;
+    let page = sign_in([&server; 3], &provider, "anna").await?;
+    let password = create(&server, page.ticket()?, "Phone").await?;
+    let log_in = async || scram(&server, Hash::Sha256, &password).await;
+
+    server.terminate()?;
+    std::fs::remove_file(server.directory.join("data/token.key"))?;
+    server.run()?;
+    logged(&server, "account disabled by its source", 1).await?;
+    assert_eq!(log_in().await?, "account-disabled");
+
+    // An access token enables the account, and pauses the password. Its expiry then only ends the session.
+    let (mut client, told) = with_bearer(&server, &provider.token("anna", 1)?).await?;
+    assert_eq!(told, "success");
+    client.open().await?;
+    client.bind("desk").await?;
+    assert_eq!(ends(&mut client).await?, "reset");
+
+    let page = sign_in([&server; 3], &provider, "anna").await?;
+    page.expect(200, &["Phone", "resume_password"]);
+    assert_eq!(log_in().await?, "account-disabled");
+    let id = page.between("name='client' value='password-", '\'')?;
+    let resume = format!("resume_password&client=password-{id}");
+    act(&server, page.ticket()?, &resume).await?;
+    grows(&provider, "refreshed").await?;
+    assert_eq!(log_in().await?, "success");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_sixth_browser_ends_the_oldest_login_but_does_not_log_it_out() -> Result<()> {
     let provider = OidcProvider::start()?;
     let server = Server::start(Kind::Eider, &config(&provider))?;

@@ -6,10 +6,16 @@
 //! and the administrators. Any other account is checked when it next logs in, unless it has no permanent id.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 
 use anyhow::{Context as _, Result, ensure};
+use axum::http::{HeaderMap, StatusCode};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Cluster, Kind, Server, free_port};
 use eider_tests::load::scram::Hash;
+use eider_tests::scripts::run::PASSWORD;
 use parking_lot::Mutex;
 use serde_json::json;
 
@@ -282,6 +288,49 @@ async fn without_lookups_devices_are_paused_until_the_password_is_accepted() -> 
     ensure!(phone.shows_content(&server).await?);
     assert_eq!(outcomes().await?, ["success", "success"]);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn without_lookups_an_overdue_session_ends_but_not_during_an_outage() -> Result<()> {
+    static IS_DOWN: AtomicBool = AtomicBool::new(false);
+    static FAILURES: AtomicU32 = AtomicU32::new(0);
+    let router = axum::Router::new().fallback(|headers: HeaderMap| {
+        let basic = &headers["authorization"].as_bytes()["Basic ".len()..];
+        let login = BASE64_STANDARD.decode(basic).unwrap_or_default();
+        std::future::ready(if IS_DOWN.load(SeqCst) {
+            FAILURES.fetch_add(1, SeqCst);
+            StatusCode::SERVICE_UNAVAILABLE
+        } else if login.ends_with(PASSWORD.as_bytes()) {
+            StatusCode::OK
+        } else {
+            StatusCode::UNAUTHORIZED
+        })
+    });
+    let listener = tokio::net::TcpListener::bind(("127.0.0.1", free_port()?)).await?;
+    let config = format!(
+        "[[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'http'\nrecheck_seconds = 1\ntimeout_ms = 20000\n\
+         http.url = 'http://{}/'",
+        listener.local_addr()?
+    );
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    let server = Server::start(Kind::Eider, &config)?;
+
+    // Only Bert's last login is old. Anna's name comes first in each round.
+    let mut bert = online(&server, "bert").await?;
+    backdate(&server, "confirmed/%", 31).await?;
+    let mut anna = online(&server, "anna").await?;
+    IS_DOWN.store(true, SeqCst);
+    backdate(&server, "confirming", 31).await?;
+    until("three rounds have failed", async || {
+        Ok(FAILURES.load(SeqCst) >= 3)
+    })
+    .await?;
+    bert.barrier().await?;
+
+    IS_DOWN.store(false, SeqCst);
+    assert_eq!(ended(&mut bert).await?, "reset");
+    anna.barrier().await?;
+    online(&server, "bert").await.map(drop)
 }
 
 /// The service shows no time of a password's change.

@@ -9,7 +9,7 @@ use eider_tests::scripts::client::{Client, Transport};
 use serde_json::{Value, json};
 
 use super::unconfirmed::{Phone, backdate};
-use super::{FAST, failure, gets};
+use super::{FAST, ended, failure, gets};
 use crate::commands::run;
 use crate::device_passwords::REQUEST_TOKEN;
 use crate::fast::one_round_trip;
@@ -269,6 +269,22 @@ async fn notifications_lose_their_text_after_a_month_without_a_login() -> Result
     log_in(&server, "anna", &token).await?.close().await?;
     ensure!(phone.shows_content(&server).await?);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_ends_after_a_month_without_a_login() -> Result<()> {
+    let config = config(&format!("secret = '{SECRET}'"));
+    let config = config.replace("timeout_ms", "recheck_seconds = 1\ntimeout_ms");
+    let server = Server::start(Kind::Eider, &config)?;
+    let hmac = format!("-sha256 -hmac {SECRET}");
+    let claims = json!({ "sub": "anna", "exp": FUTURE });
+    let token = sign(&server, "HS256", &hmac, &claims)?;
+    let mut anna = log_in(&server, "anna", &token).await?;
+
+    backdate(&server, "confirmed/%", 31).await?;
+    backdate(&server, "confirming", 31).await?;
+    assert_eq!(ended(&mut anna).await?, "reset");
+    log_in(&server, "anna", &token).await.map(drop)
 }
 
 #[tokio::test]

@@ -12,6 +12,7 @@ mod active;
 pub mod admins;
 pub mod binding;
 mod details;
+mod overdue;
 mod passwords;
 mod provider;
 mod recheck;

@@ -26,16 +26,36 @@ fn name_at(jid: &str, host: &str) -> Option<String> {
 
 impl SourcedAccounts {
     /// The user names of a host's active accounts: its administrators, and those with a session on any member or with a push
-    /// registration. The sessions of a member that does not answer are left to the next round of checks.
+    /// registration.
     pub(super) async fn active_names(
         &self,
         source: &HostSource,
     ) -> Result<BTreeSet<String>, Fault> {
-        let sessions = &self.changes.sessions;
         let host = source.host.as_str();
         let config = self.config.borrow().clone();
         let mut names =
             BTreeSet::from_iter(config.administrators().filter_map(|jid| name_at(jid, host)));
+        names.extend(self.session_names(host).await);
+        let mut after = AccountId(0);
+        loop {
+            let page = self
+                .changes
+                .storage
+                .push_accounts(after, PAGE_SIZE)
+                .await
+                .map_err(Fault::new)?;
+            let Some((last, _)) = page.last() else {
+                return Ok(names);
+            };
+            after = *last;
+            names.extend(page.iter().filter_map(|(_, jid)| name_at(jid, host)));
+        }
+    }
+
+    /// The user names with a session on any member. Those at a member that does not answer are left to the next round of checks.
+    pub(super) async fn session_names(&self, host: &str) -> BTreeSet<String> {
+        let sessions = &self.changes.sessions;
+        let mut names = BTreeSet::new();
         for session in sessions.all() {
             names.extend(name_at(session.bare.as_str(), host));
         }
@@ -61,22 +81,8 @@ impl SourcedAccounts {
             }
             request.after = ends.into_iter().min();
             if request.after.is_none() {
-                break;
+                return names;
             }
-        }
-        let mut after = AccountId(0);
-        loop {
-            let page = self
-                .changes
-                .storage
-                .push_accounts(after, PAGE_SIZE)
-                .await
-                .map_err(Fault::new)?;
-            let Some((last, _)) = page.last() else {
-                return Ok(names);
-            };
-            after = *last;
-            names.extend(page.iter().filter_map(|(_, jid)| name_at(jid, host)));
         }
     }
 

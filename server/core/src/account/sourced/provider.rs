@@ -2,10 +2,10 @@
 //!
 //! The *grant* is what this server has stored from the user's sign-in, mainly the refresh token.
 
-use eider_net::stream::{Confirmation, Kick};
+use eider_net::stream::{Confirmation, Kick, PausedPasswords};
 use eider_sources::oidc::{GrantStatus, Oidc};
 use eider_sources::{Fault, HostSource};
-use eider_storage::{AccountSource, AccountSummary, StatusUpdate};
+use eider_storage::{AccountSource, AccountSummary, LoginRecord, StatusUpdate};
 use eider_xmpp::jid::{BareJid, Jid};
 
 use super::SourcedAccounts;
@@ -61,16 +61,29 @@ impl SourcedAccounts {
         // There is no refresh token to check. Device passwords, and sessions from before the host used the provider, would
         // otherwise stay valid forever.
         let login = self.changes.storage.account_by_id(account.id).await;
-        if login.map_err(Fault::new)?.is_some_and(|login| {
-            !login.device_passwords.is_empty() || login.status.source != AccountSource::Oidc
-        }) {
-            // This answer disables the account.
-            return Ok(Answer::Unverifiable);
+        if let Some(login) = login.map_err(Fault::new)? {
+            // Both answers disable the account.
+            if login.status.source != AccountSource::Oidc {
+                return Ok(Answer::Unclaimed);
+            }
+            if self.has_unpaused_password(&account.host, &login).await? {
+                return Ok(Answer::Unverifiable);
+            }
         }
         if standing == GrantStatus::Lapsed {
             self.reset_sessions(account).await;
         }
         Ok(Answer::CannotTell)
+    }
+
+    async fn has_unpaused_password(&self, host: &str, login: &LoginRecord) -> Result<bool, Fault> {
+        if login.device_passwords.is_empty() {
+            return Ok(false);
+        }
+        let paused = PausedPasswords::of(&*self.changes.storage, host, login.id);
+        let paused = paused.get().await.map_err(Fault::new)?;
+        let mut passwords = login.device_passwords.iter();
+        Ok(passwords.any(|one| !paused.contains(&one.id)))
     }
 
     /// Starts or ends the time after which an account that cannot be checked gets notifications without their texts.
@@ -92,9 +105,9 @@ impl SourcedAccounts {
         noted.map_err(Fault::new)
     }
 
-    /// Makes an account's clients log in again, with a new access token. If the account's home member does not answer, the next
-    /// periodic check tries again.
-    async fn reset_sessions(&self, account: &AccountSummary) {
+    /// Makes an account's clients log in again. If the account's home member does not answer, the next periodic check tries
+    /// again.
+    pub(super) async fn reset_sessions(&self, account: &AccountSummary) {
         let Ok(jid) = Jid::parse(&format!("{}@{}", account.localpart, account.host)) else {
             return;
         };

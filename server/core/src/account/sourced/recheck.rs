@@ -62,8 +62,10 @@ pub(super) enum Answer {
     Refused,
     /// The provider has refused it for a long time.
     Revoked,
-    /// The user has credentials, but no token with which the provider could be asked.
+    /// The user has device passwords, but no token with which the provider could be asked. Its key may have been lost.
     Unverifiable,
+    /// The account is from before the host used the provider, and its user has not signed in since.
+    Unclaimed,
 }
 
 /// What a pass through a host's accounts has found so far.
@@ -249,6 +251,9 @@ impl SourcedAccounts {
             pass.source_works = true;
             pass.recent_suspensions = 0;
             self.check_all_accounts(source, pass).await?;
+        }
+        if source.settings.confirms_only_at_login() {
+            self.reset_overdue_sessions(source).await?;
         }
         Ok(())
     }
@@ -457,7 +462,7 @@ impl SourcedAccounts {
 }
 
 /// Whether the source passes the test of `eider check`. An error if it is too busy to be tested.
-async fn passes_test(source: &HostSource) -> Result<bool, Fault> {
+pub(super) async fn passes_test(source: &HostSource) -> Result<bool, Fault> {
     let probe = |source: Arc<dyn Source>| async move { source.probe(&Steps::default()).await };
     // The test may take three times `timeout_ms`.
     match source.ask(3, probe).await {
@@ -535,12 +540,12 @@ impl Pass {
                 tracing::warn!(account, "{MISMATCH}");
                 vec![StatusUpdate::Suspend]
             }
-            Answer::Refused | Answer::Revoked => vec![StatusUpdate::Suspend],
+            Answer::Refused | Answer::Revoked | Answer::Unverifiable => vec![StatusUpdate::Suspend],
             Answer::Absent | Answer::Expired => {
                 self.recent_suspensions += 1;
                 vec![StatusUpdate::Suspend]
             }
-            Answer::Disabled | Answer::Unverifiable => vec![StatusUpdate::DisabledBySource(true)],
+            Answer::Disabled | Answer::Unclaimed => vec![StatusUpdate::DisabledBySource(true)],
         }
     }
 }
