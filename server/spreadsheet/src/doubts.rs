@@ -171,7 +171,7 @@ fn heading_of(table: &Table, index: usize) -> &str {
     }
 }
 
-fn label(table: &Table, index: usize) -> String {
+pub(super) fn label(table: &Table, index: usize) -> String {
     match heading_of(table, index) {
         "" => format!("column {}", index + 1),
         heading => format!("column {} ({heading:?})", index + 1),

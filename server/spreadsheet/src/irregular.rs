@@ -1,4 +1,4 @@
-//! Handles the rows that are not simply one person each: footers, disabled people, repetitions, and those below a merged cell.
+//! Handles the rows that are not simply one person each: footers, repetitions, and those below a merged cell.
 //!
 //! A `Table` has the header and the rows that are not empty, each with its line number in the file. `filled` returns the cells of
 //! a row that are not empty. The `Layout` says what the columns mean: `used` lists those that the import reads, each with its
@@ -131,18 +131,6 @@ pub(super) fn fill_down(table: &mut Table, layout: &Layout) {
     }
 }
 
-/// The reason, if a status column marks the row's person as disabled.
-pub(super) fn why_disabled(row: &Row, layout: &Layout) -> Option<String> {
-    let mut statuses = layout.used.iter().filter(|one| one.column.is_status());
-    let status = statuses
-        .find(|one| vocabulary::is_disabled(row.cell(one.index), one.column) == Some(true))?;
-    Some(format!(
-        "{:?} in column {} marks this person as disabled",
-        row.cell(status.index),
-        status.index + 1
-    ))
-}
-
 /// Warns of content that is imported as it stands, but may have been meant differently.
 pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
     let Table { header, rows, .. } = table;
@@ -183,22 +171,6 @@ pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
                 "line {} has only one cell, and is read as a person",
                 row.line
             ));
-        }
-    }
-    // Each unknown status is reported once. `is_disabled` returns `None` for a word that it does not know.
-    let mut unknown = HashSet::new();
-    for status in layout.used.iter().filter(|one| one.column.is_status()) {
-        for row in rows {
-            let cell = row.cell(status.index);
-            if unknown.len() < PROBLEMS_SHOWN
-                && vocabulary::is_disabled(cell, status.column).is_none()
-                && unknown.insert(cell)
-            {
-                all.push(format!(
-                    "the status {cell:?}, first in line {}, is unknown and is read as active",
-                    row.line
-                ));
-            }
         }
     }
     all

@@ -8,6 +8,7 @@ mod hidden;
 mod irregular;
 mod name_sets;
 mod person;
+mod statuses;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -132,21 +133,25 @@ impl Problems {
     }
 
     pub fn into_result(mut self) -> Result<(), Error> {
-        let count = self.0.len();
-        if count == 0 {
+        if self.0.is_empty() {
             return Ok(());
         }
         self.0.sort_by_key(|(line, _)| *line);
-        let shown = self.0.into_iter().take(PROBLEMS_SHOWN);
-        let mut lines = Vec::from_iter(shown.map(|(_, text)| text));
-        if count > PROBLEMS_SHOWN {
-            lines.push(format!("and {} more", count - PROBLEMS_SHOWN));
-        }
-        let lines = lines.join("\n");
+        let lines = shortened(self.0.into_iter().map(|(_, text)| text), "\n");
         Err(Error::new(format!(
             "nothing was imported; correct the file and try again:\n{lines}"
         )))
     }
+}
+
+/// Joins the first items, and says how many more there are.
+fn shortened(items: impl ExactSizeIterator<Item = String>, separator: &str) -> String {
+    let count = items.len();
+    let mut shown = Vec::from_iter(items.take(PROBLEMS_SHOWN));
+    if count > PROBLEMS_SHOWN {
+        shown.push(format!("and {} more", count - PROBLEMS_SHOWN));
+    }
+    shown.join(separator)
 }
 
 fn check_size(bytes: usize) -> Result<(), Error> {
@@ -223,10 +228,11 @@ pub fn doubts(text: &str, host: &str, options: &Options) -> Vec<Doubt> {
 /// Reads the people of `host` from a CSV text.
 ///
 /// # Errors
-/// If the columns are unclear, or rows have mistakes.
+/// If the columns or the statuses are unclear, or rows have mistakes.
 pub fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Error> {
     let (table, layout, mut sheet) = prepare(text, host, options)?;
     doubts::check(&table, host, options)?;
+    statuses::check(&table, &layout)?;
     sheet.warnings = irregular::warnings(&table, &layout);
     let spare_user = doubts::spare_user_doubt(&table, &layout);
     sheet.warnings.extend(spare_user.map(|doubt| doubt.what));
@@ -240,7 +246,7 @@ pub fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, Error> {
             continue;
         }
         let person = Person::read(row, &layout, host);
-        if let Some(reason) = irregular::why_disabled(row, &layout) {
+        if let Some(reason) = statuses::why_disabled(row, &layout) {
             sheet.skip(row.line, reason);
             // `person` is a `Result`, so a mistake in a disabled row is ignored.
             sheet.disabled.extend(person);

@@ -1,6 +1,7 @@
 //! Lists as people and programs save them.
 
 mod rosters;
+mod statuses;
 
 use std::io::{Cursor, Write as _};
 
@@ -106,7 +107,6 @@ fn footers_and_disabled_rows_are_skipped_and_named() {
         people(&sheet("Name,Block credential\nAl,False\nBo,True")),
         "al/Al/"
     );
-    assert!(sheet("Name,Status\nAl,Abroad").warnings[0].contains("Abroad"));
 }
 
 #[test]

@@ -95,10 +95,14 @@ pub(super) const TOTALS: &str = "total totals subtotal grandtotal count summe ge
 const ANSWERS: [&str; 3] = ["yesno", "yn", "truefalse"];
 const YES: &str = "true yes y x wahr ja vrai oui verdadero sí si sim да истина 是";
 const NO: &str = "false no n falsch nein faux non falso não нет ложь 否";
-const ACTIVE: &str = "active enabled enrolled current aktiv actif activo ativo активен 在读 在校 在籍 在职 正常 启用 在學 在職";
+const ACTIVE: &str = "active enabled enrolled current aktiv actif activo ativo активен 在读 在校 在籍 在职 正常 启用 在學 在職 \
+    activa ativa attivo actief";
 const INACTIVE: &str = "inactive disabled blocked suspended terminated archived deleted left withdrawn graduated inaktiv gesperrt \
     deaktiviert ausgeschieden abgemeldet inactif désactivé sorti inactivo inativo baja bloqueado уволен выбыл \
-    tobedeleted 离职 已离职 毕业 已毕业 转出 退学 休学 离校 禁用 停用 離職 畢業";
+    tobedeleted 离职 已离职 毕业 已毕业 转出 退学 休学 离校 禁用 停用 離職 畢業 \
+    transferred transferredout expelled alumni alumnus alumna former leaver withdrew droppedout unenrolled notenrolled notactive \
+    deactivated resigned dismissed deceased ausgetreten abgegangen entlassen ehemalig radié exclu expulsado egresado inactiva \
+    inativa отчислен 已转出 开除 轉出 退學 開除";
 
 /// The meaning of a known heading.
 #[derive(Clone, Copy)]

@@ -176,6 +176,13 @@ await step("a hidden row is imported or skipped as the administrator chooses", a
   await admin.go("Update preview");
   await admin.sees("school-hidden-preview", "Tom Former");
 });
+await step("an unknown status is refused until its column is left unused", async () => {
+  await preview(save("statuses.csv", "User name,Name,Status\nt3,Ida Away,Abroad\n"));
+  await admin.sees("school-status", 'line 2: "Abroad" in column 3');
+  await admin.fill({ "3. Status": "Not used" });
+  await admin.go("Update preview");
+  await shows(admin.page, "#summary", "New accounts: 1.");
+});
 await step("pupils see the teachers, and only teachers talk to the outside", async () => {
   await admin.go("Overview");
   await admin.open("Edit settings");
