@@ -7,6 +7,7 @@ mod check;
 mod commands;
 mod holders;
 mod removal;
+mod reported;
 
 use std::time::{Duration, Instant};
 

@@ -200,4 +200,8 @@ fn show(global: &Global, details: &ReportDetails) {
     output::line("");
     let none = "the report names no message that is still archived";
     output::table(&["sent", "from", "writer", "message"], &rows, none);
+    for file in details.messages.iter().flat_map(|one| &one.deleted_files) {
+        let url = printable(&file.url);
+        output::line(format_args!("deleted file, link valid for an hour: {url}"));
+    }
 }

@@ -21,6 +21,7 @@ use eider_storage::{AccountId, Storage, UPLOAD_SLOT_SECONDS, Upload};
 use futures_util::StreamExt as _;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::evidence::{EvidenceLinks, is_kept};
 use crate::store::{Backend, BlobStore, Bucket, Files, Folder, Part, direct_uploads};
 use crate::{quota, store};
 
@@ -79,8 +80,9 @@ impl UploadHttpState {
         self.files.store().ok_or(UNAVAILABLE)
     }
 
-    /// The database row of an upload, unless it has expired or its host is no longer served.
-    async fn find(&self, id: &str) -> Result<Upload, Refusal> {
+    /// The database row of an upload, unless it has expired or its host is no longer served. A deleted file that a report keeps is
+    /// found only with the query string of the report's link.
+    async fn find(&self, id: &str, query: Option<&str>) -> Result<Upload, Refusal> {
         if !store::is_id(id) {
             return Err(NO_SUCH_FILE);
         }
@@ -91,14 +93,10 @@ impl UploadHttpState {
             return Ok(upload);
         }
 
-        // Whoever handles an open report must still see its files.
-        let is_deleted = upload.expires_at.0 == 0 && upload.stored_at.is_some();
-        if is_deleted
-            && self
-                .storage
-                .upload_is_reported(id)
-                .await
-                .map_err(lookup_failed)?
+        let (storage, query) = (&*self.storage, query.ok_or(NO_SUCH_FILE)?);
+        let links = EvidenceLinks::load(storage).await.map_err(lookup_failed)?;
+        if links.allows(query, id, clock::timestamp())
+            && is_kept(storage, &upload).await.map_err(lookup_failed)?
         {
             return Ok(upload);
         }
@@ -176,7 +174,7 @@ async fn admit(
     id: String,
     headers: &HeaderMap,
 ) -> Result<PendingUpload, Refusal> {
-    let upload = state.find(&id).await?;
+    let upload = state.find(&id, None).await?;
     if upload.stored_at.is_some() {
         return Err(ALREADY_UPLOADED);
     }
@@ -314,6 +312,7 @@ async fn discard(body: &mut BodyDataStream, bytes_max: u64) {
 async fn download(
     State(state): State<Arc<UploadHttpState>>,
     Path((id, name)): Path<(String, String)>,
+    uri: Uri,
     method: Method,
     headers: HeaderMap,
 ) -> Response {
@@ -323,7 +322,7 @@ async fn download(
     } else {
         store::imported_id(&format!("{}/{id}/{name}", store::PATH))
     };
-    match serve_file(&state, &id, &method, &headers).await {
+    match serve_file(&state, &id, uri.query(), &method, &headers).await {
         Ok(response) => response,
         Err(refusal) => refusal.into_response(),
     }
@@ -341,7 +340,7 @@ async fn download_imported(
         return StatusCode::NOT_FOUND.into_response();
     }
     let id = store::imported_id(&percent_decoded(uri.path()));
-    let response = serve_file(&state, &id, &method, &headers).await;
+    let response = serve_file(&state, &id, uri.query(), &method, &headers).await;
     response.unwrap_or_else(IntoResponse::into_response)
 }
 
@@ -361,16 +360,17 @@ fn percent_decoded(path: &str) -> String {
 async fn serve_file(
     state: &Arc<UploadHttpState>,
     id: &str,
+    query: Option<&str>,
     method: &Method,
     headers: &HeaderMap,
 ) -> Result<Response, Refusal> {
-    let mut upload = state.find(id).await?;
+    let mut upload = state.find(id, query).await?;
     let store = state.store()?;
     // The bucket does not report uploads, so the first download checks whether the file has arrived.
     if upload.stored_at.is_none() && matches!(store.backend(), Backend::Bucket(_)) {
         // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
         run_to_completion(finalise(state.clone(), id.to_owned())).await?;
-        upload = state.find(id).await?;
+        upload = state.find(id, query).await?;
     }
     if upload.stored_at.is_none() {
         return Err(NO_SUCH_FILE);

@@ -1,5 +1,6 @@
 //! Operations on spam and abuse reports.
 
+mod files;
 mod forward;
 
 use eider_base::clock;
@@ -12,6 +13,7 @@ use eider_xmpp::payload::forwarding;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+pub use self::files::ReportedFile;
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, host_of};
 use crate::accounts::date;
 use crate::paging::{cursor, parse_cursor};
@@ -92,10 +94,22 @@ impl Operation for ReportShow {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let report = find(context, &self.id, self.host.as_deref()).await?;
-        let messages = messages(context, &report).await?;
+        let mut shown = Vec::new();
+        for evidence in messages(context, &report).await? {
+            let Some(mut message) = ReportedMessage::of(&evidence) else {
+                continue;
+            };
+            if report.closed_at.is_none() {
+                let supplied = message.reporter_text.as_deref().unwrap_or_default();
+                let text = format!("{} {supplied}", message.xml);
+                let writer_host = evidence.writer.as_ref().map(Jid::domain);
+                message.deleted_files = files::deleted(context, &text, writer_host).await?;
+            }
+            shown.push(message);
+        }
         Ok(ReportDetails {
             report: report.into(),
-            messages: messages.iter().filter_map(ReportedMessage::of).collect(),
+            messages: shown,
         })
     }
 }
@@ -231,6 +245,9 @@ pub struct ReportedMessage {
     pub xml: String,
     /// Who wrote it, if it is in a room of a host that the caller administers.
     pub in_room: Option<RoomMessageOrigin>,
+    /// Its files that have been deleted, while the report is open. Their links in the message no longer work.
+    #[serde(default)]
+    pub deleted_files: Vec<ReportedFile>,
 }
 
 /// Identifies a reported message in a room, for a retraction or a ban.
@@ -249,6 +266,8 @@ pub struct RoomMessageOrigin {
 /// A reported message. Only `forwarded` may be sent to another server.
 struct Evidence {
     forwarded: Element,
+    /// `None` in a report from another server, which can name anybody.
+    writer: Option<Jid>,
     reporter_text: Option<String>,
     in_room: Option<RoomMessageOrigin>,
 }
@@ -266,6 +285,7 @@ impl ReportedMessage {
             reporter_text: evidence.reporter_text.clone(),
             xml: message.to_xml(),
             in_room: evidence.in_room.clone(),
+            deleted_files: Vec::new(),
         })
     }
 }
@@ -291,6 +311,7 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
         let all = Element::parse_stored(format!("<x>{}</x>", report.evidence));
         let evidence = |forwarded: Element| Evidence {
             forwarded,
+            writer: None,
             reporter_text: None,
             in_room: None,
         };
@@ -313,6 +334,7 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
             .with_child(message);
         found.push(Evidence {
             forwarded,
+            writer: Jid::parse(disclosed.version.writer.as_str()).ok(),
             reporter_text: disclosed.reporter_text,
             in_room,
         });

@@ -2,7 +2,7 @@
 
 use eider_admin::operations::host_of;
 use eider_admin::operations::reports::{
-    ReportClose, ReportDetails, ReportForward, ReportInfo, ReportList, ReportShow,
+    ReportClose, ReportDetails, ReportForward, ReportInfo, ReportList, ReportShow, ReportedMessage,
 };
 use eider_admin::operations::rooms::RoomShow;
 use eider_admin::operations::users::UserEnable;
@@ -140,10 +140,12 @@ async fn disable(visit: &Visit, writer: &str) -> Option<Action> {
     visit.action("Disable account", UserEnable::NAME, &fixed)
 }
 
-/// A message's text. The message of a picture or another file is only its URL, which becomes a link.
-fn message_text(body: &str) -> Cell {
+/// A message's text. The message of a picture or another file is only its URL, which becomes a link unless the file is deleted.
+fn message_text(message: &ReportedMessage) -> Cell {
+    let body = message.body.as_deref().unwrap_or_default();
     let is_url = body.starts_with("https://") && body.bytes().all(|byte| byte.is_ascii_graphic());
-    text(body).link(is_url.then(|| body.to_owned()))
+    let is_link = is_url && message.deleted_files.is_empty();
+    text(body).link(is_link.then(|| body.to_owned()))
 }
 
 async fn messages(visit: &Visit, found: &ReportDetails) -> Table {
@@ -174,9 +176,9 @@ async fn messages(visit: &Visit, found: &ReportDetails) -> Table {
             (Some(supplied), _) => {
                 text(supplied).note("Encrypted. Unverified text from the reporter")
             }
-            (None, Some(body)) if is_retracted => message_text(body).note("Retracted"),
+            (None, Some(_)) if is_retracted => message_text(one).note("Retracted"),
             (None, None) if is_retracted => cell::badge(Tone::Neutral, "Retracted"),
-            (None, body) => message_text(body.as_deref().unwrap_or_default()),
+            (None, _) => message_text(one),
         };
         let sent = cell::time(one.at.as_deref().unwrap_or_default());
         let written_by = look_up(visit, writer).await;
@@ -185,6 +187,11 @@ async fn messages(visit: &Visit, found: &ReportDetails) -> Table {
             None => disable(visit, writer).await,
         };
         rows.push([body, written_by, sent, cell::buttons(writer, [action])]);
+        for file in &one.deleted_files {
+            let link = text(&file.name).link(Some(file.url.clone()));
+            let note = "Deleted file. This link works for an hour";
+            rows.push([link.note(note), text(""), text(""), text("")]);
+        }
     }
     Table::new(
         &["Message", "Written by", "Sent", ""],
