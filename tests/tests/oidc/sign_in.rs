@@ -203,17 +203,21 @@ async fn a_refresh_token_outlasts_the_join_secret() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lost_token_key_deletes_no_device_password() -> Result<()> {
+async fn a_lost_token_key_deletes_no_device() -> Result<()> {
     let provider = OidcProvider::start()?;
     let server = Server::start(Kind::Eider, &config(&provider))?;
     let page = sign_in([&server; 3], &provider, "anna").await?;
     let password = create(&server, page.ticket()?, "Phone").await?;
     let log_in = async || scram(&server, Hash::Sha256, &password).await;
+    with_token(&server, &password).await?;
 
     server.terminate()?;
     std::fs::remove_file(server.directory.join("data/token.key"))?;
     server.run()?;
     logged(&server, "account disabled by its source", 1).await?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    let clients: i64 = database.query_row("SELECT count(*) FROM client", [], |row| row.get(0))?;
+    assert_eq!(clients, 1);
     assert_eq!(log_in().await?, "account-disabled");
 
     // An access token enables the account, and pauses the password. Its expiry then only ends the session.
