@@ -147,7 +147,7 @@ async fn with_different_homes(case: &Case, member: &Server) -> Result<usize> {
 
 fn has_step(script: &Script, steps: &[&str]) -> bool {
     let mut lines = script.steps.iter().map(|step| step.words.join(" "));
-    lines.any(|line| steps.contains(&line.as_str()))
+    lines.any(|line| steps.iter().any(|step| line.starts_with(step)))
 }
 
 fn restarts(script: &Script) -> bool {

@@ -15,7 +15,7 @@ use eider_xmpp::payload::muc::sub::Node;
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use crate::affiliation::{Affiliations, Entry};
-use crate::config::RoomConfig;
+use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::muted_nicks::MutedNicks;
 use crate::nick;
 use crate::own_names::involves_nick;
@@ -116,6 +116,15 @@ impl Room {
         after.reveals_jids(before) && self.live_position().position > 0
     }
 
+    /// Whether a stored occupant may have had this pseudonym before a change that was made while the server was stopped.
+    pub(crate) fn may_be_exposed(&self, nick: &str, account: &BareJid) -> bool {
+        self.config.shows_jids
+            && self.config.anonymity_changes > 0
+            && self.config.anonymous_up_to == UNTIL_NEXT_MESSAGE
+            && self.live_position().position > 0
+            && is_pseudonym(nick, account)
+    }
+
     pub(crate) fn end_reserved_pseudonyms(&self, rows: &mut Vec<RoomAffiliation>) {
         self.affiliations.end_pseudonyms(rows, |account, key| {
             self.is_nick_free(account.as_str(), key)
@@ -197,10 +206,14 @@ impl Task {
         let account = &input.from.bare;
         let sent =
             RecentMessages::archived(&*self.shared.storage, room.id, account.as_str(), false);
-        let reading = anonymous_nicks(sent, room.config.anonymous_up_to);
-        let mut keys = Box::pin(reading)
-            .await
-            .map_err(|error| storage_error(&error))?;
+        let wanted = input.stanza.to().and_then(|to| nick::key(to.resource()?));
+        let reading = anonymous_nicks(sent, room.config.anonymous_up_to, wanted.as_ref());
+        let mut keys = match (Box::pin(reading).await, wanted) {
+            (Ok(keys), _) => keys,
+            // She can still join while an archive database is down, under her address.
+            (Err(_), Some(wanted)) => HashSet::from([wanted]),
+            (Err(error), None) => return Err(storage_error(&error)),
+        };
 
         // The change has ended the reservations, so an admin has made this one since.
         let entry = room.affiliations.get(account.as_str());
@@ -215,15 +228,20 @@ impl Task {
 }
 
 /// The keys of the nicknames in a sender's last messages up to `boundary`, except that of a newest message that shows her address.
+/// If that is the `wanted` one, the others do not matter.
 async fn anonymous_nicks(
     sent: RecentMessages<'_>,
     boundary: i64,
+    wanted: Option<&String>,
 ) -> Result<HashSet<String>, Error> {
     let mut keys = HashSet::new();
     let Some((position, message)) = sent.clone().older().await? else {
         return Ok(keys);
     };
     let known = nick_key_of(&message).filter(|_| position.0 > boundary);
+    if wanted.is_some() && wanted == known.as_ref() {
+        return Ok(keys);
+    }
 
     let mut earlier = sent.before(Position(boundary.saturating_add(1)));
     for _ in 0..MESSAGES_MAX {

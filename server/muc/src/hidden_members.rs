@@ -7,6 +7,7 @@ use std::hash::BuildHasher as _;
 use eider_core::messages::recent::RecentMessages;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, FullJid};
+use eider_xmpp::payload::visible::is_only_marker;
 use eider_xmpp::stanza::Kind;
 use foldhash::fast::RandomState;
 
@@ -24,7 +25,7 @@ pub(crate) struct ShownNicks {
     /// Hashes of the sender's occupant JID and account, and the recipient's account, of recent private messages.
     private: VecDeque<u64>,
     hasher: RandomState,
-    /// The recipient of the stanza that the room is handling, if the archive has a message of hers under that nickname.
+    /// The recipient of the stanza that the room is handling, if the sender can read her last message, and it has that nickname.
     in_archive: Option<FullJid>,
 }
 
@@ -90,10 +91,15 @@ impl Task {
 
         let (storage, account) = (&*self.shared.storage, occupant.account.as_str());
         let mut sent = RecentMessages::archived(storage, room.id, account, false);
-        if let Ok(Some((_, newest))) = Box::pin(sent.older()).await
-            && newest.from() == Some(&occupant.jid.to_jid())
+        let hidden = room.hidden_up_to(&input.from.bare, true);
+        while let Ok(Some((position, message))) = Box::pin(sent.older()).await
+            && Some(position) > hidden
         {
-            room.shown_nicks.in_archive = Some(occupant.jid.clone());
+            if !is_only_marker(&message) {
+                let is_shown = message.from() == Some(&occupant.jid.to_jid());
+                room.shown_nicks.in_archive = is_shown.then(|| occupant.jid.clone());
+                break;
+            }
         }
     }
 }

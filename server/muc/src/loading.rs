@@ -216,6 +216,7 @@ impl Task {
             let presence = Stanza::parse_stored(stored.presence.clone()).ok();
             // `true`: a former occupant need not give the room's password again.
             let may_enter = room.access().enter(&from.bare, true).is_ok()
+                && !room.may_be_exposed(&stored.nick, &from.bare)
                 && self
                     .shared
                     .check_ban_lists(&from.bare, self.jid.domain())

@@ -58,10 +58,9 @@ impl Room {
 
     /// The nickname that the room has chosen for a presence, and its key.
     pub(crate) fn given_nick(&self, input: &Incoming) -> Option<(String, String)> {
-        let given = match self.named(input) {
-            Some(sender) => sender.given_nick.clone()?,
-            None => self.instead_of_pseudonym(input, input.stanza.to()?.resource()?)?,
-        };
+        let assigned = self.named(input).and_then(|one| one.given_nick.clone());
+        let given = assigned
+            .or_else(|| self.instead_of_pseudonym(input, input.stanza.to()?.resource()?))?;
         let key = nick::key(&given)?;
         Some((given, key))
     }

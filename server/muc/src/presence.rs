@@ -514,7 +514,11 @@ impl Room {
         let is_hidden =
             Role::from_name(&stored.role).is_some_and(|role| !self.config.broadcast.has(role));
         let real = FullJid::parse(&stored.jid).map(|real| real.bare());
-        if !is_hidden && let Some(gone) = self.departure(&stored.nick, real.ok().as_ref()) {
+        // Her occupant id has changed, and the new one will be shown with her address.
+        let real = real
+            .ok()
+            .filter(|real| !self.may_be_exposed(&stored.nick, real));
+        if !is_hidden && let Some(gone) = self.departure(&stored.nick, real.as_ref()) {
             out.reflect_to(Audience::below(stored.known_below), gone, None);
         }
     }

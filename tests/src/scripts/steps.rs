@@ -29,6 +29,18 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
             server.terminate()?;
             server.run()
         }),
+        [
+            "the",
+            "server",
+            "restarts",
+            "after",
+            "eider",
+            arguments @ ..,
+        ] => {
+            tokio::task::block_in_place(|| run.server().terminate())?;
+            command(run, arguments, &step.body, false).await?;
+            tokio::task::block_in_place(|| run.server().run())
+        }
         ["the", "server", "crashes"] => tokio::task::block_in_place(|| {
             run.server().kill();
             run.server().run()

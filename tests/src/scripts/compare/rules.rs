@@ -169,7 +169,7 @@ fn needs_harness(script: &Script) -> Option<&'static str> {
         let words: Vec<&str> = step.words.iter().map(String::as_str).collect();
         match words.as_slice() {
             ["eider", ..] => Some("Eider's commands"),
-            ["the", "server", "restarts" | "crashes"] => Some("a restart of the server"),
+            ["the", "server", "restarts" | "crashes", ..] => Some("a restart of the server"),
             ["the", ..] | [_, "has", "only", ..] => {
                 Some("the server's configuration, log or database")
             }
