@@ -5,6 +5,7 @@
 //! report are written as `[imported, unchanged, skipped]`.
 
 mod ended;
+mod group_rooms;
 mod guesses;
 mod strangers;
 

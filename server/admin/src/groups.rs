@@ -5,6 +5,7 @@
 
 pub(crate) mod channels;
 pub(crate) mod directory;
+mod other_rooms;
 pub(crate) mod outsiders;
 pub(crate) mod rooms;
 

@@ -1,4 +1,4 @@
-//! Makes imported rooms follow imported shared groups, so that somebody who leaves a group also leaves its room.
+//! Makes imported rooms follow imported shared groups, so that somebody who leaves a group also leaves its rooms.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,31 +19,55 @@ struct Grant<'a> {
     is_done: bool,
     name: Option<&'a str>,
     nick: Option<&'a str>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    groups: &'a BTreeSet<String>,
+}
+
+/// A group that becomes a shared group.
+pub(crate) struct Group<'a> {
+    pub place: Place<'a>,
+    pub host: String,
+    pub name: String,
+    pub members: Vec<String>,
+    /// The address of the one room that new members join.
+    pub room: Option<String>,
+}
+
+/// Why an account is in a room.
+#[derive(Default)]
+struct Membership {
+    is_personal: bool,
+    /// Its groups that have this room besides their own.
+    groups: BTreeSet<String>,
 }
 
 /// The rooms of the groups that have been read. They are emitted last, because a room may be read after its group.
 #[derive(Default)]
 pub(crate) struct GroupRooms<'a> {
     rooms: BTreeMap<String, Place<'a>>,
-    /// By host and user name, an account's rooms, each with whether only a group has made it a member.
-    members: BTreeMap<(String, String), (Place<'a>, BTreeMap<String, bool>)>,
+    /// By host and user name, an account's rooms.
+    members: BTreeMap<(String, String), (Place<'a>, BTreeMap<String, Membership>)>,
 }
 
 impl<'a> GroupRooms<'a> {
-    /// Adds the room of a group. Those of its `members` who are in `personal` keep their affiliation when they leave the group.
-    pub fn add(
-        &mut self,
-        place: Place<'a>,
-        host: &str,
-        room: &str,
-        members: &[String],
-        personal: &BTreeSet<String>,
-    ) {
-        self.rooms.entry(room.to_owned()).or_insert(place);
-        for member in members {
-            let entry = self.members.entry((host.to_owned(), member.clone()));
-            let (_, rooms) = entry.or_insert((place, BTreeMap::new()));
-            rooms.insert(room.to_owned(), !personal.contains(member));
+    /// Adds one of a group's rooms. Those of its members who are in `personal` keep their affiliation when they leave the group.
+    pub fn add(&mut self, group: &Group<'a>, room: &str, personal: &BTreeSet<String>) {
+        let is_own = group.room.as_deref() == Some(room);
+        if is_own {
+            self.rooms.entry(room.to_owned()).or_insert(group.place);
+        }
+        for member in &group.members {
+            let is_personal = personal.contains(member);
+            if is_personal && !is_own {
+                continue;
+            }
+            let entry = self.members.entry((group.host.clone(), member.clone()));
+            let (_, rooms) = entry.or_insert((group.place, BTreeMap::new()));
+            let membership = rooms.entry(room.to_owned()).or_default();
+            membership.is_personal = is_personal;
+            if !is_own {
+                membership.groups.insert(group.name.clone());
+            }
         }
     }
 
@@ -61,14 +85,15 @@ impl<'a> GroupRooms<'a> {
         }
 
         for ((host, member), (place, rooms)) in self.members {
-            let grants = rooms.iter().map(|(room, is_from_group)| Grant {
+            let grants = rooms.iter().map(|(room, membership)| Grant {
                 room,
                 room_id: 0,
-                affiliation: *is_from_group,
-                bookmark: *is_from_group,
+                affiliation: !membership.is_personal,
+                bookmark: !membership.is_personal,
                 is_done: true,
                 name: None,
                 nick: None,
+                groups: &membership.groups,
             });
             let record = Record::Setting {
                 name: GROUP_ROOMS.to_owned(),

@@ -18,7 +18,7 @@ use std::time::UNIX_EPOCH;
 use eider_xmpp::Element;
 
 use crate::dump::{Dump, Row};
-use crate::group_rooms::GroupRooms;
+use crate::group_rooms::Group;
 use crate::join_buffer::JoinBuffer;
 use crate::record::{Kind, Owner, Record};
 use crate::sink::{Error, Failure, Outcome, Place, Sink, Source};
@@ -44,7 +44,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
             .unwrap_or(0),
         properties: BTreeMap::new(),
         passwords: passwords::Passwords::default(),
-        group_rooms: GroupRooms::default(),
+        groups: BTreeMap::new(),
         served_since: BTreeMap::new(),
     };
     let mut first: Vec<&str> = tables::LOOKUPS
@@ -67,7 +67,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         }
         tables::find(row.table()).map_or(Ok(()), |table| (table.read)(reader, row))
     })?;
-    std::mem::take(&mut reader.group_rooms).emit(reader.sink)?;
+    reader.link_rooms()?;
     reader.keep_logs_private()?;
     reader.line = 0;
     dump.warnings()
@@ -78,7 +78,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
 struct Reader<'a> {
     source: &'a Source,
     sink: &'a mut dyn Sink,
-    /// The rows saved for lookups: those of `tables::LOOKUPS`, `logged` (see `messages`) and three more (see `rooms`).
+    /// The rows saved for lookups: those of `tables::LOOKUPS`, `logged` (see `messages`) and four more (see `rooms`).
     held: JoinBuffer,
     /// The line of the current row, or 0 for reports about the whole dump.
     line: u64,
@@ -89,7 +89,8 @@ struct Reader<'a> {
     /// The values from `ofProperty` that the import needs.
     properties: BTreeMap<&'static str, String>,
     passwords: passwords::Passwords,
-    group_rooms: GroupRooms<'a>,
+    /// The groups that become shared groups, by their `groupname`.
+    groups: BTreeMap<String, Group<'a>>,
     /// For each room, the time of the first message that the monitoring plugin served, or `i64::MAX` if it served none.
     served_since: BTreeMap<Owner, i64>,
 }

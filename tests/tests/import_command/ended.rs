@@ -168,7 +168,7 @@ async fn the_room_of_a_circle_follows_its_group() -> Result<()> {
         let report = import(&server, &data.concat(), &[])?;
         let lines = format!("{:?}", report.lines);
         ensure!(
-            report.code == Some(0) && lines.contains("no longer follows"),
+            report.code == Some(0) && lines.contains("new members of the circle"),
             "{report:?}"
         );
     }

@@ -59,6 +59,12 @@ pub(super) struct Grant {
     /// The account's entry in `revocation_member_times` before the first attempt to add it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_change: Option<i64>,
+    /// The imported groups that gave the affiliation although this is not their room (`other_rooms.rs`).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+    /// If there are such groups, all groups of the account at its last update.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub last_groups: Vec<String>,
 }
 
 impl Grant {
@@ -100,7 +106,7 @@ pub(super) fn decode_text(rooms: &str) -> Vec<Grant> {
 }
 
 /// An account's grants. The imported ones get the ids of its groups' rooms.
-fn grants_of(progress: &GroupProgress, groups: &[SharedGroup]) -> Vec<Grant> {
+pub(super) fn grants_of(progress: &GroupProgress, groups: &[SharedGroup]) -> Vec<Grant> {
     let mut grants = decode(progress);
     for grant in grants.iter_mut().filter(|one| one.room_id == IMPORTED) {
         let mut rooms = groups.iter().filter_map(|group| group.room.as_ref());
@@ -120,6 +126,7 @@ pub async fn export_grants(storage: &dyn Storage, id: AccountId) -> Result<Optio
         grant.room_id = IMPORTED;
         grant.channel = None;
         grant.last_change = None;
+        grant.last_groups.clear();
     }
     Ok((!grants.is_empty()).then(|| encode(&grants)))
 }
@@ -133,8 +140,8 @@ pub async fn import_grants(
     let imported = serde_json::from_str::<Vec<Grant>>(text.unwrap_or("[]")).ok();
     // PostgreSQL cannot query JSON that contains NUL.
     let has_nul = |one: &Grant| {
-        let mut texts = one.name.iter().chain(&one.nick).chain([&one.room]);
-        texts.any(|text| text.contains('\0'))
+        let texts = one.name.iter().chain(&one.nick).chain([&one.room]);
+        texts.chain(&one.groups).any(|text| text.contains('\0'))
     };
     let imported =
         imported.filter(|all| all.len() <= super::GROUPS_MAX && !all.iter().any(has_nul));
@@ -148,6 +155,7 @@ pub async fn import_grants(
                 room_id: IMPORTED,
                 channel: None,
                 last_change: None,
+                last_groups: Vec::new(),
                 ..grant
             });
         }
@@ -155,8 +163,8 @@ pub async fn import_grants(
     storage.group_progress_set_rooms(id, &encode(&grants)).await
 }
 
-/// Finds the first of the account's groups that uses the grant's room. `None` means that the grant must be revoked.
-fn group_of<'a>(grant: &Grant, groups: &'a [SharedGroup]) -> Option<&'a SharedGroup> {
+/// Finds the first of the account's groups that uses the grant's room. Without one, only `Grant::groups` can keep it.
+pub(super) fn group_of<'a>(grant: &Grant, groups: &'a [SharedGroup]) -> Option<&'a SharedGroup> {
     groups.iter().find(|group| {
         group
             .room
@@ -312,8 +320,8 @@ impl SharedGroups {
                 continue;
             };
             match (group_of(grant, &groups), &grant.name) {
-                // The account has left the group, and is still in its room.
-                (None, _) if grant.takes_back(&affiliation) => {
+                // The account has left the group, and is still in its room. `apply_rooms` decides on other rooms.
+                (None, _) if grant.groups.is_empty() && grant.takes_back(&affiliation) => {
                     let update = updates.entry(grant.room.clone()).or_default();
                     update.left.push(account.to_string());
                 }
@@ -384,14 +392,8 @@ impl SharedGroups {
         nick_in: &(dyn Fn(&SharedGroup) -> Option<String> + Sync),
     ) -> Result<String, Failure> {
         let (id, progress) = (state.account, &state.progress);
-        let (mut grants, mut seen) = (Vec::<Grant>::new(), BTreeSet::new());
-        for grant in grants_of(progress, groups) {
-            if grant.room_id == IMPORTED || group_of(&grant, groups).is_some() {
-                grants.push(grant);
-            } else {
-                self.revoke(account, id, &grant).await?;
-            }
-        }
+        let mut grants = self.revoke_ended(account, state, groups).await?;
+        let mut seen = BTreeSet::new();
         for group in groups {
             // Several groups can share a room. Only the first of them is applied to it.
             let Some((room, AccountId(room_id))) =
@@ -492,7 +494,12 @@ impl SharedGroups {
     }
 
     /// Undoes a grant. If the group gave the affiliation and the account has a rank that stays, it keeps its bookmark too.
-    async fn revoke(&self, account: &BareJid, id: AccountId, grant: &Grant) -> Result<(), Failure> {
+    pub(super) async fn revoke(
+        &self,
+        account: &BareJid,
+        id: AccountId,
+        grant: &Grant,
+    ) -> Result<(), Failure> {
         let affiliation = self.affiliation(account, grant.room_id).await?;
         match affiliation.as_deref() {
             Some(current) if grant.takes_back(current) => {

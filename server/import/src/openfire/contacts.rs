@@ -12,6 +12,7 @@ use eider_xmpp::Element;
 use super::{Outcome, Reader, non_empty, optional, parse, standalone};
 use crate::Error;
 use crate::dump::Row;
+use crate::group_rooms::Group;
 use crate::record::{Contact, Kind, Owner, Record, Viewers};
 
 impl Reader<'_> {
@@ -107,7 +108,15 @@ impl Reader<'_> {
         // An administrator of the group may also be listed as a member.
         members.sort();
         members.dedup();
-        let room = self.link_room(group, &members)?;
+        let room = self.room_of_group(group)?.map(|(_, address)| address);
+        let imported = Group {
+            place: self.place(),
+            host: self.host.clone(),
+            name: name.clone(),
+            members: members.clone(),
+            room: room.clone(),
+        };
+        self.groups.insert(group.to_owned(), imported);
         self.emit(
             &Owner::host(&self.host),
             Record::Group {

@@ -10,7 +10,9 @@ use std::collections::BTreeSet;
 use eider_xmpp::ns;
 
 use super::{Failure, Outcome, Reader, non_empty, optional, parse, time};
+use crate::Error;
 use crate::dump::Row;
+use crate::group_rooms::GroupRooms;
 use crate::record::{Affiliation, Fields, Owner, Record, Room, Subject};
 
 /// Boolean columns, and their form fields without the prefix `muc#roomconfig_`.
@@ -106,13 +108,25 @@ impl Reader<'_> {
             Some(30) | None => ("4", "member"),
             Some(other) => return Err(format!("its affiliation {other} is unknown").into()),
         };
+        let room = row.text("roomid")?;
+        self.held.add("affiliated", room, row.line(), &[jid])?;
         let (jids, nick) = match group_name(jid) {
             Some(group) => {
+                let ends = matches!(affiliation, "member" | "admin") && self.is_shared(&group)?;
+                if ends {
+                    self.held
+                        .add("granted rooms", &group, row.line(), &[room])?;
+                }
                 let followed = self.room_of_group(&group)?.map(|(id, _)| id);
-                if affiliation != "member" || followed.as_deref() != Some(row.text("roomid")?) {
+                if affiliation != "member" || followed.as_deref() != Some(room) {
+                    let limit = if ends {
+                        "but not to later ones"
+                    } else {
+                        "and stays if they leave the group"
+                    };
                     self.warn(&format!(
-                        "the affiliation of the group {group} in the room {} is given to its current members, and stays if they \
-                         leave the group; change it with `eider room set`",
+                        "the affiliation of the group {group} in the room {} is given to its current members, {limit}; \
+                         change it with `eider room set`",
                         owner.name
                     ))?;
                 }
@@ -125,7 +139,7 @@ impl Reader<'_> {
         for jid in jids {
             // Through groups, one user can have several affiliations. The lowest `rank` wins. An equal one is emitted again only
             // if it adds a nickname.
-            let key = format!("{}\n{jid}", row.text("roomid")?);
+            let key = format!("{room}\n{jid}");
             let earlier = self.held_values("ranks", &key)?;
             if earlier
                 .iter()
@@ -145,20 +159,18 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Saves a row of `ofMucMember` in the first pass: a group's room under `rooms of group`, and a person under `members`.
+    /// Saves a row of `ofMucMember` in the first pass, if it is a group's, under `rooms of group`.
     pub(super) fn hold_member(&mut self, row: &Row) -> Outcome {
         let (room, jid) = (row.text("roomid")?, row.text("jid")?);
-        match group_name(jid) {
-            Some(group) => self
-                .held
-                .add("rooms of group", &group, row.line(), &[room])?,
-            None => self.held.add("members", room, row.line(), &[jid])?,
+        if let Some(group) = group_name(jid) {
+            self.held
+                .add("rooms of group", &group, row.line(), &[room])?;
         }
         Ok(())
     }
 
     /// The id and the address of the room that follows a group. A shared group has only one room.
-    fn room_of_group(&self, group: &str) -> Result<Option<(String, String)>, Failure> {
+    pub(super) fn room_of_group(&self, group: &str) -> Result<Option<(String, String)>, Failure> {
         if !self.is_shared(group)? {
             return Ok(None);
         }
@@ -172,26 +184,40 @@ impl Reader<'_> {
         Ok(None)
     }
 
-    /// Makes the first room of which a group is a member follow that group, and returns its address.
-    pub(super) fn link_room(
-        &mut self,
-        group: &str,
-        members: &[String],
-    ) -> Result<Option<String>, Failure> {
-        let Some((id, address)) = self.room_of_group(group)? else {
-            return Ok(None);
-        };
-        let listed = self.held_values("members", &id)?;
-        let personal =
-            BTreeSet::from_iter(listed.iter().filter_map(|jid| Some(self.local(jid)?.name)));
-        let place = self.place();
-        self.group_rooms
-            .add(place, &self.host, &address, members, &personal);
-        Ok(Some(address))
+    /// Makes the rooms of which a shared group is a member or an admin follow that group. It runs after the second pass.
+    pub(super) fn link_rooms(&mut self) -> Result<(), Error> {
+        let mut rooms = GroupRooms::default();
+        for (key, group) in &self.groups {
+            for id in self.held_values("granted rooms", key)? {
+                match self.room_with_id(&id) {
+                    Ok(room) => {
+                        let address = format!("{}@{}", room.name, room.host);
+                        rooms.add(group, &address, &self.personally_affiliated(&id)?);
+                    }
+                    Err(Failure::Skipped(_)) => {}
+                    Err(Failure::Fatal(error)) => return Err(error),
+                }
+            }
+        }
+        rooms.emit(self.sink)
+    }
+
+    /// The local users who have an affiliation with a room in person, or through a group that is not imported.
+    fn personally_affiliated(&self, room: &str) -> Result<BTreeSet<String>, Error> {
+        let mut jids = Vec::new();
+        for jid in self.held_values("affiliated", room)? {
+            match group_name(&jid) {
+                Some(group) if self.groups.contains_key(&group) => {}
+                Some(group) => jids.extend(self.group_jids(&group)?),
+                None => jids.push(jid),
+            }
+        }
+        let names = jids.iter().filter_map(|jid| Some(self.local(jid)?.name));
+        Ok(names.collect())
     }
 
     /// The addresses of a group's members. Openfire stores local members without their domain.
-    fn group_jids(&self, group: &str) -> Result<Vec<String>, Failure> {
+    fn group_jids(&self, group: &str) -> Result<Vec<String>, Error> {
         let mut members = self.held_values("ofgroupuser", group)?;
         for member in members.iter_mut().filter(|member| !member.contains('@')) {
             *member = format!("{member}@{}", self.host);

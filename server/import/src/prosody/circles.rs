@@ -4,41 +4,41 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::{ReadLocation, Reader, string};
-use crate::group_rooms::GroupRooms;
+use crate::group_rooms::{Group, GroupRooms};
 use crate::lua::Value;
 use crate::record::Viewers;
 use crate::{Error, Kind, Owner, Place, Record};
 
 pub(super) struct Circle {
     name: String,
-    /// The address of the room that becomes the group's.
-    room: Option<String>,
+    /// The name of its shared group, once its members have been read.
+    group: String,
+    /// The addresses of its rooms. The first becomes the group's.
+    rooms: Vec<String>,
     members: Vec<String>,
     file: PathBuf,
     line: u64,
 }
 
 impl Reader<'_> {
-    /// Remembers a circle's name and room, from the store `group_info`.
+    /// Remembers a circle's name and rooms, from the store `group_info`.
     pub(super) fn circle(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
         let name = table.get("name").text().unwrap_or(at.user);
         let listed = table.get("mucs").list();
-        let mut rooms = [table.get("muc_jid")]
-            .into_iter()
-            .chain(listed)
-            .filter_map(string);
-        let room = rooms.next();
-        for other in rooms.filter(|other| Some(other) != room.as_ref()) {
+        let rooms = [table.get("muc_jid")].into_iter().chain(listed);
+        let rooms = Vec::from_iter(rooms.filter_map(string));
+        for other in rooms.iter().filter(|other| Some(*other) != rooms.first()) {
             let text = format!(
-                "the room {other} no longer follows the circle {name}, because a group has only one room; \
-                 change its members with `eider room set`"
+                "new members of the circle {name} do not join the room {other}, because a group has only one room; \
+                 add them with `eider room set`"
             );
             self.sink.warn(at.place, &text)?;
         }
 
         let circle = Circle {
             name: name.to_owned(),
-            room,
+            group: String::new(),
+            rooms,
             members: Vec::new(),
             file: at.place.file.to_owned(),
             line: at.place.line,
@@ -58,7 +58,7 @@ impl Reader<'_> {
             return self.skip(at, Kind::Group, "the data has no such circle");
         };
         circle.members.clone_from(&members);
-        let (name, room) = (circle.name.clone(), circle.room.clone());
+        let (name, room) = (circle.name.clone(), circle.rooms.first().cloned());
 
         // Two circles may have one name. As one group, their members would see each other.
         let others = self.circles.iter();
@@ -67,6 +67,9 @@ impl Reader<'_> {
             1 => name,
             _ => format!("{name} ({})", at.user),
         };
+        if let Some(circle) = self.circles.get_mut(&at.account()) {
+            circle.group.clone_from(&name);
+        }
         (self.sink).record(
             at.place,
             &Owner::host(at.host),
@@ -83,14 +86,21 @@ impl Reader<'_> {
     pub(super) fn circle_rooms(&mut self) -> Result<(), Error> {
         let mut rooms = GroupRooms::default();
         for (id, circle) in &self.circles {
-            let address = circle.room.as_deref().unwrap_or_default();
-            let (name, service) = address.split_once('@').unwrap_or_default();
-            if self.senders.contains_key(&Owner::room(name, service)) {
-                let place = Place {
+            let group = Group {
+                place: Place {
                     file: &circle.file,
                     line: circle.line,
-                };
-                rooms.add(place, &id.host, address, &circle.members, &BTreeSet::new());
+                },
+                host: id.host.clone(),
+                name: circle.group.clone(),
+                members: circle.members.clone(),
+                room: circle.rooms.first().cloned(),
+            };
+            for address in &circle.rooms {
+                let (name, service) = address.split_once('@').unwrap_or_default();
+                if self.senders.contains_key(&Owner::room(name, service)) {
+                    rooms.add(&group, address, &BTreeSet::new());
+                }
             }
         }
         rooms.emit(self.sink)

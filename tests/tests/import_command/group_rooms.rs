@@ -1,0 +1,138 @@
+//! An imported group had several rooms. Somebody who leaves it loses them all, except those that she has for another reason.
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Kind, Server};
+
+use super::ended::row;
+use super::import;
+
+fn run(server: &Server, command: &str) -> Result<()> {
+    let rows = server.json_rows(&Vec::from_iter(command.split(' ')))?;
+    ensure!(rows.iter().all(|row| row["failure"].is_null()), "{rows:?}");
+    Ok(())
+}
+
+/// The names of a room's members and admins.
+fn people(server: &Server, room: &str) -> Result<String> {
+    let shown = server.json_rows(&["room", "show", &format!("{room}@conference.localhost")])?;
+    let lists = ["members", "admins"].map(|key| shown[0][key].as_array());
+    let jids = lists.into_iter().flatten().flatten();
+    let mut names = Vec::from_iter(jids.filter_map(|jid| jid.as_str()?.strip_suffix("@localhost")));
+    names.sort_unstable();
+    Ok(names.join(" "))
+}
+
+fn import_twice(server: &Server, data: &str) -> Result<()> {
+    for _ in 0..2 {
+        let report = import(server, data, &[])?;
+        ensure!(report.code == Some(0), "{report:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn leaving_a_circle_ends_the_membership_of_all_its_rooms() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let names = ["anna", "bert", "cleo", "dora"];
+    let mut data = names
+        .map(|name| row("localhost", name, "accounts", "created", "1"))
+        .concat();
+    for room in ["home", "more", "both"] {
+        let config = |key: &str, json| row("conference.localhost", room, "config", key, json);
+        data += &config("_data", r#"{"persistent":true,"members_only":true}"#);
+        for name in names {
+            data += &config(&format!("{name}@localhost"), r#""member""#);
+        }
+    }
+    for (id, name, rooms, members) in [
+        ("a", "Family", &["home", "more", "both"][..], &names[..3]),
+        ("b", "Friends", &["both"], &["cleo"]),
+    ] {
+        let rooms = Vec::from_iter(
+            rooms
+                .iter()
+                .map(|room| format!("{room}@conference.localhost")),
+        );
+        let info = |key, json: &str| row("localhost", id, "group_info", key, json);
+        data += &info("name", &format!("{name:?}"));
+        data += &info("mucs", &format!("{rooms:?}"));
+        for member in members {
+            data += &row("localhost", id, "groups", member, "{}");
+        }
+    }
+    import_twice(&server, &data)?;
+    assert_eq!(people(&server, "more")?, "anna bert cleo dora");
+
+    run(
+        &server,
+        "group set Family@localhost --remove bert@localhost",
+    )?;
+    for room in ["home", "more", "both"] {
+        assert_eq!(people(&server, room)?, "anna cleo dora", "{room}");
+    }
+
+    // Cleo still has the room through Family, whatever that is called and whether it has a room of its own.
+    run(
+        &server,
+        "group set Friends@localhost --remove cleo@localhost",
+    )?;
+    run(
+        &server,
+        "group set Family@localhost --no-room --rename 家人",
+    )?;
+    for room in ["more", "both"] {
+        assert_eq!(people(&server, room)?, "anna cleo dora", "{room}");
+    }
+
+    run(&server, "group set 家人@localhost --remove cleo@localhost")?;
+    assert_eq!(people(&server, "both")?, "anna dora");
+    run(&server, "group remove 家人@localhost")?;
+    assert_eq!(people(&server, "more")?, "dora");
+    Ok(())
+}
+
+#[tokio::test]
+async fn leaving_a_group_of_openfire_takes_away_only_what_it_gave() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let sample = include_str!("../../../server/import/tests/data/openfire.sql");
+    let mut dump = sample.replace("example.org", "localhost");
+    let lines = dump
+        .lines()
+        .skip_while(|line| !line.contains("INTO ofMucRoom"));
+    let ball = Vec::from_iter(lines.take(2)).join("\n");
+    for (id, name) in [(8, "feast"), (9, "tomb"), (10, "vault")] {
+        dump += &ball
+            .replace("(1, 7,", &format!("(1, {id},"))
+            .replace("ball", name);
+    }
+    // The groups `capulets` and `a`, in base32hex. The latter is not shared, and so is not imported.
+    let [capulets, unshared] =
+        ["cdgn0tbcclq76===", "c4======"].map(|id| format!("{id}@localhost/0"));
+    dump += &format!(
+        "INSERT INTO ofGroupUser (groupName, username, administrator) VALUES
+           ('capulets', 'romeo', 0), ('capulets', 'nurse', 0), ('a', 'nurse', 0);
+         INSERT INTO ofMucMember (roomID, jid, nickname) VALUES
+           (8, '{capulets}', NULL), (8, 'romeo@localhost', NULL), (9, '{capulets}', NULL), (9, '{unshared}', NULL);
+         INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES
+           (7, 'nurse@localhost', 20), (9, 'tybalt@localhost', 20), (10, '{capulets}', 20);\n"
+    );
+    import_twice(&server, &dump)?;
+    for room in ["feast", "tomb", "vault"] {
+        assert_eq!(
+            people(&server, room)?,
+            "juliet nurse romeo tybalt",
+            "{room}"
+        );
+    }
+
+    let leave = ["nurse", "romeo", "tybalt"].map(|name| format!("--remove {name}@localhost"));
+    run(
+        &server,
+        &format!("group set Capulets@localhost {}", leave.join(" ")),
+    )?;
+    assert_eq!(people(&server, "feast")?, "juliet romeo");
+    assert_eq!(people(&server, "tomb")?, "juliet nurse tybalt");
+    assert_eq!(people(&server, "vault")?, "juliet");
+    assert_eq!(people(&server, "ball")?, "nurse romeo");
+    Ok(())
+}
