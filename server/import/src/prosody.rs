@@ -17,6 +17,7 @@ mod metronome;
 mod pep;
 mod profiles;
 mod rooms;
+mod snikket;
 mod stanzas;
 mod stores;
 mod uploads;

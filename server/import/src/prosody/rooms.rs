@@ -71,9 +71,18 @@ impl Reader<'_> {
             );
             self.sink.warn(at.place, &text)?;
         }
+        let mut config = config(data);
+        if self.is_local_only(at) && !data.get("members_only").is_true() {
+            for (name, value) in [("membersonly", "1"), ("publicroom", "0")] {
+                config.insert(format!("muc#roomconfig_{name}"), vec![value.to_owned()]);
+            }
+            let text = "the room general is now members-only, because Snikket admitted only local users; \
+                        to admit all of them again, make their host a member with `eider room set`";
+            self.sink.warn(at.place, text)?;
+        }
         let setter = data.get("subject_from").text();
         let room = Room {
-            config: config(data),
+            config,
             subject: string(data.get("subject")).map(|text| Subject {
                 text,
                 nick: setter.and_then(|from| Some(from.split_once('/')?.1.to_owned())),

@@ -7,13 +7,6 @@ use crate::lua::Value;
 use crate::record::Upload;
 use crate::{Error, Kind, Record, files};
 
-/// Files that only Snikket writes to the data directory.
-const SNIKKET_FILES: [&str; 3] = [
-    "oauth2-registration-secret",
-    "turn-auth-secret-v2",
-    "turn-auth-secret",
-];
-
 impl Reader<'_> {
     /// Reads an upload of `mod_http_file_share`. The entry is the client's request for a slot.
     pub(super) fn upload(&mut self, at: ReadLocation<'_>, entry: Entry) -> Result<(), Error> {
@@ -23,8 +16,11 @@ impl Reader<'_> {
         else {
             return self.skip(at, Kind::Upload, "it lacks its slot, name or uploader");
         };
-        let is_snikket = (SNIKKET_FILES.iter()).any(|name| self.root.join(name).exists());
-        let prefix = if is_snikket { "/upload" } else { "/file_share" };
+        let prefix = if self.is_snikket() {
+            "/upload"
+        } else {
+            "/file_share"
+        };
         let (service, stem) = (directory::encode(at.host), directory::encode(slot));
         let upload = Upload {
             url_path: format!("{}/{slot}/{name}", self.url_prefix(prefix)),

@@ -283,3 +283,21 @@ fn snikkets_circles_become_groups_and_its_state_is_no_skip() {
         ]
     );
 }
+
+#[test]
+fn snikkets_general_chat_stays_closed_to_other_servers() {
+    let room = "return { _data = { persistent = true, whois = 'anyone' } }";
+    let general = ("groups%2eexample%2eorg/config/general.dat", room);
+    let other = ("groups%2eexample%2eorg/config/other.dat", room);
+    let members_only = |found: &Collected, name: &str, value: &str| {
+        let field = format!("membersonly\": [\"{value}\"]");
+        let address = format!("{name}@groups.example.org");
+        assert_has(found, &address, Kind::Room, &field);
+    };
+
+    let mark = ("turn-auth-secret-v2", "Snikket");
+    let snikket = read(directory("general", &[general, other, mark]));
+    members_only(&snikket, "general", "1");
+    members_only(&snikket, "other", "0");
+    members_only(&read(directory("no-snikket", &[general])), "general", "0");
+}
