@@ -239,10 +239,12 @@ pub trait Clients: Sql {
             .map(drop)
     }
 
-    /// Deletes at most `limit` logouts from before this time. Returns their number.
+    /// Deletes at most `limit` logouts from before this time, except those that keep a device out of an existing account. Returns
+    /// their number.
     async fn client_logouts_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
         let sql = "DELETE FROM client_logout WHERE logged_out_at < $1
-                   AND id IN (SELECT id FROM client_logout WHERE logged_out_at < $1 LIMIT $2)";
+                   AND id IN (SELECT id FROM client_logout AS logout WHERE logged_out_at < $1
+                   AND (refuses_password = 0 OR NOT EXISTS (SELECT 1 FROM account WHERE account.id = logout.account)) LIMIT $2)";
         self.execute(statement!(sql, before, limit)).await
     }
 

@@ -183,6 +183,8 @@ pub async fn logouts_outlast_their_account_within_limits(bench: &mut Bench) {
             .await
             .unwrap();
     }
+    let swept = s.client_logouts_sweep(at_second(100), 90).await;
+    assert_eq!(swept.unwrap(), 0, "a saved password must stay refused");
     s.account_remove(alice, &[], Cause::Request).await.unwrap();
     assert_eq!(s.client_logout_get("0").await.unwrap(), None);
     assert_eq!(
