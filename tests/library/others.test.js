@@ -299,4 +299,13 @@ test("a user and a private group on Prosody", async (t) => {
       assert.ok(!laptop.sent.join().includes("Not in the clear"));
     },
   );
+
+  await t.test("as its owner, she cannot open the group's past to strangers", async () => {
+    await romeo.ask(
+      `<query xmlns='${MUC}#admin'><item jid='${anna.address}' affiliation='owner'/></query>`,
+      FAMILY,
+    );
+    await assert.rejects(anna.chat.groups.setPublic(FAMILY, true), { code: "unsupported" });
+    await assert.rejects(bert.chat.groups.join(FAMILY), { code: "registration-required" });
+  });
 });

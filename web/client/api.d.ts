@@ -652,8 +652,9 @@ export interface Groups {
     setProfile(group: string, changes: Profile): Promise<void>;
     /**
      * Decides, as an owner, whether people can join without an invitation. They read only what is written from then on. A public
-     * group shows addresses and the presence of ordinary members only to admins, and cannot be encrypted. On Eider, each member
-     * gets a `neutralNickname`. When the group becomes private again, its members see each other as before.
+     * group shows addresses and the presence of ordinary members only to admins, and cannot be encrypted. Each member gets a
+     * `neutralNickname`. When the group becomes private again, its members see each other as before. Opening a group that is not on
+     * Eider rejects with `unsupported`.
      */
     setPublic(group: string, isPublic: boolean): Promise<void>;
     /** Decides, as an owner of a group on Eider, whether only admins and owners write. */

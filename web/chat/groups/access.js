@@ -1,20 +1,18 @@
 // Lets an owner decide whether people need an invitation to join a group, who writes, and whether members read earlier messages.
 
-import { isLocal } from '../state/address.js';
 import { useLoaded } from '../state/live.js';
 import { loadMembers } from '../state/members.js';
 import { client } from '../state/session.js';
-import { fill, texts } from '../texts/texts.js';
+import { texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
 import { confirmAction } from '../ui/dialog.js';
 import { html, useState } from '../vendor/preact.js';
 
 /** @param {{group: string, isPublic: boolean}} props */
 export function AccessRow({ group, isPublic }) {
-    const names = isLocal(group) ? texts.namesHidden : texts.namesShown;
     const [label, hint] = isPublic
         ? [texts.makePrivate, texts.makePrivateHint]
-        : [texts.makePublic, fill(texts.makePublicHint, { names })];
+        : [texts.makePublic, texts.makePublicHint];
     const ask = () => confirmAction(label, hint, () => client().groups.setPublic(group, !isPublic));
     return html`<${ActionRow} icon=${isPublic ? 'Lock' : 'Users'} label=${label} onClick=${ask} />`;
 }

@@ -164,7 +164,7 @@ function Details({ group }) {
             <${Members} group=${group} />
             <div class="section">
                 <h3>${rights?.isForEverybody ? texts.channelForEverybody : kind}</h3>
-                ${mayConfigure && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
+                ${mayConfigure && (summary.isPublic || isLocal(group)) && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
                 ${mayConfigure && isLocal(group) && html`<${ChannelRow} group=${group} isChannel=${rights?.isChannel} />`}
                 ${mayConfigure && !summary.isPublic && isLocal(group) && html`<${HistoryRow} group=${group} />`}
                 ${rights?.isAnonymous && html`<${ActionRow} icon="Pencil" label=${texts.nameInGroup} onClick=${() => showNameInGroup(group)} />`}

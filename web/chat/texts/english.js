@@ -262,9 +262,7 @@ export const ENGLISH = {
     publicGroup: 'Anybody with the address can join',
     makePublic: 'Make group public',
     makePublicHint:
-        'Anybody with the address can then join, and read what is written from now on, without end-to-end encryption. {names} Only admins see addresses and the other members. Only mentions will notify.',
-    namesShown: 'They see the names of admins and of those who write or react.',
-    namesHidden: 'Members get a neutral name until they choose one.',
+        'Anybody with the address can then join, and read what is written from now on, without end-to-end encryption. Members get a neutral name until they choose one. Only admins see addresses and the other members. Only mentions will notify.',
     makePrivate: 'Make group private',
     makePrivateHint:
         'People who joined while the group was public may need a new invitation. If it was private before, its members see each other’s addresses again.',

@@ -255,11 +255,15 @@ export class GroupActions {
         if (isPublic) {
             const needsMark = isSet('whois', ['anyone']) && isSet('announcemembers', ['0']);
             const hidden = { ...HIDDEN_MEMBERS, ...(needsMark && { announcemembers: '1' }) };
-            // Other servers cannot hold people to a nickname.
-            const mayHideNames = isSet('reservednick', ['0', '1']);
-            if (!isSet('membersonly') || !mayHideNames) {
+            if (!isSet('membersonly')) {
                 await change({ ...hidden, membersonly: '0' });
                 return;
+            }
+            if (!isSet('reservednick', ['0', '1'])) {
+                throw new ChatError(
+                    'unsupported',
+                    "The group's server would show its earlier messages and its members' names to strangers.",
+                );
             }
 
             // A group that shows addresses would put the assigned names back. It opens last, so a failure reveals nothing.

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_OBOWV5DS_exports = {};
-__export(chunk_OBOWV5DS_exports, {
+var chunk_RXK5LFO7_exports = {};
+__export(chunk_RXK5LFO7_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_OBOWV5DS_exports);
+module.exports = __toCommonJS(chunk_RXK5LFO7_exports);
 var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
@@ -1787,10 +1787,15 @@ var GroupActions = class {
     if (isPublic) {
       const needsMark = isSet("whois", ["anyone"]) && isSet("announcemembers", ["0"]);
       const hidden = { ...HIDDEN_MEMBERS, ...needsMark && { announcemembers: "1" } };
-      const mayHideNames = isSet("reservednick", ["0", "1"]);
-      if (!isSet("membersonly") || !mayHideNames) {
+      if (!isSet("membersonly")) {
         await change({ ...hidden, membersonly: "0" });
         return;
+      }
+      if (!isSet("reservednick", ["0", "1"])) {
+        throw new import_chunk_WYRSUOJD.ChatError(
+          "unsupported",
+          "The group's server would show its earlier messages and its members' names to strangers."
+        );
       }
       await change(hidden);
       await reserveNeutralNicknames(connection, to);
