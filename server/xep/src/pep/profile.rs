@@ -22,6 +22,12 @@ fn changes_nickname(request: &Request, actions: &[&str]) -> bool {
     request.set && request.is_own() && request.payload.children().any(is_change)
 }
 
+/// The items that a request publishes or retracts.
+fn items_in(request: &Request) -> impl Iterator<Item = &Element> {
+    let parts = request.payload.children().flat_map(Element::children);
+    parts.filter(|part| part.is("item", ns::PUBSUB))
+}
+
 /// Whether all contacts may read a node with this access model, or the node does not exist.
 fn admits_contacts(model: Option<&AccessModel>) -> bool {
     matches!(
@@ -124,13 +130,34 @@ impl Pep {
         &self,
         request: &Request,
     ) -> Result<Option<String>, StanzaError> {
-        if changes_nickname(request, &["retract", "purge"])
+        if changes_nickname(request, &["purge", "delete"])
+            || (changes_nickname(request, &["retract"]) && self.retracts_latest(request).await?)
             || (changes_nickname(request, &["configure"])
                 && self.shares_nickname(&request.to).await?)
         {
             return self.nickname(&request.to).await;
         }
         Ok(None)
+    }
+
+    async fn retracts_latest(&self, request: &Request) -> Result<bool, StanzaError> {
+        let latest = self.latest_item(&request.to, ns::NICK).await?;
+        let id = latest.as_ref().and_then(|item| item.attr("id"));
+        Ok(items_in(request).any(|item| item.attr("id") == id))
+    }
+
+    /// The nickname that a request has left. The node itself may meanwhile have the earlier one again, because the display name is
+    /// copied to it in the background.
+    async fn nickname_after(
+        &self,
+        request: &Request,
+        withdrawn: Option<&String>,
+    ) -> Result<Option<String>, StanzaError> {
+        if changes_nickname(request, &["publish"]) {
+            return Ok(items_in(request).find_map(|item| item.child_text("nick", ns::NICK)));
+        }
+        let left = self.nickname(&request.to).await?;
+        Ok(left.filter(|nickname| Some(nickname) != withdrawn))
     }
 
     /// Makes the nickname the user's display name, after a request that has changed it or its node. The name is restricted unless
@@ -154,7 +181,8 @@ impl Pep {
         let model = self.nickname_access(account).await?;
         let is_shared = admits_contacts(model.as_ref());
         let name = if is_shared && is_changed {
-            self.nickname(account).await?.unwrap_or_default()
+            let nickname = self.nickname_after(request, withdrawn.as_ref()).await?;
+            nickname.unwrap_or_default()
         } else {
             let profile = cache.storage().profile_get(cached.id).await;
             let shown = profile.map_err(|error| storage_error(&error))?.name;
