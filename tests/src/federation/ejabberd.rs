@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::testbed::Testbed;
+use super::testbed::{DNS, Testbed};
 use super::{Dialback, PASSWORD, ServerKind, TlsMode, USERS};
 use crate::load::server::ejabberd_command;
 
@@ -70,6 +70,13 @@ fn config(testbed: &Testbed, directory: &Path) -> Result<String> {
     Ok(text)
 }
 
+/// Names the DNS server in Erlang's own resolver configuration. Erlang otherwise reads resolv.conf at
+/// its first lookup, and lookups that begin meanwhile find no server and fail.
+fn resolver_config() -> String {
+    let [a, b, c, d] = DNS.octets();
+    format!("{{resolv_conf, \"\"}}.\n{{nameserver, {{{a},{b},{c},{d}}}}}.\n")
+}
+
 /// Writes the configuration and accounts. Returns the command, and a marker file that appears when
 /// the server is ready.
 pub fn prepare(testbed: &Testbed, directory: &Path) -> Result<(Command, Option<PathBuf>)> {
@@ -85,7 +92,8 @@ pub fn prepare(testbed: &Testbed, directory: &Path) -> Result<(Command, Option<P
     let records = directory.join("accounts.term");
     std::fs::write(&records, accounts)?;
     let (mut command, marker) = ejabberd_command(directory, &file, &records)?;
-    // Idle Erlang schedulers would otherwise spin.
-    command.env("ERL_FLAGS", "+sbwt none +sbwtdcpu none +sbwtdio none");
+    let inetrc = directory.join("inetrc");
+    std::fs::write(&inetrc, resolver_config())?;
+    command.env("ERL_INETRC", inetrc);
     Ok((command, Some(marker)))
 }

@@ -16,7 +16,7 @@ use crate::harness::temporary_directory;
 use crate::load::process::{Guard, listens};
 
 /// The DNS server's address.
-const DNS: Ipv4Addr = Ipv4Addr::LOCALHOST;
+pub const DNS: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
 /// The DNS server, certificates and directory that the federating servers share.
 pub struct Testbed {
