@@ -42,6 +42,27 @@ export async function chatWith(page, account) {
 }
 
 /**
+ * Retracts the message with a file's link. Converse shows the link first in the upload's own entry, which it then replaces.
+ * @param {Page} page
+ * @param {string} link
+ */
+export async function retractFile(page, link) {
+  await page.waitForFunction(
+    (link) => {
+      const messages = document.querySelectorAll(`converse-chat-message:has([text="${link}"])`);
+      const sent = [...messages].find(({ model }) => !model.get("upload"));
+      const button = sent?.querySelector(".chat-msg__action-retract");
+      button?.click();
+      return Boolean(button);
+    },
+    { polling: 50 },
+    link,
+  );
+  await click(page, "converse-confirm-modal.show [type=submit]");
+  await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+}
+
+/**
  * @param {Page} page
  * @param {string} text
  */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { ORIGIN, click, env, freshWindow, shows, step, storedData } from "./browser.js";
-import { chatWith, enterChat, say } from "./converse.js";
+import { chatWith, enterChat, retractFile, say } from "./converse.js";
 import { closeDeadSockets, endOutage, newTab, startOutage } from "./device.js";
 import { address, xml } from "./people.js";
 import { picture } from "./picture.js";
@@ -50,11 +50,6 @@ export async function checkFiles(romeo) {
     const has = (stanza) => stanza.getChildText("body")?.endsWith(`/${name}`);
     return (await romeo.client.stanza(name, has)).getChildText("body");
   }
-  async function retract(url) {
-    await click(page, `converse-chat-message:has([text="${url}"]) .chat-msg__action-retract`);
-    await confirm(page);
-    await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
-  }
   const urls = [];
 
   await step("photos and videos from Converse.js lose their location, or it asks", async () => {
@@ -73,12 +68,12 @@ export async function checkFiles(romeo) {
     assert.match(await (await fetch(await received("unknown.avi"))).text(), /Mantua/);
   });
   await step("a retraction deletes the file, also after an outage", async () => {
-    await retract(urls[0]);
+    await retractFile(page, urls[0]);
     await until("the photo is deleted", () => isDeleted(urls[0]));
     assert(!(await isDeleted(urls[1])));
 
     await startOutage(page);
-    await retract(urls[1]);
+    await retractFile(page, urls[1]);
     await page.waitForFunction(() => window.lost.includes("<retract"));
     assert(await asksBeforeClosing(page));
     await endOutage(page);
@@ -96,7 +91,7 @@ export async function checkFiles(romeo) {
     await choose(page, "converse-muc:not(.hidden) input.fileupload", "group.png");
     const url = await received("group.png");
     assert.doesNotMatch(await (await fetch(url)).text(), /Mantua/);
-    await retract(url);
+    await retractFile(page, url);
     await until("the photo is deleted", () => isDeleted(url));
   });
   await step("a first profile photo has no location, and strangers do not get it", async () => {

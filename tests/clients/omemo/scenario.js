@@ -15,7 +15,7 @@ import {
   step,
   storedData,
 } from "./browser.js";
-import { chatWith, enterChat, logOut, say } from "./converse.js";
+import { chatWith, enterChat, logOut, retractFile, say } from "./converse.js";
 import { person, xml } from "./people.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
@@ -107,8 +107,7 @@ await step("a retraction deletes an encrypted file, and does not send its key", 
   await juliet.waitForSelector('[text^="aesgcm:"]');
   assert.equal((await fetch(url)).status, 200);
 
-  await message.$eval(".chat-msg__action-retract", (button) => button.click());
-  await click(romeo, "converse-confirm-modal.show [type=submit]");
+  await retractFile(romeo, link);
   const end = Date.now() + TIMEOUT_MS;
   while ((await fetch(url)).status !== 404) {
     assert(Date.now() < end, "the file is not deleted");
