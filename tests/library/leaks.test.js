@@ -226,6 +226,8 @@ test("private messages in a group stay in the list over a restart", async (t) =>
   // The first restart shows the stored row. The retraction proves that the second one has read the archive.
   await restart(anna);
   assert.deepEqual(row(), ["one", 1]);
+  // A private message reaches her only once she has joined again.
+  await anna.chat.groups.members(group);
   anna.with(chat).markRead(await anna.sees(chat, "one"));
   await bert.say(`${group}/Anna`, "two");
   const last = await bert.say(`${group}/Anna`, "three");
