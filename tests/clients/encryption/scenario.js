@@ -279,6 +279,10 @@ await step(
     app.write(ANNA, "Secret from his app");
     await bert.reads("You", "Secret from his app");
     await anna.reads("Secret from his page", "Somebody else may have written this");
+    // This look at his devices ends after the composer's. Without that one, the question would follow the sending.
+    await anna.press(LOCK);
+    await anna.sees(items("Bert"), "New device");
+    await anna.press("Close");
     await anna.say("Secret for both");
     await anna.sees(items("Bert"), "New device");
     await anna.inspect("encryption-new-device");
@@ -298,6 +302,9 @@ await step(
   "her second browser gets the history after she has compared its fingerprint",
   async () => {
     const second = await login(ANNA);
+    // It is about noon there, so "Today" does not end during this step.
+    const hours = new Date().getUTCHours() - 12;
+    await second.page.emulateTimezone(`Etc/GMT${hours < 0 ? "" : "+"}${hours}`);
     await second.open("Bert");
     await second.reads("cannot read what was sent before you logged in");
     await second.lacks(MESSAGES, "Secret");
@@ -366,6 +373,7 @@ await step("she is offered a recovery code, and reminded of it", async () => {
   await anna.page.evaluate(() =>
     localStorage.setItem("eiderBackupPostponed", `none ${Date.now()}`),
   );
+  await anna.hasLayers(1);
   await anna.page.reload();
   await anna.press("Create a recovery code");
   codes.push(await saveCode(anna));
@@ -378,7 +386,8 @@ await step(
     app.write(ANNA, "Secret unread");
     await anna.sees(CHATS, "Secret unread");
     await anna.press("Menu", "Log out");
-    await anna.sees("p", "Your keys are backed up");
+    // The toast of the previous step has the same text.
+    await anna.sees(".form p", "Your keys are backed up");
     await anna.inspect("encryption-backup-logout");
     await anna.press("Cancel");
 
