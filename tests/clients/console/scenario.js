@@ -388,13 +388,15 @@ await step("a reported picture is a link, and its sender can be disabled", async
     `<message type='chat' to='${ROMEO}'><body>${picture}</body></message>
      <iq type='get' id='sent'><ping xmlns='urn:xmpp:ping'/></iq>`,
   );
-  const newest = await romeo(
+  // His first connection answers no pings, so the server may have closed it by now.
+  const reporter = await client(ROMEO, "Conversations");
+  const newest = await reporter(
     `<iq type='set' id='newest'><query xmlns='urn:xmpp:mam:2'>
      <set xmlns='http://jabber.org/protocol/rsm'><max>1</max><before/></set></query></iq>`,
     /<\/fin>/,
   );
   const [, id] = newest.match(/<last>([^<]+)/);
-  await romeo(
+  await reporter(
     `<iq type='set' id='report'><block xmlns='urn:xmpp:blocking'><item jid='${BALTHASAR}'>
      <report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:abuse'>
      <stanza-id xmlns='urn:xmpp:sid:0' by='${ROMEO}' id='${id}'/></report></item></block></iq>`,
