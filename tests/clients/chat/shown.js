@@ -85,6 +85,10 @@ await step("a chosen mention outlasts a reload, a new namesake and an edit", asy
   assert.deepEqual(await mentionsIn("Dear @Иван and @shown-alex2."), expected);
 
   await carla.reads("Dear", "Sent");
+  // A typed name is a mention only once the reloaded page has the members.
+  await carla.fill("Message", "@ив");
+  await carla.sees("[role=option]", "shown-alex1");
+  await carla.fill("Message", "");
   await carla.onMessage("Dear", "Edit");
   await carla.fill("Message", "Hi @Иван, @shown-alex2 and @Alex Berg.");
   await carla.press("Save");
@@ -139,6 +143,7 @@ await step("an edit corrects a notification, and one that adds a mention notifie
   await shows("Иван: Code 4321 (silent)");
 
   await carla.press("Chat options", "Notify only of mentions");
+  await carla.sees(`${CHATS}.muted`, "Choir");
   await ivan.say(ROOM, "Who sings?", "groupchat");
   await carla.sees(CHATS, "Who sings?", "unread");
   await correct("Who sings?", "Carla Ruiz sings");
