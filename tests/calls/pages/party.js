@@ -45,6 +45,9 @@ function installProbe() {
     errors: {},
     /** While one is set, the permission prompt or the offer waits for it. */
     holds: {},
+    /** While this is an array, it collects the sending of frames. */
+    delayed: undefined,
+    isGoingBack: false,
     rewrite: (frame) => frame,
   };
   window.probe = probe;
@@ -89,9 +92,19 @@ function installProbe() {
   const { send } = WebSocket.prototype;
   WebSocket.prototype.send = function (frame) {
     if (!probe.sockets.includes(this)) probe.sockets.push(this);
-    probe.sent.push(probe.rewrite(frame));
-    if (!this.isCut) send.call(this, probe.sent.at(-1));
+    const rewritten = probe.rewrite(frame);
+    probe.sent.push(rewritten);
+    if (this.isCut) return;
+    if (!probe.delayed) send.call(this, rewritten);
+    else probe.delayed.push(() => this.readyState === WebSocket.OPEN && send.call(this, rewritten));
   };
+
+  const { go } = History.prototype;
+  History.prototype.go = function (steps) {
+    probe.isGoingBack = true;
+    go.call(this, steps);
+  };
+  addEventListener("popstate", () => (probe.isGoingBack = false));
 }
 
 /** Runs in the page. */
@@ -226,7 +239,7 @@ export async function party(name, page, { isTrusted = true } = {}) {
       // The screen of the last call leaves the browser's history in a moment, which can undo a navigation.
       const open = (address, title) => {
         if (document.querySelector(".chat")?.getAttribute("aria-label") === title) return true;
-        location.hash = `#chat=${address}`;
+        if (!window.probe.isGoingBack) location.hash = `#chat=${address}`;
       };
       await until("the chat is open", () => page.evaluate(open, other.address, title));
     },
@@ -234,15 +247,24 @@ export async function party(name, page, { isTrusted = true } = {}) {
       await self.openChat(other, title);
       await click(page, `.chat-header [aria-label="${kind}"]`);
     },
-    /** The connection dies without a notice to the server. Until the page notices, all that it sends is lost. */
+    /**
+     * The connection dies without a notice to the server. Until the page notices, all that it sends is lost.
+     * Without `isNoticed`, a new connection waits for `noticeCut`, because the page also gives up on a silent one by itself.
+     */
     cutSocket: ({ isNoticed = true } = {}) =>
       page.evaluate((isNoticed) => {
         const socket = window.probe.sockets.at(-1);
         Object.assign(socket, { isCut: true, onmessage: null, close() {} });
         window.probe.noticeCut = socket.onclose;
         if (isNoticed) setTimeout(socket.onclose, 1000);
+        else window.probe.delayed = [];
       }, isNoticed),
-    noticeCut: () => page.evaluate(() => window.probe.noticeCut()),
+    noticeCut: () =>
+      page.evaluate(({ probe } = window) => {
+        for (const send of probe.delayed) send();
+        probe.delayed = undefined;
+        probe.noticeCut();
+      }),
     /** Waits until nothing is left of a call: no screen, no tone, no track and no connection. */
     async isIdle() {
       await user.lacks(CALL);
