@@ -41,6 +41,7 @@ use eider_base::{lifecycle, tasks};
 use eider_c2s::bind;
 use eider_config::{Config, Sources};
 use eider_console::http::Internal;
+use eider_core::account::sourced::self_named;
 use eider_core::peers::Peers;
 use eider_log::LogControl;
 use eider_maintenance::{self as maintenance, health, ownership};
@@ -306,6 +307,7 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
     let config = setup.reloader.current();
     lifecycle::with_extended_timeout(erasure::disable_restored_accounts(&**storage, &config))
         .await?;
+    self_named::note_old_sources(&**storage, &config).await?;
     let copying = erasure::sync_list(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let copying = revocations::follow(storage.clone(), config.data_directory.clone());

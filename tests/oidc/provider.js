@@ -15,6 +15,8 @@ const FORM =
 const disabled = new Set();
 const counts = { keys: 0, refreshed: 0, failed: 0 };
 let state = "up";
+/** "failing" answers with 503 instead of refusing a refresh token. "single" keeps only a user's newest one, as Dex does. */
+let refreshing = "normal";
 
 /** Exporting a key after generating it can deadlock Node.js, so it is generated as a JWK. @param {string} kid */
 function newKey(kid, type = "ec", options = { namedCurve: "P-256" }) {
@@ -52,6 +54,32 @@ function adapter(model) {
   };
 }
 
+/** Ends a subject's refresh tokens, as a change of her password does. */
+function revoke(subject, except) {
+  for (const [key, one] of stored)
+    if (key.startsWith("RefreshToken:") && one.accountId === subject && one.jti !== except)
+      stored.delete(key);
+}
+
+/** Applies `refreshing` to an answer of the token endpoint. */
+async function varyRefreshing(context, next) {
+  await next();
+  const type = context.oidc?.params?.grant_type;
+  const issued = context.oidc?.entities.RefreshToken;
+  if (refreshing === "single" && type === "authorization_code" && issued)
+    revoke(issued.accountId, issued.jti);
+  if (refreshing === "single" && type === "refresh_token" && context.status === 400)
+    context.body = {
+      error: "invalid_request",
+      error_description: "Refresh token is invalid or has already been claimed by another client.",
+    };
+  if (refreshing === "failing" && type === "refresh_token" && context.status === 400) {
+    counts.failed++;
+    context.status = 503;
+    context.body = { error: "temporarily_unavailable" };
+  }
+}
+
 /** It rotates refresh tokens, and revokes the grant if one is used twice. */
 function newProvider() {
   const provider = new Provider(ISSUER, {
@@ -77,6 +105,7 @@ function newProvider() {
   // The ports of test servers are not known in advance.
   provider.Client.prototype.redirectUriAllowed = (uri) =>
     /^https?:\/\/(localhost|127\.[\d.]+):\d+\/(account|console\/login)$/.test(uri);
+  provider.use(varyRefreshing);
   provider.on(
     "grant.success",
     (context) => void (counts.refreshed += context.oidc.params.grant_type === "refresh_token"),
@@ -117,12 +146,8 @@ const commands = {
   count: (name) => counts[name],
   disable: (subject) => void disabled.add(subject),
   enable: (subject) => void disabled.delete(subject),
-  /** Ends a subject's refresh tokens, as a change of her password does. */
-  revoke: (subject) =>
-    stored.forEach(
-      (one, key) =>
-        key.startsWith("RefreshToken:") && one.accountId === subject && stored.delete(key),
-    ),
+  revoke: (subject) => revoke(subject),
+  refreshing: (to) => void (refreshing = to),
   describe: ({ subject, ...all }) => void described.set(subject, all),
   rotate() {
     keys.reverse();

@@ -2,6 +2,7 @@
 
 mod bearer;
 mod company;
+mod ended_sessions;
 mod sign_in;
 
 use std::time::{Duration, Instant};

@@ -17,12 +17,12 @@ use eider_base::clock;
 use eider_config::sources::OfferScram;
 use eider_config::{Config, Feature, Host};
 use eider_core::account::changes;
-use eider_core::account::changes::{Account, Change};
+use eider_core::account::changes::{Account, Change, Mark};
 use eider_core::account::clients::{Clients, DEVICE_PASSWORDS_MAX};
 use eider_net::stream::{PausedPasswords, WebLogin, WebRefusal};
 use eider_net::web::host_for;
 use eider_sources::oidc::PendingSignIn;
-use eider_storage::LoginRecord;
+use eider_storage::{LoginRecord, Timestamp};
 use eider_xmpp::jid::BareJid;
 
 use crate::html::{Html, html};
@@ -214,6 +214,16 @@ pub fn login<'a>(pages: &'a Pages, visitor: &Visitor, account: &'a BareJid) -> W
     }
 }
 
+async fn last_disabled(
+    pages: &Pages,
+    visitor: &Visitor,
+    account: &BareJid,
+) -> Result<Option<Timestamp>, Problem> {
+    let (account, storage) = (Account::of(account), &*pages.parts.streams.storage);
+    let found = Mark::Disabled(&account).get(storage).await;
+    found.map_err(|error| Problem::unavailable(visitor.texts, &error))
+}
+
 impl<'a> Session<'a> {
     /// Checks the address and the password from the login form. A user name alone belongs to the host that the page is for.
     async fn log_in(
@@ -232,7 +242,7 @@ impl<'a> Session<'a> {
             .verify(form.get("password"))
             .await;
         let record = checked.map_err(|refusal| explain(visitor.texts, refusal))?;
-        Ok(Session::new(pages, visitor, account, record))
+        Session::new(pages, visitor, account, record).await
     }
 
     /// Checks the response of a provider.
@@ -247,24 +257,25 @@ impl<'a> Session<'a> {
             .sign_in(&vouched)
             .await;
         let record = admitted.map_err(|refusal| explain(visitor.texts, refusal))?;
-        Ok(Session::new(pages, visitor, vouched.account, record))
+        Session::new(pages, visitor, vouched.account, record).await
     }
 
-    fn new(
+    async fn new(
         pages: &'a Pages,
         visitor: &'a Visitor,
         account: BareJid,
         record: LoginRecord,
-    ) -> Session<'a> {
-        let ticket = Ticket::new(&account, &record);
-        Session {
+    ) -> Result<Session<'a>, Problem> {
+        let disabled_at = last_disabled(pages, visitor, &account).await?;
+        let ticket = Ticket::new(&account, &record, disabled_at);
+        Ok(Session {
             pages,
             visitor,
             config: pages.config(),
             account,
             record,
             ticket: pages.tickets.seal(&ticket, clock::timestamp()),
-        }
+        })
     }
 
     /// Checks a ticket, and that its account could still log in with the same password.
@@ -277,8 +288,9 @@ impl<'a> Session<'a> {
         let ticket: Option<Ticket> = pages.tickets.unseal(text, clock::timestamp());
         let ticket = ticket.ok_or_else(expired)?;
         let found = login(pages, visitor, &ticket.account).recheck().await;
+        let disabled_at = last_disabled(pages, visitor, &ticket.account).await?;
         match found {
-            Ok(record) if ticket.is_valid_for(&record) => Ok(Session {
+            Ok(record) if ticket.is_valid_for(&record, disabled_at) => Ok(Session {
                 pages,
                 visitor,
                 config: pages.config(),

@@ -21,20 +21,26 @@ pub struct Ticket {
     id: i64,
     /// The fingerprint of the password at the login.
     fingerprint: i64,
+    /// When the account had last been disabled before the login, in microseconds.
+    #[serde(default)]
+    disabled_at: Option<i64>,
 }
 
 impl Ticket {
-    pub fn new(account: &BareJid, login: &LoginRecord) -> Ticket {
+    pub fn new(account: &BareJid, login: &LoginRecord, disabled_at: Option<Timestamp>) -> Ticket {
         Ticket {
             account: account.clone(),
             id: login.id.0,
             fingerprint: password_fingerprint(login),
+            disabled_at: disabled_at.map(|at| at.0),
         }
     }
 
-    /// Whether the account and its password are still those of the login.
-    pub fn is_valid_for(&self, login: &LoginRecord) -> bool {
-        login.id.0 == self.id && is_same_password(login, self.fingerprint)
+    /// Whether the account and its password are still those of the login, and the account has not been disabled since.
+    pub fn is_valid_for(&self, login: &LoginRecord, disabled_at: Option<Timestamp>) -> bool {
+        login.id.0 == self.id
+            && is_same_password(login, self.fingerprint)
+            && disabled_at <= self.disabled_at.map(Timestamp)
     }
 }
 

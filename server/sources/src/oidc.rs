@@ -15,7 +15,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use eider_config::Host;
 use eider_xmpp::jid::BareJid;
-pub use grant::{GrantStatus, Grants};
+pub use grant::{GrantStatus, Grants, Recorded, ReplacedToken};
 use serde_json::Value;
 pub use sign_in::PendingSignIn;
 

@@ -75,12 +75,12 @@ impl Trust {
     }
 }
 
-/// Who has chosen an account's name. [`Trust`] does not tell, because invitees inherit it and administrators change it.
+/// Who has chosen an account's name. [`Trust`] alone does not tell, because invitees inherit it and administrators change it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum NamedBy {
     #[default]
     Administrator,
-    /// Its user, in a registration or with an invitation for any name.
+    /// Its user, in a registration or with an invitation for any name. That is assumed of every account that is not trusted.
     User,
     /// The account is older than these records.
     Unknown,

@@ -292,13 +292,15 @@ pub trait Invitations: Sql {
         Ok(!rows.is_empty())
     }
 
-    /// Who has chosen the names of these accounts, by their [`crate::chosen_name_key`].
+    /// Who has chosen the names of these accounts. The user has if there is a [`crate::chosen_name_key`], or if the account is
+    /// not trusted, because only that tells a registration from version 0.6.0 or from an import.
     async fn account_named_by(
         &self,
         accounts: &[AccountId],
     ) -> Result<BTreeMap<AccountId, NamedBy>, Error> {
         let sql = format!(
-            "SELECT id, EXISTS (SELECT 1 FROM meta WHERE key = 'name/' || a.host || '/chosen/' || a.id),
+            "SELECT id,
+                 new_since IS NOT NULL OR EXISTS (SELECT 1 FROM meta WHERE key = 'name/' || a.host || '/chosen/' || a.id),
                  EXISTS (SELECT 1 FROM revocation WHERE subject = $2 AND at >= a.created_at)
              FROM account a WHERE id {}",
             self.dialect().is_among("$1")

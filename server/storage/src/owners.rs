@@ -144,6 +144,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("occupant_id_key"),
     MetaKey::of_server("old_listings"),
     MetaKey::of_server("old_retractions"),
+    MetaKey::of_server("old_sources"),
     MetaKey::of_server("own_backups"),
     MetaKey::of_server("owner"),
     MetaKey::of_server("push_tag_key"),

@@ -9,6 +9,7 @@ use eider_tests::load::scram::Hash;
 use eider_tests::scripts::client::{Client, SASL, Transport};
 use eider_tests::scripts::run::PASSWORD;
 
+use super::reused_names::BCRYPT_OF_PENCIL;
 use super::{
     config, directory, failure, gets, is_disabled, online, say, token_login, until, until_failing,
     with_token,
@@ -124,6 +125,59 @@ async fn an_account_whose_user_chose_its_name_waits_for_the_administrator() -> R
     run(&server, "user rebind localhost --include-disabled", "").await?;
     Client::log_in(Transport::Direct, &server, ("anna", IN_DIRECTORY), "desk").await?;
     assert_eq!(token_login(&server, &token).await?, "success");
+    Ok(())
+}
+
+/// Starts a host without a source. Anna's account is as version 0.6.0 leaves a registration: not trusted, and without a record
+/// of who has chosen its name.
+async fn with_old_registration() -> Result<Server> {
+    let server = Server::start(Kind::Eider, "[federation]")?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    run(&server, "user set anna@localhost --trust ordinary", "").await?;
+    Ok(server)
+}
+
+#[tokio::test]
+async fn an_old_registration_waits_for_the_administrator_too() -> Result<()> {
+    let server = with_old_registration().await?;
+    // This source has no ids, so the account has no subject even after `rebind`.
+    let file = server.directory.join("people");
+    let people = "CREATE TABLE people (name); INSERT INTO people VALUES ('anna'), ('bert')";
+    rusqlite::Connection::open(&file)?.execute_batch(people)?;
+    let query = format!("SELECT '{BCRYPT_OF_PENCIL}' AS password FROM people WHERE name = $1");
+    let with_source = format!(
+        "[[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'sql'\nrecheck_seconds = 0\ntimeout_ms = 20000\n\
+         sql = {{ path = {file:?}, query = {query:?} }}"
+    );
+    reload(&server, &with_source).await?;
+    online(&server, "bert").await?;
+
+    // A restart is no upgrade.
+    server.terminate()?;
+    server.run()?;
+    let refusal = failure(&server, "anna", PASSWORD).await?;
+    ensure!(refusal.contains("somebody else"), "{refusal}");
+    refused(&server, "user test anna@localhost", "eider user rebind").await?;
+
+    run(&server, "user rebind anna@localhost", "").await?;
+    online(&server, "anna").await.map(drop)
+}
+
+#[tokio::test]
+async fn a_source_from_before_the_upgrade_still_binds_old_registrations() -> Result<()> {
+    let slapd = directory(&["bert"])?;
+    slapd.add_user("anna", IN_DIRECTORY)?;
+    let server = with_old_registration().await?;
+    reload(&server, &config(&slapd, "recheck_seconds = 0")).await?;
+    online(&server, "bert").await?;
+
+    // The next start is the first one after version 0.6.0. Anna has not logged in since the host got its source.
+    server.terminate()?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    database.execute("DELETE FROM meta WHERE key = 'old_sources'", [])?;
+    server.run()?;
+    Client::log_in(Transport::Direct, &server, ("anna", IN_DIRECTORY), "desk").await?;
     Ok(())
 }
 

@@ -8,7 +8,7 @@ use eider_core::account::changes::{Account, Mark, declared_password_key};
 use eider_muc::RoomConfig;
 use eider_storage::{
     AccountId, AccountSource, AccountStatus, ApiToken, NamedBy, Profile, RoomAffiliation,
-    RoomFound, RoomSettings, SharedGroup, Storage, Timestamp, Trust, VOID_PASSWORD_PREFIX,
+    RoomFound, RoomSettings, SharedGroup, Storage, Timestamp, VOID_PASSWORD_PREFIX,
 };
 
 use super::passwords;
@@ -76,14 +76,6 @@ impl Claim {
 pub(crate) struct Person {
     pub status: AccountStatus,
     pub named_by: NamedBy,
-}
-
-/// Who has named a local account. Only trust tells that of one from version 0.6.0 or from an import.
-fn named_by(status: &AccountStatus, recorded: Option<&NamedBy>) -> NamedBy {
-    match (status.trust, recorded) {
-        (Trust::Trusted, Some(recorded)) => *recorded,
-        _ => NamedBy::User,
-    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -254,7 +246,7 @@ impl Stored {
                 for (localpart, login) in page.iter().zip(logins) {
                     let Some(login) = login else { continue };
                     let person = Person {
-                        named_by: named_by(&login.status, recorded.get(&login.id)),
+                        named_by: recorded.get(&login.id).copied().unwrap_or(NamedBy::User),
                         status: login.status,
                     };
                     self.people.insert(format!("{localpart}@{host}"), person);
@@ -298,7 +290,7 @@ async fn read_account(
     };
     let recorded = storage.account_named_by(&[found.id]).await?;
     let mut stored = StoredAccount {
-        named_by: named_by(&found.status, recorded.get(&found.id)),
+        named_by: recorded.get(&found.id).copied().unwrap_or(NamedBy::User),
         status: found.status,
         claim: Claim::of(claim, found.created_at),
         ..StoredAccount::default()

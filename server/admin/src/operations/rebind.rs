@@ -3,9 +3,10 @@
 
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
-use eider_core::account::sourced::binding::{has_lapsed, is_self_named, subject};
+use eider_core::account::sourced::binding::{has_lapsed, subject};
+use eider_core::account::sourced::self_named;
 use eider_sources::{Found, HostSource, Steps};
-use eider_storage::{AccountSummary, DisabledBy, StatusUpdate, chosen_name_key};
+use eider_storage::{AccountSummary, DisabledBy, StatusUpdate};
 use eider_xmpp::jid::prepare_domain;
 use serde::{Deserialize, Serialize};
 
@@ -78,8 +79,10 @@ impl Rebinding<'_> {
                 return Ok(());
             }
         };
-        let self_named = is_self_named(context.storage(), stored.id, &stored.status).await?;
-        if new == stored.status.subject && !self_named && !has_lapsed(&stored.status) {
+        let is_waiting =
+            self_named::awaits_rebind(context.storage(), &account, stored.id, &stored.status)
+                .await?;
+        if new == stored.status.subject && !is_waiting && !has_lapsed(&stored.status) {
             self.counts.unchanged += 1;
             return Ok(());
         }
@@ -96,9 +99,8 @@ impl Rebinding<'_> {
             .storage()
             .account_set_absent(stored.id, None)
             .await?;
-        if self_named {
-            let key = chosen_name_key(&account.host, stored.id);
-            context.storage().meta_remove(&key).await?;
+        if is_waiting {
+            self_named::confirm(context.storage(), &account.host, stored.id).await?;
         }
         tracing::info!(account = jid, "account rebound by command");
         self.counts.rebound += 1;

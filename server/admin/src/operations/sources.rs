@@ -11,7 +11,8 @@ use eider_config::Config;
 use eider_config::sources::SourceKind;
 use eider_core::account::changes::Account;
 use eider_core::account::sourced::MISMATCH;
-use eider_core::account::sourced::binding::{Binding, is_self_named, subject};
+use eider_core::account::sourced::binding::{Binding, subject};
+use eider_core::account::sourced::self_named::awaits_rebind;
 use eider_sources::{Checked, Fault, Found, HostSource, Person, Source, Steps};
 use eider_storage::{AccountId, AccountStatus};
 use serde::{Deserialize, Serialize};
@@ -289,7 +290,7 @@ impl Operation for UserTest {
         let mut tested = self.run_with(&context.config, status).await?;
         if let Some(stored) = stored
             && tested.passed
-            && is_self_named(context.storage(), stored.id, &stored.status).await?
+            && awaits_rebind(context.storage(), &account, stored.id, &stored.status).await?
         {
             tested.passed = false;
             MISMATCH.clone_into(&mut tested.conclusion);

@@ -28,6 +28,7 @@ use tokio::sync::{Semaphore, watch};
 
 use self::create::create;
 pub use self::hashed_marks::HashedMark;
+pub(super) use self::names::time_of;
 pub use self::names::{Mark, declared_password_key, keep_room_claim};
 pub use self::rooms::{ChangedRoom, exclude_from_links};
 use crate::account::cache::AccountCache;

@@ -17,6 +17,7 @@ mod passwords;
 mod provider;
 mod recheck;
 pub mod revocation;
+pub mod self_named;
 mod suspension;
 
 use std::sync::{Arc, OnceLock};
@@ -26,9 +27,10 @@ use eider_base::waiting::Overloaded;
 use eider_config::ConfigWatch;
 use eider_config::sources::SourceKind;
 use eider_net::stream::{Confirmation, NoAccount, PausedPasswords, SourceAccounts};
+use eider_sources::oidc::ReplacedToken;
 use eider_sources::{AccountSources, Fault, Found, HostSource, Person, Sender};
 use eider_storage::{
-    AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
+    AccountId, AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
 };
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
@@ -345,6 +347,26 @@ impl SourceAccounts for SourcedAccounts {
                 Err(fault) => {
                     tracing::info!(%account, %fault, "cannot check an account with its source at a login");
                 }
+            }
+            Ok(())
+        })
+    }
+
+    fn check_earlier_logins<'a>(
+        &'a self,
+        account: &'a BareJid,
+        id: AccountId,
+        token: ReplacedToken,
+    ) -> BoxFuture<'a, Result<(), Fault>> {
+        Box::pin(async move {
+            let source = self.sources.of(account.domain());
+            let oidc = source.as_ref().and_then(|source| source.oidc());
+            let oidc = oidc.ok_or_else(|| Fault::new("a reload has removed the provider"))?;
+            let grants = self.ready_grants()?;
+            if grants.is_refused(oidc, id, token).await? {
+                let paused = self.pause_earlier_logins(account, id).await;
+                paused.map_err(Fault::new)?;
+                grants.forget_refusal(id).await?;
             }
             Ok(())
         })

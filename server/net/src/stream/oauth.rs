@@ -3,8 +3,8 @@
 use eider_base::metrics::LoginOutcome;
 use eider_config::Host;
 use eider_config::sources::SourceKind;
-use eider_sources::oidc::{AuthenticatedUser, Rejected};
-use eider_storage::LoginRecord;
+use eider_sources::oidc::{AuthenticatedUser, Recorded, Rejected};
+use eider_storage::{AccountId, LoginRecord};
 use eider_xmpp::sasl::{Failure, Mechanism, OAuthBearer};
 use serde_json::json;
 
@@ -72,26 +72,42 @@ impl LoginCheck<'_> {
         if self.source()?.is_none() {
             return Err(refused("the name belongs to a local account"));
         }
-        let (grants, subject) = (
-            self.parts.keys.grants(&self.parts.storage),
-            vouched.person.id.as_deref(),
-        );
+        let subject = vouched.person.id.as_deref();
         let known = self.look_up().await?;
         let existing = known.filter(|login| login.status.subject.as_deref() == subject);
         // A token is outdated if it is older than the provider's last refusal of this person. `vouched` enables a disabled
         // account, which such a token must not do. So for an existing account, record the evidence first, which rejects that
         // token.
-        if let Some(login) = &existing {
-            let is_current = grants.record(login.id, &vouched.evidence).await;
-            if !is_current.map_err(|fault| self.outage(&fault))? {
-                return Err(refused("the account is disabled"));
-            }
+        if let Some(login) = &existing
+            && !self.record_evidence(login.id, vouched).await?
+        {
+            return Err(refused("the account is disabled"));
         }
         let login = self.vouched(&vouched.person).await?;
         if existing.is_none() {
-            let recorded = grants.record(login.id, &vouched.evidence).await;
-            recorded.map_err(|fault| self.outage(&fault))?;
+            self.record_evidence(login.id, vouched).await?;
         }
         Ok(login)
+    }
+
+    /// Stores a login's evidence, and pauses the earlier logins if the provider has ended them. Returns false if the evidence is
+    /// outdated.
+    async fn record_evidence(
+        &mut self,
+        id: AccountId,
+        vouched: &AuthenticatedUser,
+    ) -> Result<bool, Refusal> {
+        let grants = self.parts.keys.grants(&self.parts.storage);
+        let recorded = grants.record(id, &vouched.evidence).await;
+        match recorded.map_err(|fault| self.outage(&fault))? {
+            Recorded::Outdated => return Ok(false),
+            Recorded::Current => {}
+            Recorded::Replaced(token) => {
+                let accounts = &self.parts.accounts;
+                let checked = accounts.check_earlier_logins(self.account, id, token).await;
+                checked.map_err(|fault| self.outage(&fault))?;
+            }
+        }
+        Ok(true)
     }
 }

@@ -9,7 +9,7 @@ use eider_xmpp::jid::BareJid;
 use tokio::time::Instant;
 
 use super::device_password::has_device_password;
-use super::{KnownClient, LoginProof, is_same_password, password_fingerprint};
+use super::{KnownClient, LoginProof, PausedPasswords, is_same_password, password_fingerprint};
 
 /// Why the server closes a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,6 +106,9 @@ impl LoginBasis {
                 {
                     return Some(Kick::ClientRevoked);
                 }
+                if let Some(kick) = self.password_paused(account, storage).await {
+                    return Some(kick);
+                }
                 if is_same_password(&current, *fingerprint) {
                     self.client_revoked(storage).await
                 } else {
@@ -115,6 +118,19 @@ impl LoginBasis {
             Ok(_) => Some(Kick::AccountGone),
             Err(error) => {
                 tracing::warn!(%account, %error, "cannot check whether a login is still valid; the client must log in again");
+                Some(Kick::DatabaseFailed)
+            }
+        }
+    }
+
+    /// Checks that the login's device password, if it had one, has not been paused. If it has, returns why the session must end.
+    async fn password_paused(&self, account: &BareJid, storage: &dyn Storage) -> Option<Kick> {
+        let ((id, _), password) = self.account.zip(self.device_password)?;
+        let paused = PausedPasswords::of(storage, account.domain(), id);
+        match paused.get().await {
+            Ok(ids) => ids.contains(&password).then_some(Kick::CredentialsChanged),
+            Err(error) => {
+                tracing::warn!(%account, %error, "cannot check whether a device password is paused; the client must log in again");
                 Some(Kick::DatabaseFailed)
             }
         }

@@ -7,8 +7,9 @@ use eider_base::metrics::LoginOutcome;
 use eider_base::waiting::Overloaded;
 use eider_config::Host;
 use eider_config::sources::{OfferScram, SourceKind};
+use eider_sources::oidc::ReplacedToken;
 use eider_sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps, Unchecked};
-use eider_storage::{AccountStatus, LoginRecord, OwnPassword};
+use eider_storage::{AccountId, AccountStatus, LoginRecord, OwnPassword};
 use eider_xmpp::error::StreamCondition;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, ScramHash, ScramKeys};
@@ -40,6 +41,15 @@ pub trait SourceAccounts: Send + Sync {
         account: &'a BareJid,
         login: &'a mut LoginRecord,
     ) -> BoxFuture<'a, Result<(), Overloaded>>;
+
+    /// Ends or pauses all logins of an account if its OpenID Connect provider refuses the refresh token that a newer login has
+    /// replaced. An outage of the provider ends nothing, and is no error.
+    fn check_earlier_logins<'a>(
+        &'a self,
+        account: &'a BareJid,
+        id: AccountId,
+        token: ReplacedToken,
+    ) -> BoxFuture<'a, Result<(), Fault>>;
 }
 
 /// Why somebody whom the source knows gets no account.

@@ -1,6 +1,8 @@
 //! Finds out whether somebody may still log in. OpenID Connect has no query for that, so the refresh token from the last sign-in is
 //! redeemed: a provider refuses it once the person is disabled. The stored state of one account is its *grant*.
 
+mod replaced;
+
 use std::sync::Arc;
 
 use eider_base::tasks::run_to_completion;
@@ -9,6 +11,8 @@ use eider_tls::Seal;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use self::replaced::Replaced;
+pub use self::replaced::ReplacedToken;
 use super::provider::{Provider, Renewal};
 use super::{Evidence, Oidc};
 use crate::{Fault, Person};
@@ -38,9 +42,58 @@ struct Grant {
     refused_at: i64,
     /// The setting `name_claim`, if the last userinfo contained that claim. If the claim disappears, the user was deleted.
     userinfo_claim: Option<String>,
+    replaced: Option<Replaced>,
+    /// Access tokens that were issued before this time are from sessions that the provider has ended.
+    revoked_at: i64,
+}
+
+/// What a login means for an account's grant.
+pub enum Recorded {
+    /// Its access token is older than a refusal of the provider, and so proves nothing.
+    Outdated,
+    /// It is recorded.
+    Current,
+    /// It is recorded, and the caller must find out with [`Grants::is_refused`] whether the earlier logins are still valid.
+    Replaced(ReplacedToken),
 }
 
 impl Grant {
+    fn record(&mut self, evidence: &Evidence, now: i64) -> Recorded {
+        match evidence {
+            Evidence::RefreshToken {
+                token,
+                userinfo_claim,
+            } => {
+                let previous = self.refresh_token.replace(token.clone());
+                if let Some(previous) = previous.filter(|previous| previous != token) {
+                    self.keep_replaced(previous, now);
+                }
+                self.userinfo_claim.clone_from(userinfo_claim);
+                self.claimed_until = 0;
+            }
+            // A token that does not say when it was issued is accepted again after the next sign-in.
+            Evidence::AccessToken { issued, .. }
+                if *issued < self.refused_at || (1..self.revoked_at).contains(issued) =>
+            {
+                return Recorded::Outdated;
+            }
+            Evidence::AccessToken { expires, .. } => {
+                self.bearer_until = self.bearer_until.max(*expires);
+                if self.refused_at == 0 {
+                    return Recorded::Current;
+                }
+                // Drop a refused refresh token. Another refusal would disable a user whom the provider has just authenticated.
+                self.refresh_token = None;
+            }
+        }
+        match std::mem::take(&mut self.refused_at) {
+            0 => self
+                .claim_replaced(now)
+                .map_or(Recorded::Current, Recorded::Replaced),
+            refused_at => Recorded::Replaced(self.keep_refusal(refused_at, now)),
+        }
+    }
+
     /// Records that the provider has refused the refresh token.
     fn refused(&mut self, now: i64) -> GrantStatus {
         if self.refused_at == 0 {
@@ -91,30 +144,10 @@ fn now() -> i64 {
 }
 
 impl Grants {
-    /// Records a login. Returns false for an access token that is older than the provider's refusal, and so proves nothing.
-    pub async fn record(&self, account: AccountId, evidence: &Evidence) -> Result<bool, Fault> {
-        self.update(account, |grant| {
-            match evidence {
-                Evidence::RefreshToken {
-                    token,
-                    userinfo_claim,
-                } => {
-                    grant.userinfo_claim.clone_from(userinfo_claim);
-                    (grant.refresh_token, grant.claimed_until) = (Some(token.clone()), 0);
-                }
-                Evidence::AccessToken { issued, .. } if *issued < grant.refused_at => return false,
-                Evidence::AccessToken { expires, .. } => {
-                    grant.bearer_until = grant.bearer_until.max(*expires);
-                    // Drop a refused refresh token. Another refusal would disable a user whom the provider has just authenticated.
-                    if grant.refused_at != 0 {
-                        grant.refresh_token = None;
-                    }
-                }
-            }
-            grant.refused_at = 0;
-            true
-        })
-        .await
+    /// Records a login.
+    pub async fn record(&self, account: AccountId, evidence: &Evidence) -> Result<Recorded, Fault> {
+        self.update(account, |grant| grant.record(evidence, now()))
+            .await
     }
 
     /// Redeems an account's refresh token. This continues even if the caller is cancelled, because the response may contain the
@@ -138,6 +171,8 @@ impl Grants {
         account: AccountId,
     ) -> Result<GrantStatus, Fault> {
         let claim = |grant: &mut Grant| match &grant.refresh_token {
+            // A renewal would enable the account before its earlier logins are paused.
+            _ if grant.has_pending_refusal() => Err(GrantStatus::Undecided),
             None if grant.refused_at != 0 => Err(GrantStatus::Revoked),
             None if now() < grant.bearer_until => Err(GrantStatus::Unexpired),
             None if grant.bearer_until == 0 => Err(GrantStatus::Unknown),
@@ -157,8 +192,7 @@ impl Grants {
             ("refresh_token", token.as_str()),
         ];
         let answer = provider.redeem(&request).await;
-        // Store a rotated token before any other request can fail. This update and the next change nothing if a login has
-        // replaced or dropped the token meanwhile.
+        // Store a rotated token before any other request can fail. A login may have replaced or dropped the token meanwhile.
         let rotated = answer
             .as_ref()
             .ok()
@@ -168,6 +202,7 @@ impl Grants {
             if grant.refresh_token.as_ref() == Some(&token) {
                 (grant.refresh_token, grant.claimed_until) = (Some(current.clone()), 0);
             }
+            grant.release_replaced(&token, &current);
         };
         self.update(account, release).await?;
         let renewal = match answer.map_err(Fault)? {

@@ -19,13 +19,25 @@ use crate::tokens::{Rejected, Token};
 use crate::usability::Usability;
 use crate::{Fault, Person};
 
-/// RFC 6749 §5.1. An error response (§5.2) has only `error`.
+/// RFC 6749 §5.1. An error response (§5.2) has only `error` and its description.
 #[derive(Deserialize)]
 pub struct Tokens {
     pub access_token: Option<String>,
     pub id_token: Option<String>,
     pub refresh_token: Option<String>,
     error: Option<String>,
+    error_description: Option<String>,
+}
+
+/// Dex keeps one refresh token for each user and client, so a sign-in deletes the previous one. Its refusal then has this text.
+const DEX_UNKNOWN_TOKEN: &str = "has already been claimed by another client";
+
+/// A clear answer of the token endpoint.
+pub enum Redeemed {
+    Tokens(Tokens),
+    Refused,
+    /// A refusal that may mean only that the user has signed in again.
+    Superseded,
 }
 
 /// What the claims in renewed tokens say.
@@ -134,23 +146,37 @@ impl Provider {
 
     /// Redeems a code or a refresh token. Returns `None` only for the provider's clear refusal.
     pub async fn redeem(&self, grant: &[(&str, &str)]) -> Result<Option<Tokens>, String> {
+        Ok(match self.request_tokens(grant).await? {
+            Redeemed::Tokens(tokens) => Some(tokens),
+            Redeemed::Refused | Redeemed::Superseded => None,
+        })
+    }
+
+    /// Like [`Provider::redeem`], with the kind of a refusal.
+    pub async fn request_tokens(&self, grant: &[(&str, &str)]) -> Result<Redeemed, String> {
         let published = self.issuer.published().await?;
         let request = self.token_request(&published.endpoints, grant)?;
         let response = self.issuer.client.ask(request).await?;
         let status = response.status();
         let tokens = serde_json::from_slice::<Tokens>(response.body()).ok();
         let error = tokens.as_ref().and_then(|tokens| tokens.error.clone());
+        let description = tokens.as_ref().and_then(|t| t.error_description.as_deref());
+        let refusal = if description.is_some_and(|text| text.contains(DEX_UNKNOWN_TOKEN)) {
+            Redeemed::Superseded
+        } else {
+            Redeemed::Refused
+        };
         match (tokens, error.as_deref()) {
             (Some(tokens), None) if status.is_success() && tokens.access_token.is_some() => {
-                Ok(Some(tokens))
+                Ok(Redeemed::Tokens(tokens))
             }
             // RFC 6749 §5.2 prescribes 400, but some providers answer 401 or 403.
-            (_, Some("invalid_grant")) if matches!(status.as_u16(), 400 | 401 | 403) => Ok(None),
+            (_, Some("invalid_grant")) if matches!(status.as_u16(), 400 | 401 | 403) => Ok(refusal),
             // Dex and Kanidm refuse a refresh token in this way.
             (_, Some("invalid_request"))
                 if status.as_u16() == 400 && grant.contains(&("grant_type", "refresh_token")) =>
             {
-                Ok(None)
+                Ok(refusal)
             }
             (_, error) => Err(format!(
                 "the token endpoint answered {status} with {:?}",

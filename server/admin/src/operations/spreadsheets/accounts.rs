@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use eider_core::account::changes::Mark;
 use eider_net::access::Rules;
 use eider_spreadsheet::{Person, Problems, Sheet};
-use eider_storage::{AccountFilter, AccountId, NamedBy, Trust};
+use eider_storage::{AccountFilter, AccountId, NamedBy};
 use eider_xmpp::jid::BareJid;
 
 use super::{Group, call};
@@ -47,8 +47,8 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
     Ok(Some(ExistingAccount {
         name: name.unwrap_or_default(),
         has_logged_in: summary.status.last_login.is_some(),
-        // `find_self_named` adds those that are trusted.
-        is_self_named: summary.status.trust != Trust::Trusted,
+        // `find_self_named` sets it for many accounts at once.
+        is_self_named: false,
         is_disabled: summary.disabled,
         id: summary.id,
     }))
@@ -63,7 +63,7 @@ async fn find_self_named(
         let ids = Vec::from_iter(page.iter().map(|one| one.id));
         let named_by = context.storage().account_named_by(&ids).await?;
         for account in page {
-            account.is_self_named |= named_by.get(&account.id) == Some(&NamedBy::User);
+            account.is_self_named = named_by.get(&account.id) == Some(&NamedBy::User);
         }
     }
     Ok(())

@@ -14,6 +14,7 @@ use eider_xmpp::payload::vcard::hex;
 use eider_xmpp::sasl;
 
 use super::{Account, AccountChanges, Change};
+use crate::account::sourced::self_named::rebound_key;
 
 /// A *mark* is a stored timestamp that records an event in the life of an account or a host, such as its removal. Its
 /// key contains only a salted hash of the name, so it can be kept after personal data is erased.
@@ -76,7 +77,7 @@ pub(super) async fn salts(
     Ok(salts)
 }
 
-pub(super) fn time_of(value: Vec<u8>) -> Option<Timestamp> {
+pub(crate) fn time_of(value: Vec<u8>) -> Option<Timestamp> {
     let bytes = <[u8; 8]>::try_from(value).ok()?;
     Some(Timestamp(i64::from_be_bytes(bytes)))
 }
@@ -236,14 +237,19 @@ impl Account {
         Ok(salted_hash(&own_salt(storage).await?, &self.jid()))
     }
 
-    /// Whether the configuration makes this address an administrator, or sends it alerts or a hook's events.
-    pub fn is_privileged(&self, config: &Config) -> bool {
-        let jid = self.jid();
+    /// The addresses that the configuration makes administrators, or sends alerts or a hook's events. One can occur several
+    /// times.
+    pub fn privileged_addresses(config: &Config) -> impl Iterator<Item = &String> {
         config
             .administrators()
             .chain(&config.alerts.recipients)
             .chain(config.hooks.iter().filter_map(|hook| hook.jid.as_ref()))
-            .any(|named| *named == jid)
+    }
+
+    /// Whether this is one of the [`Account::privileged_addresses`].
+    pub fn is_privileged(&self, config: &Config) -> bool {
+        let jid = self.jid();
+        Account::privileged_addresses(config).any(|named| *named == jid)
     }
 
     /// Whether this name is closed to self-registration, because it is privileged, belonged to a removed account, or has
@@ -315,6 +321,7 @@ pub(super) async fn forget_records(storage: &dyn Storage, host: &str, id: Accoun
     for key in [
         eider_storage::chosen_name_key(host, id),
         eider_storage::restricted_name_key(host, id),
+        rebound_key(host, id),
     ] {
         if let Err(error) = storage.meta_remove(&key).await {
             tracing::debug!(%error, "cannot delete a record about the name of a removed account");

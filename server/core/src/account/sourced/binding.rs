@@ -4,8 +4,7 @@
 //! An account is *unbound* if it has no subject, or only one from another kind of source that its host used earlier. It is
 //! normally bound to the first person whom the source reports under its name.
 //!
-//! The exception is a local account whose user has chosen its name, which proves nothing about who has that name in the source.
-//! An administrator must bind it.
+//! The exception is a local account whose user has chosen its name; see `self_named.rs`.
 //!
 //! If the source has no permanent ids, only time tells two holders of a name apart. After seven days of absence, the account has
 //! *lapsed*, and an administrator must decide whose it is.
@@ -15,14 +14,13 @@
 use eider_base::clock;
 use eider_config::sources::SourceKind;
 use eider_sources::{Fault, Found, HostSource, Person, Steps};
-use eider_storage::{
-    AccountId, AccountSource, AccountStatus, DisabledBy, NamedBy, StatusUpdate, Storage,
-};
+use eider_storage::{AccountId, AccountStatus, DisabledBy, StatusUpdate};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 use serde_json::json;
 
 use super::SourcedAccounts;
+use super::self_named::awaits_rebind;
 use crate::account::changes::{Account, Mark};
 use crate::automatic::{self, DAY_SECONDS};
 
@@ -37,21 +35,6 @@ pub fn has_lapsed(status: &AccountStatus) -> bool {
     let limit = clock::timestamp().minus_seconds(LAPSE_SECONDS);
     status.disabled_by == Some(DisabledBy::Source)
         && status.absent_since.is_some_and(|since| since <= limit)
-}
-
-/// Whether this is a local account whose user has chosen its name, and which `eider user rebind` has not given to the source yet.
-///
-/// # Errors
-/// If the database fails.
-pub async fn is_self_named(
-    storage: &dyn Storage,
-    id: AccountId,
-    status: &AccountStatus,
-) -> Result<bool, eider_storage::Error> {
-    if status.source != AccountSource::Local || status.subject.is_some() {
-        return Ok(false);
-    }
-    Ok(storage.account_named_by(&[id]).await?.get(&id) == Some(&NamedBy::User))
 }
 
 /// Whether the absence of this account has yet to be recorded.
@@ -131,8 +114,9 @@ impl SourcedAccounts {
         kind: SourceKind,
         person: &Person,
     ) -> Result<bool, Fault> {
-        let self_named = is_self_named(&*self.changes.storage, id, status).await;
-        if self_named.map_err(Fault::new)? {
+        let name = Account::of(account);
+        let is_waiting = awaits_rebind(&*self.changes.storage, &name, id, status).await;
+        if is_waiting.map_err(Fault::new)? {
             return Ok(false);
         }
         let binding = Binding::of(status, kind, person)?;

@@ -2,15 +2,16 @@
 //!
 //! The *grant* is what this server has stored from the user's sign-in, mainly the refresh token.
 
-use eider_net::stream::{Confirmation, Kick, PausedPasswords};
-use eider_sources::oidc::{GrantStatus, Oidc};
+use eider_net::stream::{Confirmation, Kick, PausedPasswords, SourceAccounts as _};
+use eider_sources::oidc::{GrantStatus, Grants, Oidc};
 use eider_sources::{Fault, HostSource};
-use eider_storage::{AccountSource, AccountSummary, LoginRecord, StatusUpdate};
+use eider_storage::{AccountId, AccountSource, AccountSummary, LoginRecord, StatusUpdate};
 use eider_xmpp::jid::{BareJid, Jid};
 
 use super::SourcedAccounts;
 use super::binding::own_subject;
 use super::recheck::Answer;
+use crate::account::changes::{Change, Error};
 use crate::peers::messages;
 
 impl SourcedAccounts {
@@ -32,8 +33,11 @@ impl SourcedAccounts {
             let updated = storage.account_update(account.id, &unbind, &[]).await;
             updated.map_err(Fault::new)?;
         }
-        let grants = self.grants.get();
-        let grants = grants.ok_or_else(|| Fault::new("the server is still starting"))?;
+        let jid = BareJid::new(Some(&account.localpart), &account.host).map_err(Fault::new)?;
+        let grants = self.ready_grants()?;
+        if let Some(token) = grants.claim_replaced(account.id).await? {
+            self.check_earlier_logins(&jid, account.id, token).await?;
+        }
         let checked = grants.check(oidc, account.id).await;
         let standing = checked.inspect_err(|fault| source.record(Some(fault)))?;
         self.note_standing(account, &standing).await?;
@@ -42,8 +46,6 @@ impl SourcedAccounts {
                 if let Some(person) = person
                     && person.id == status.subject
                 {
-                    let jid = BareJid::new(Some(&account.localpart), &account.host)
-                        .map_err(Fault::new)?;
                     self.copy_details(source, &jid, account.id, person).await;
                 }
                 return Ok(Answer::Allowed);
@@ -74,6 +76,36 @@ impl SourcedAccounts {
             self.reset_sessions(account).await;
         }
         Ok(Answer::CannotTell)
+    }
+
+    pub(super) fn ready_grants(&self) -> Result<&Grants, Fault> {
+        let grants = self.grants.get();
+        grants.ok_or_else(|| Fault::new("the server is still starting"))
+    }
+
+    /// Does what a refusal and the next sign-in do together. Disabling the account closes its sessions, and ends its logins to
+    /// the console and the account page. If this is interrupted, the periodic check repeats it, and then enables the account.
+    pub(super) async fn pause_earlier_logins(
+        &self,
+        account: &BareJid,
+        id: AccountId,
+    ) -> Result<(), Error> {
+        let storage = &self.changes.storage;
+        let login = storage.account_by_id(id).await?;
+        let is_enabled = login.is_some_and(|login| !login.disabled);
+        if is_enabled {
+            let suspend = Change::Update(StatusUpdate::Suspend);
+            self.change(account, suspend).await?;
+        }
+        // A device password may have been created until the account was disabled.
+        if let Some(login) = storage.account_by_id(id).await? {
+            self.pause_device_passwords(account, &login).await?;
+        }
+        if is_enabled {
+            let enable = Change::Update(StatusUpdate::DisabledBySource(false));
+            self.change(account, enable).await?;
+        }
+        Ok(())
     }
 
     async fn has_unpaused_password(&self, host: &str, login: &LoginRecord) -> Result<bool, Fault> {

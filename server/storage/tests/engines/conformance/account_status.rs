@@ -137,9 +137,14 @@ pub async fn an_invitee_inherits_trust(bench: &mut Bench) {
         assert_eq!(shown.status.trust, trust);
 
         let named_by = s.account_named_by(&[alice, shown.id]).await.unwrap();
-        assert_eq!(named_by[&alice], eider_storage::NamedBy::Administrator);
+        assert_eq!(named_by[&alice], eider_storage::NamedBy::User);
         assert_eq!(named_by[&shown.id], eider_storage::NamedBy::User);
     }
+
+    // Nothing but her trust says that Alice has chosen her name.
+    assert!(update(s, alice, StatusUpdate::Trust(Trust::Trusted)).await);
+    let named_by = s.account_named_by(&[alice]).await.unwrap();
+    assert_eq!(named_by[&alice], eider_storage::NamedBy::Administrator);
 }
 
 pub async fn strangers_count_for_a_day(bench: &mut Bench) {
