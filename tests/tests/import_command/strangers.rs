@@ -5,7 +5,7 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, Transport};
 
 use super::ended::row;
-use super::{contacts, import};
+use super::{contacts, document, import};
 use crate::commands::run;
 use crate::invitations::register_by_invitation;
 
@@ -151,5 +151,45 @@ async fn a_contact_on_another_host_stays_unless_that_host_was_moved_too() -> Res
         report.has("skipped", "bert: withdrawn") && listed()?.is_empty(),
         "{report:?}"
     );
+    Ok(())
+}
+
+/// Starts a server whose configuration makes Anna an administrator, and imports and removes her.
+async fn without_its_administrator(data: &str) -> Result<Server> {
+    let config = "[[hosts]]\nname = 'localhost'\nadmins = ['anna@localhost']";
+    let server = Server::start(Kind::Eider, config)?;
+    ensure!(import(&server, data, &[])?.code == Some(0));
+    run(&server, "user remove anna@localhost", "").await?;
+    Ok(server)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_administrator_returns_only_after_a_release() -> Result<()> {
+    let data = account("anna", "localhost");
+    let server = without_its_administrator(&data).await?;
+    let report = import(&server, &data, &["--recreate"])?;
+    ensure!(report.has("skipped", "--with-rights"), "{report:?}");
+    assert_eq!(run(&server, "user list --names", "").await?, "");
+
+    run(&server, "user release anna@localhost --with-rights", "").await?;
+    let report = import(&server, &data, &["--recreate"])?;
+    ensure!(report.code == Some(0), "{report:?}");
+    run(&server, "user show anna@localhost", "").await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_import_does_not_approve_a_removed_administrators_successor() -> Result<()> {
+    let data = |is_disabled: bool| {
+        let account = format!("<account xmlns='urn:eider:export:0' disabled='{is_disabled}'/>");
+        document(&[format!("<user name='anna'>{account}</user>")])
+    };
+    let server = without_its_administrator(&data(false)).await?;
+    run(&server, "user add anna@localhost", PASSWORD).await?;
+
+    // The old server disables the account, and enables it again.
+    import(&server, &data(true), &["--recreate"])?;
+    import(&server, &data(false), &["--recreate"])?;
+    let waiting = run(&server, "user list --disabled-by approval --names", "").await?;
+    ensure!(waiting.contains("anna"), "{waiting}");
     Ok(())
 }

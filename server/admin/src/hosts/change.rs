@@ -206,9 +206,7 @@ pub(super) async fn erase_locked(context: &Context, name: String) -> Result<Host
 /// get those. The erasure has released all its other names.
 async fn hold_privileged_names(context: &Context, host: &str) -> Result<(), Failure> {
     let (config, suffix) = (Snapshot::read(context).await?.config, format!("@{host}"));
-    let mut addresses = BTreeSet::from_iter(config.administrators());
-    addresses.extend(&config.alerts.recipients);
-    addresses.extend(config.hooks.iter().filter_map(|hook| hook.jid.as_ref()));
+    let addresses = BTreeSet::from_iter(Account::privileged_addresses(&config));
     for address in addresses {
         if let Some(localpart) = address.strip_suffix(&suffix) {
             let account = Account {

@@ -11,8 +11,8 @@ use eider_core::account::user_search;
 use eider_import::record::{Contact, Keys};
 use eider_net::stream::Kick;
 use eider_storage::{
-    Error, LastActivity, LoginRecord, PendingRequest, RosterItem, Storage, Subscription, Timestamp,
-    VCard,
+    DisabledBy, Error, LastActivity, LoginRecord, PendingRequest, RosterItem, Storage,
+    Subscription, Timestamp, VCard,
 };
 use eider_xep::avatar::Avatars;
 use eider_xmpp::element::Element;
@@ -149,6 +149,12 @@ impl AccountValues {
     ) -> Result<(), Problem> {
         let id = self.record.id;
         match (key, text) {
+            // The account may have the name, and so the rights, of a removed administrator.
+            (Key::Disabled, None)
+                if self.record.status.disabled_by == Some(DisabledBy::Approval) =>
+            {
+                return Err("the account awaits approval on Eider".to_owned().into());
+            }
             (Key::Disabled, _) => {
                 self.kick = text.map(|_| Kick::AccountGone);
                 storage
@@ -266,9 +272,18 @@ impl AccountValues {
     ) -> Result<(), Problem> {
         let mut lists = self.privacy_lists()?;
         let mut blocked = BTreeSet::from_iter(self.record.block_list.jids.iter().cloned());
-        for jid in lists.blocks(&self.jid) {
-            blocked.remove(jid.as_str());
+        // An address that was also imported as a record of its own stays blocked until that record is gone.
+        let listed = lists.blocks(&self.jid);
+        let key = |jid: &str| encode(&Key::Blocked(jid.to_owned()));
+        let keys = Vec::from_iter(listed.iter().map(|jid| key(jid.as_str())));
+        let marks = storage.import_marks(self.record.id, &keys).await?;
+        let marked = BTreeSet::from_iter(marks.into_iter().map(|mark| mark.key));
+        for (jid, key) in listed.iter().zip(&keys) {
+            if !marked.contains(key) {
+                blocked.remove(jid.as_str());
+            }
         }
+
         lists.default.take_if(|default| default == name);
         lists.lists.remove(name);
         if let Some(text) = text {

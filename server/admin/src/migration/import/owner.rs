@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use eider_base::clock;
 use eider_config::{Config, Host};
-use eider_core::account::changes::AccountChanges;
+use eider_core::account::changes::{Account, AccountChanges};
 use eider_core::spec::Component;
 use eider_import::record::Record;
 use eider_storage::{
@@ -154,6 +154,12 @@ pub(super) fn why_removed(jid: &BareJid, is_erased: bool, is_removed: bool) -> O
     })
 }
 
+fn would_inherit(jid: &BareJid) -> String {
+    format!(
+        "{jid} was removed, and the configuration still gives it rights; take it out of `admins` and other options, or first run `eider user release {jid} --with-rights`"
+    )
+}
+
 fn may_be_foreign(jid: &BareJid) -> String {
     format!(
         "{jid} exists on Eider, and may be somebody else's; remove it, and import with --recreate"
@@ -169,12 +175,12 @@ pub(super) async fn why_foreign(
     is_reused: bool,
     is_confirmed: bool,
 ) -> Result<Option<String>, Error> {
-    // A trusted account was added by an administrator or an interrupted import, not registered by a user.
-    if trust != Trust::Trusted || (is_reused && !is_confirmed) {
+    let is_self_named = storage.account_named_by(&[id]).await?.get(&id) == Some(&NamedBy::User);
+    // One confirmation covers the whole import, so it counts for invitees, but not for anybody who has registered.
+    if (is_self_named && trust != Trust::Trusted) || (is_reused && !is_confirmed) {
         return Ok(Some(may_be_foreign(jid)));
     }
-    // An invitee is trusted too, and may have taken the name of somebody on the old server.
-    if !is_confirmed && storage.account_named_by(&[id]).await?.get(&id) == Some(&NamedBy::User) {
+    if is_self_named && !is_confirmed {
         return Ok(Some(format!(
             "{jid} exists on Eider, and its user has chosen that name; if she is the same person, import with --recreate, and otherwise remove her account first"
         )));
@@ -185,7 +191,7 @@ pub(super) async fn why_foreign(
 /// Finds or creates the owner, and checks that the import may write to it. The returned flag is [`Owner::is_unfinished`].
 async fn claim(
     storage: &dyn Storage,
-    host: &Host,
+    (config, host): (&Config, &Host),
     jid: &BareJid,
     batch: &ImportBatch,
     is_erased: bool,
@@ -205,6 +211,9 @@ async fn claim(
         return Err(reason.into());
     }
     if is_new {
+        if !batch.is_room && Account::of(jid).would_inherit(storage, config).await? {
+            return Err(would_inherit(jid).into());
+        }
         let is_wanted = |first: &&Record| matches!(first, Record::Room(_)) == batch.is_room;
         create(storage, host, jid, batch.records.first().filter(is_wanted)).await?;
         found = find(storage, jid, batch.is_room).await?;
@@ -310,7 +319,8 @@ impl<'a> Owner<'a> {
         let (config, storage) = (&*context.config, context.storage());
         let (jid, host) = locate(config, &batch.owner, batch.is_room)?;
         let is_erased = erased.has(jid.as_str());
-        let (id, values, is_unfinished) = claim(storage, host, &jid, batch, is_erased).await?;
+        let (id, values, is_unfinished) =
+            claim(storage, (config, host), &jid, batch, is_erased).await?;
         // The first record of the batch is the one that has created the owner.
         let has_first = is_unfinished && !batch.records.is_empty();
         outcome.stored.extend(has_first.then_some(0));
