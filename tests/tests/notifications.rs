@@ -126,6 +126,75 @@ async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retraction_replaces_a_notification_from_before_a_restart() -> Result<()> {
+    let mut service = Webhook::start().await?;
+    let config = format!(
+        "[[push.services]]\nkind = 'webhook'\nurl = '{}'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['sender', 'text']\n",
+        service.url
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    let names = ["anna", "bert", "carl", "dora", "emil"].map(String::from);
+    server.add_accounts(&names, PASSWORD).await?;
+    let backend = Backend {
+        server: &server,
+        token: server.token("app --scope messages:write").await?,
+    };
+    let (team, square) = ("team@conference.localhost", "square@conference.localhost");
+    for (room, is_private) in [(team, 1), (square, 0)] {
+        let line = format!(
+            "room create {room} membersonly={is_private} --owner bert@localhost --member {ANNA}"
+        );
+        let words = Vec::from_iter(line.split(' ').map(str::to_owned));
+        server.command(&words, "").await?;
+    }
+    let post = async |room: &str, mut message: Value| {
+        message["from"] = json!("bert@localhost");
+        message["to"] = json!(room);
+        backend.call("message-send", message).await
+    };
+    let mut phone = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "phone").await?;
+    phone.ask("set", "e", REGISTER).await?;
+
+    // The phone shows two notifications. Anna has muted Carl, and the public room notifies her only of mentions.
+    backend.set("carl", json!({ "muted": true })).await?;
+    backend.send("carl", "muted", json!({})).await?;
+    post(square, json!({ "id": "public", "body": "public" })).await?;
+    post(team, json!({ "id": "group", "body": "group" })).await?;
+    backend.send("bert", "chat", json!({})).await?;
+    let mut shown = BTreeSet::new();
+    while shown.len() < 2 {
+        shown.insert(accept(&mut service).await?["chat"].to_string());
+    }
+    // Emil's notification follows when those are finished, so only his can be sent again after the restart.
+    backend.send("emil", "last", json!({})).await?;
+    accept(&mut service).await?;
+    block_in_place(|| server.terminate())?;
+    block_in_place(|| server.run())?;
+
+    // Dora's message is newer than the restart, and has caused no notification.
+    backend.set("dora", json!({ "muted": true })).await?;
+    backend.send("dora", "new", json!({})).await?;
+    backend.set("dora", json!({ "muted": false })).await?;
+
+    // A device's retractions are sent in order, so a needless one would come first.
+    for (sender, id) in [("dora", "new"), ("carl", "muted")] {
+        backend.send(sender, "r", json!({ "retract": id })).await?;
+    }
+    post(square, json!({ "body": "", "retract": "public" })).await?;
+    post(team, json!({ "body": "", "retract": "group" })).await?;
+    backend
+        .send("bert", "r", json!({ "retract": "chat" }))
+        .await?;
+    while !shown.is_empty() {
+        let push = accept(&mut service).await?;
+        let is_replacement =
+            push["type"] == "retraction" && shown.remove(&push["chat"].to_string());
+        ensure!(is_replacement || push["body"] == "last", "{push}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_waiting_notification_shows_no_text_that_its_room_has_lost() -> Result<()> {
     let mut service = Webhook::start().await?;
     let config = format!(

@@ -34,6 +34,7 @@ mod summary;
 mod tallies;
 mod unconfirmed;
 mod unread;
+mod unrecorded;
 
 use std::sync::{Arc, OnceLock};
 
@@ -64,6 +65,7 @@ use summary::{Archived, Summary};
 use tallies::Tallies;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
+use unrecorded::RetractedTimes;
 
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::conversations::{Conversations, StateWriter, is_message};
@@ -107,6 +109,7 @@ pub struct Push {
     badge_waiters: Arc<Semaphore>,
     counting: Mutex<Counting>,
     deletions: DeletionChecks,
+    retracted: RetractedTimes,
     /// The uncached accounts of events from other members, and the turn to load them.
     to_load: Mutex<Vec<BareJid>>,
     load_turn: tokio::sync::Mutex<()>,
@@ -147,11 +150,28 @@ fn completed_wakes(message: &Message, positions: &[Position]) -> Vec<Wake> {
     let is_for_resource = message.recipients == Some(Recipients::Resource);
     let resource = message.to.resource().filter(|_| is_for_resource);
     for wake in &mut wakes {
+        let retracted = retracted_row(message, wake);
         let details = &mut Arc::make_mut(&mut wake.summary).message;
         details.archived = archived;
+        details.retracted = retracted;
         details.resource = resource.map(str::to_owned);
     }
     wakes
+}
+
+/// The oldest row that a message retracts in the archive of the room or the recipient, if that may have alerted her.
+fn retracted_row(message: &Message, wake: &Wake) -> Option<Archived> {
+    if !wake.summary.message.is_in_alerting_chat {
+        return None;
+    }
+    let tombstones = message.tombstones.iter();
+    let received = tombstones.filter(|one| wake.summary.is_group || one.owner == wake.id);
+    let oldest = received.min_by_key(|one| one.pos)?;
+    Some(Archived {
+        owner: oldest.owner,
+        position: oldest.pos.0,
+        is_message: true,
+    })
 }
 
 impl Push {
@@ -182,6 +202,7 @@ impl Push {
             badge_waiters: Arc::new(Semaphore::new(BADGE_WAITERS_MAX)),
             counting: Mutex::default(),
             deletions: DeletionChecks::new(),
+            retracted: RetractedTimes::new(),
             to_load: Mutex::default(),
             load_turn: tokio::sync::Mutex::default(),
             states: StateWriter::new(accounts.clone(), sessions.clone()),
@@ -335,12 +356,10 @@ impl Push {
             if summary.message.is_retraction {
                 self.queue.lock().forget_text(key, &summary.sender);
             }
-            // Clear a notification only if the device may be showing one. `set_cleared` records it as cleared, and returns
-            // whether it was shown until now.
-            if summary.clears() && !self.shown.set_cleared(key, &summary.sender, true) {
+            let Some(queued) = self.shown.event_to_queue(key, summary) else {
                 continue;
-            }
-            let event = PendingEvent::new(summary.clone(), markers::key(*device, summary));
+            };
+            let event = PendingEvent::new(queued, markers::key(*device, summary));
             self.add_event(&wake.account, key, event, is_marked);
         }
     }

@@ -50,6 +50,10 @@ impl Push {
         device: &Device,
         pending: &PendingEvent,
     ) -> Option<Arc<Summary>> {
+        if self.has_nothing_to_replace(device, &pending.summary).await {
+            return None;
+        }
+
         let mut summary = self.up_to_date(account, device, pending).await?;
         let details = &summary.message;
         let has_content =

@@ -142,6 +142,9 @@ impl Push {
     pub fn recover(self: &Arc<Self>, slots: Slots) {
         // The cached unread totals may lack events that were lost meanwhile.
         self.tallies.clear();
+        if !slots.is_empty() {
+            self.shown.restart_records();
+        }
         let this = self.clone();
         let reading = async move {
             let mut after = None;

@@ -108,7 +108,11 @@ impl Events {
     fn add(&mut self, mut event: PendingEvent, chats_max: usize) {
         let sender = event.summary.sender.clone();
         if event.summary.clears() {
-            // Keep an event that is already queued. It serves the same purpose, and replacing it would restart its delay.
+            // Keep an event that is already queued. It serves the same purpose, and replacing it would restart its delay. Only the
+            // retraction of an unrecorded message gives way to a certain event (`None`) or an older message, as it may be dropped.
+            let position = event.summary.unrecorded_position();
+            self.clears
+                .retain(|old| !old.is_in(&sender) || old.summary.unrecorded_position() <= position);
             if self.clears.len() < chats_max && !self.clears.iter().any(|old| old.is_in(&sender)) {
                 self.clears.push(event);
             }

@@ -281,13 +281,30 @@ fn select(
     if !is_wanted || !account.allows(sender, PrivacyList::Default(traffic)) {
         return None;
     }
+    let mut summary = summarise(stanza, kind, room, at, &notified)?;
+    summary.message.is_in_alerting_chat =
+        clears && !states.is_muted(chat, at) && wants_room(account, &notified, stanza, room);
     Some(Wake {
         account: account.bare().clone(),
         id: account.id,
         devices: notified.iter().map(|device| device.id).collect(),
         undecided,
-        summary: Arc::new(summarise(stanza, kind, room, at, &notified)?),
+        summary: Arc::new(summary),
     })
+}
+
+/// Whether the room's settings let a stanza notify one of these devices, if it is from a room.
+fn wants_room(
+    account: &CachedAccount,
+    selected: &[&Arc<Device>],
+    stanza: &Stanza,
+    room: Option<&RoomPushContext>,
+) -> bool {
+    let (Some(devices), Some(room)) = (account.push.as_deref(), room) else {
+        return true;
+    };
+    let mut selected = selected.iter();
+    selected.any(|device| room_verdict(account, devices, device, stanza, room) == Verdict::Notify)
 }
 
 /// The kind of notification that a stanza causes or replaces.

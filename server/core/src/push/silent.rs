@@ -3,13 +3,14 @@
 //! every notification, so `Wake::silent` leaves it out.
 //!
 //! `ShownChats` remembers the visible notifications that were sent, in order to avoid useless later ones. A device is asked to
-//! remove a notification only if one is recorded as shown. And the correction of a room's message is not sent to a device that is
-//! known not to show the original.
+//! remove a notification only if one is recorded as shown, or may be older than the records (`unrecorded.rs`). And the correction
+//! of a room's message is not sent to a device that is known not to show the original.
 
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
-use eider_base::{retry, tasks};
+use eider_base::{clock, retry, tasks};
 use eider_xmpp::jid::Jid;
 use foldhash::fast::FixedState;
 use quick_cache::sync::Cache;
@@ -26,11 +27,17 @@ const SHOWN_MAX: usize = 200_000;
 
 /// The last visible notification for each pair of a device and a chat. The key is a hash of that pair. Entries can be evicted, so
 /// a missing entry means that nothing is known.
-pub(super) struct ShownChats(Cache<u64, LastNotification>);
+pub(super) struct ShownChats {
+    last: Cache<u64, LastNotification>,
+    /// When this member started, or last took over accounts. Earlier notifications may be missing.
+    since: AtomicI64,
+}
 
 /// A device's latest notification for a chat.
 #[derive(Clone, Copy)]
 struct LastNotification {
+    /// When it was sent.
+    at: i64,
     /// A hash of the id that the message had before any correction.
     message: u64,
     /// Whether the device has removed the notification, or is being asked to.
@@ -41,7 +48,15 @@ struct LastNotification {
 
 impl ShownChats {
     pub fn new() -> ShownChats {
-        ShownChats(Cache::new(SHOWN_MAX))
+        ShownChats {
+            last: Cache::new(SHOWN_MAX),
+            since: AtomicI64::new(clock::timestamp().0),
+        }
+    }
+
+    /// Notes that accounts have arrived whose devices another member has notified.
+    pub fn restart_records(&self) {
+        self.since.store(clock::timestamp().0, Ordering::Relaxed);
     }
 
     fn entry(device: DeviceKey, chat: &Jid) -> u64 {
@@ -57,11 +72,12 @@ impl ShownChats {
     /// Records a notification.
     pub fn add(&self, device: DeviceKey, summary: &Summary) {
         let shown = LastNotification {
+            at: clock::timestamp().0,
             message: ShownChats::message(summary),
             is_cleared: false,
             wording: None,
         };
-        self.0
+        self.last
             .insert(ShownChats::entry(device, &summary.sender), shown);
     }
 
@@ -78,15 +94,15 @@ impl ShownChats {
     /// Records that the push service has accepted the chat's last notification.
     pub fn confirm(&self, device: DeviceKey, summary: &Summary, shows_text: bool) {
         let entry = ShownChats::entry(device, &summary.sender);
-        if let Some(old) = self.0.get(&entry) {
+        if let Some(old) = self.last.get(&entry) {
             let wording = ShownChats::wording(summary, shows_text);
-            self.0.insert(entry, LastNotification { wording, ..old });
+            self.last.insert(entry, LastNotification { wording, ..old });
         }
     }
 
     /// Whether the device is known to show just what this correction would make it show.
     pub fn is_repeated_by(&self, device: DeviceKey, edit: &Summary, shows_text: bool) -> bool {
-        let shown = self.0.get(&ShownChats::entry(device, &edit.sender));
+        let shown = self.last.get(&ShownChats::entry(device, &edit.sender));
         let wording = shown.and_then(|one| one.wording);
         wording.is_some()
             && wording == ShownChats::wording(edit, shows_text)
@@ -96,16 +112,41 @@ impl ShownChats {
     /// Records whether a notification has been cleared, and returns whether one was shown until now.
     pub fn set_cleared(&self, device: DeviceKey, chat: &Jid, is_cleared: bool) -> bool {
         let entry = ShownChats::entry(device, chat);
-        let Some(old) = self.0.get(&entry) else {
+        let Some(old) = self.last.get(&entry) else {
             return false;
         };
-        self.0.insert(entry, LastNotification { is_cleared, ..old });
+        self.last
+            .insert(entry, LastNotification { is_cleared, ..old });
         !old.is_cleared
+    }
+
+    /// The event to queue for a device. `None` if it would clear a notification that the device does not show.
+    pub fn event_to_queue(&self, device: DeviceKey, event: &Arc<Summary>) -> Option<Arc<Summary>> {
+        let mut event = event.clone();
+        if !event.clears() {
+            return Some(event);
+        }
+        if self.set_cleared(device, &event.sender, true) {
+            // It may have been forwarded by a member that had no record.
+            if event.message.recorded_since.is_some() {
+                Arc::make_mut(&mut event).message.recorded_since = None;
+            }
+            return Some(event);
+        }
+
+        let since = self.since.load(Ordering::Relaxed);
+        let last = self.last.get(&ShownChats::entry(device, &event.sender));
+        if event.message.retracted.is_none() || last.is_some_and(|last| last.at >= since) {
+            return None;
+        }
+        let details = &mut Arc::make_mut(&mut event).message;
+        details.recorded_since = details.recorded_since.or(Some(since));
+        Some(event)
     }
 
     /// Whether a correction is known to concern a message that the device does not show.
     pub fn lacks_original(&self, device: DeviceKey, edit: &Summary) -> bool {
-        let shown = self.0.get(&ShownChats::entry(device, &edit.sender));
+        let shown = self.last.get(&ShownChats::entry(device, &edit.sender));
         shown.is_some_and(|one| one.is_cleared || one.message != ShownChats::message(edit))
     }
 }

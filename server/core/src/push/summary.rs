@@ -48,6 +48,15 @@ pub(super) struct MessageDetails {
     pub attachment: Option<Attachment>,
     pub is_edit: bool,
     pub is_retraction: bool,
+    /// Whether this is a retraction in a chat whose every message alerts the user.
+    #[serde(skip)]
+    pub is_in_alerting_chat: bool,
+    /// The message that such a retraction has removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retracted: Option<Archived>,
+    /// Set if the device is known to have got no notification for that chat since this time, but may show an older one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recorded_since: Option<i64>,
     /// Whether this unread message is shown instead of a retraction. It is decided for each attempt to notify a device.
     #[serde(skip)]
     pub replaces_retracted: bool,
