@@ -53,6 +53,7 @@ mod mutes;
 mod nick_lookups;
 mod notifications;
 mod occupant;
+mod opening;
 mod operator_commands;
 mod operator_queries;
 mod own_names;

@@ -263,6 +263,8 @@ impl Task {
         for stored in missing.values() {
             room.announce_not_readmitted(stored, &mut effects);
         }
+        // The group may have been opened while the server was stopped.
+        room.impose_reserved_nicks(&mut effects);
         effects
     }
 

@@ -33,17 +33,8 @@ pub(crate) fn is_setting(field: &Field) -> bool {
     !matches!(field.kind, Some(FieldKind::JidMulti | FieldKind::Hidden))
 }
 
-/// Returns the configuration after a change, and the affiliation rows that the change has to write. `known` has the current
-/// affiliations, and `archives` is whether the host allows archives.
-///
-/// Besides the affiliation, a user's row holds a reserved nickname, hats (titles in the room) and a subscription to the room's
-/// messages (MUC/Sub). A change of the configuration alone can therefore produce rows too.
-fn apply_change(
-    config: &RoomConfig,
-    known: &Affiliations,
-    change: &RoomChange,
-    archives: bool,
-) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
+/// An operator's settings as a submitted configuration form.
+fn form_of(config: &RoomConfig, change: &RoomChange) -> Result<Form, StanzaError> {
     // The form is built only for the names of its fields, so it needs no room address.
     let mut fields = config.operator_form("").fields;
     fields.retain(is_setting);
@@ -70,7 +61,24 @@ fn apply_change(
             None => form = form.with(Field::new(*var, FieldKind::TextSingle).value(value)),
         }
     }
+    Ok(form)
+}
+
+/// Returns the configuration after a change, and the affiliation rows that the change has to write. `known` has the current
+/// affiliations, and `archives` is whether the host allows archives.
+///
+/// Besides the affiliation, a user's row holds a reserved nickname, hats (titles in the room) and a subscription to the room's
+/// messages (MUC/Sub). A change of the configuration alone can therefore produce rows too.
+fn apply_change(
+    room: &str,
+    config: &RoomConfig,
+    known: &Affiliations,
+    change: &RoomChange,
+    archives: bool,
+) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
     let before = config;
+    let mut form = form_of(before, change)?;
+    let hides_members = before.hide_members_for_operator(room, &mut form);
     let mut config = before.submit_by_operator(form)?.config;
     // Archiving cannot be turned on if the host forbids archives. If it is already on, it may stay on.
     config.archived &= before.archived || archives;
@@ -100,6 +108,9 @@ fn apply_change(
     if known.would_lose_last_owner(&affiliations) {
         return Err(refuse("a room must keep at least one owner"));
     }
+    if hides_members {
+        known.reserve_neutral_nicks(room, &mut affiliations);
+    }
     // These four add to the rows. A new password ends all subscriptions except those of the owners. Users without an affiliation
     // who can no longer join lose their subscriptions and reserved nicknames. The operator's own changes to subscriptions and
     // mutes come last.
@@ -128,6 +139,7 @@ fn record_origins(known: &Affiliations, change: &RoomChange, rows: &mut [RoomAff
 /// # Errors
 /// The reason why the change is invalid.
 pub fn change_stored(
+    room: &str,
     settings: &RoomSettings,
     known: &[RoomAffiliation],
     change: &RoomChange,
@@ -136,7 +148,7 @@ pub fn change_stored(
     let text = |error: StanzaError| error.text.unwrap_or_default();
     let before = serde_json::from_slice(&settings.config).unwrap_or_default();
     let known = Affiliations::new(known);
-    let result = apply_change(&before, &known, change, archives);
+    let result = apply_change(room, &before, &known, change, archives);
     let (config, mut affiliations) = result.map_err(text)?;
     if config.reveals_jids(&before) {
         known.end_pseudonyms(&mut affiliations, |_, _| true);
@@ -178,8 +190,8 @@ impl Room {
 
     /// Applies an operator's change. An invalid one is ignored, because the command has already validated it.
     pub(crate) fn apply_operator_change(&self, change: &RoomChange, out: &mut Effects) {
-        let archives = self.limits.archives;
-        let result = apply_change(&self.config, &self.affiliations, change, archives);
+        let (room, archives) = (self.jid.as_str(), self.limits.archives);
+        let result = apply_change(room, &self.config, &self.affiliations, change, archives);
         let Ok((config, affiliations)) = result else {
             return;
         };
@@ -207,7 +219,8 @@ mod tests {
                 ..RoomChange::default()
             };
             let settings = RoomConfig::default().stored(None);
-            let error = change_stored(&settings, &[], &change, true).expect_err("no setting");
+            let error =
+                change_stored("a@b", &settings, &[], &change, true).expect_err("no setting");
 
             let (_, names) = error.split_once("the settings are ").expect("a list");
             let names: Vec<&str> = names.split(", ").collect();

@@ -36,7 +36,7 @@ impl Room {
         let request =
             request.map_err(|error| refuse(StanzaCondition::BadRequest).text(error.to_string()))?;
         match request {
-            Request::Submit(form) => self.configure(input, &form, out),
+            Request::Submit(form) => self.configure(input, form, out),
             Request::Destroy(destroy) => {
                 let gone = RoomGone {
                     until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
@@ -96,10 +96,12 @@ impl Room {
     fn configure(
         &self,
         input: &Incoming,
-        form: &Form,
+        mut form: Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let mut submitted = self.config.submit(form)?;
+        let room = self.jid.as_str();
+        let hides_members = self.config.hide_members_for_owner(room, &mut form);
+        let mut submitted = self.config.submit(&form)?;
         // The archive cannot be enabled if the host forbids archives.
         submitted.config.archived &= self.config.archived || self.limits.archives;
         let mut affiliations = Vec::new();
@@ -123,6 +125,10 @@ impl Room {
             return Err(
                 refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
             );
+        }
+        if hides_members {
+            self.affiliations
+                .reserve_neutral_nicks(room, &mut affiliations);
         }
         // A new password ends the subscriptions (MUC/Sub) of everybody but the owners.
         self.affiliations

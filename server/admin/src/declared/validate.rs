@@ -50,7 +50,7 @@ pub fn validate(config: Config) -> Result<Config, Error> {
             ..RoomChange::default()
         };
         let new = eider_muc::settings_of_command(&host);
-        let changed = eider_muc::change_stored(&new, &[], &change, host.archives());
+        let changed = eider_muc::change_stored(&room.name, &new, &[], &change, host.archives());
         let key = format!("rooms.{at}.settings");
         check(&room.name, key, changed.map(drop).map_err(Failure::usage));
     }

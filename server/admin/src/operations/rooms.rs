@@ -311,7 +311,7 @@ impl Operation for RoomSet {
                 ..RoomChange::default()
             };
             let archives = host_of(&context.config, &room).archives();
-            changed(record.settings, rows, change, archives).await?;
+            changed(&room, record.settings, rows, change, archives).await?;
             Ok(())
         })
     }
@@ -623,12 +623,14 @@ pub(super) async fn find(
 /// Computes a room's settings, and the affiliations to store, after a change. It uses another thread, because a change can have
 /// tens of thousands of affiliations. `known` are the stored ones, and `archives` is whether the host allows archives.
 async fn changed(
+    room: &BareJid,
     settings: RoomSettings,
     known: Vec<RoomAffiliation>,
     change: RoomChange,
     archives: bool,
 ) -> Result<(RoomSettings, Vec<RoomAffiliation>), Failure> {
-    let work = move || eider_muc::change_stored(&settings, &known, &change, archives);
+    let room = room.to_string();
+    let work = move || eider_muc::change_stored(&room, &settings, &known, &change, archives);
     tasks::compute(work).await.map_err(Failure::usage)
 }
 
@@ -684,7 +686,7 @@ async fn create(
     );
     let initial = eider_muc::settings_of_command(&host);
     let (settings, affiliations) =
-        changed(initial, Vec::new(), change.clone(), host.archives()).await?;
+        changed(room, initial, Vec::new(), change.clone(), host.archives()).await?;
     let (storage, now) = (context.storage(), clock::timestamp());
     // The webhook events about the first members are stored together with the room.
     let events =

@@ -38,7 +38,8 @@ fn changed_settings(
         fields: declared.fields(),
         ..RoomChange::default()
     };
-    let (new, _) = eider_muc::change_stored(&room.settings, &[], &change, host.archives())?;
+    let (address, archives) = (&declared.name, host.archives());
+    let (new, _) = eider_muc::change_stored(address, &room.settings, &[], &change, archives)?;
     let old = eider_muc::fields_of(&room.settings).into_iter();
     let pairs = old.zip(eider_muc::fields_of(&new));
     let changed = pairs.filter(|(old, new)| old.values != new.values);

@@ -270,7 +270,7 @@ fn only_named_settings_are_compared() {
         ..RoomChange::default()
     };
     let settings = &mut room_in(&mut stored).settings;
-    *settings = eider_muc::change_stored(settings, &[], &change, true)
+    *settings = eider_muc::change_stored(ROOM, settings, &[], &change, true)
         .unwrap()
         .0;
     assert_eq!(lines(&text, &stored), [""; 0]);

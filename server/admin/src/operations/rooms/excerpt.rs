@@ -52,7 +52,7 @@ impl Excerpt {
     ) -> Result<(), Failure> {
         let archives = host_of(config, room).archives();
         let plan = |record: RoomRecord, known| {
-            let changing = changed(record.settings, known, change.clone(), archives);
+            let changing = changed(room, record.settings, known, change.clone(), archives);
             changing.map_ok(move |(settings, rows)| ChangedRoom {
                 id: record.id,
                 settings,
