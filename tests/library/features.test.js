@@ -390,6 +390,9 @@ describe("the API", { concurrency: 3 }, () => {
     const attachment = { uri: `data:;base64,${photo.toString("base64")}`, name: "a.JPG" };
     assert.deepEqual(await received("file", { file }), plain);
     assert.deepEqual(await received("uri", { attachment }), plain);
+    const unnamed = { attachment: { ...attachment, name: "Holiday" } };
+    assert.deepEqual(await received("unnamed", unnamed), plain);
+    assert.deepEqual(await received("unnamed original", unnamed, { keepsMetadata: true }), photo);
     assert.deepEqual(await received("original", { file }, { keepsMetadata: true }), photo);
     const clip = await received("video", { file: new File([video], "a.webm") });
     assert(clip.length === video.length && !clip.includes("Mantua"));

@@ -129,6 +129,8 @@ test(
     await t.test("a photo loses its location, and a video needs keepsMetadata", async () => {
       for (const [name, content, expected, options = {}] of [
         ["b.webp", "RIFF....WEBPEXIF\x06\0\0\0Mantua", "RIFF....WEBPJUNK\x06\0\0\0\0\0\0\0\0\0"],
+        ["Holiday", "RIFF....WEBPEXIF\x02\0\0\0Mt", "RIFF....WEBPJUNK\x02\0\0\0\0\0"],
+        ["notes", "No photo", "No photo"],
         ["b.mp4", "frames", "frames", { keepsMetadata: true }],
       ]) {
         const path = `${scratch()}/${name}`;

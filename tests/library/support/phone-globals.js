@@ -13,6 +13,14 @@ const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 const bits = (numbers, width) =>
   numbers.map((number) => number.toString(2).padStart(width, "0")).join("");
 
+/** It has no `arrayBuffer`, so only a `Response` can read it. */
+const blobOf = (nativeBytes, uri) => ({
+  nativeBytes,
+  uri,
+  size: nativeBytes.length,
+  slice: (start, end) => blobOf(nativeBytes.slice(start, end)),
+});
+
 // Newer versions of the engine have these three.
 Object.defineProperty(Array.prototype, "at", {
   value(index) {
@@ -67,11 +75,17 @@ Object.assign(globalThis, {
       const end = (bytes) =>
         resolve({
           status: 200,
-          blob: () => Promise.resolve({ uri, size: bytes.length }),
+          blob: () => Promise.resolve(blobOf(bytes, uri)),
           arrayBuffer: () => Promise.resolve(new Uint8Array(bytes).buffer),
         });
       host("read", register({ end }), uri);
     }),
+
+  Response: class {
+    constructor(blob) {
+      this.arrayBuffer = () => Promise.resolve(new Uint8Array(blob.nativeBytes).buffer);
+    }
+  },
 
   AbortController: class {
     listeners = [];

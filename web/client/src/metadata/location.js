@@ -4,7 +4,7 @@
 
 import { ChatError } from '../errors.js';
 import { binary } from '../platform.js';
-import { photoWithoutLocation } from './photos.js';
+import { PHOTO_HEADER_BYTES, photoWithoutLocation, removerFor } from './photos.js';
 import { isVideo, videoWithoutMetadata } from './videos.js';
 
 /** EXIF's pointer to the GPS data in both byte orders, which also occurs in RAW files and in documents with photos. */
@@ -18,8 +18,11 @@ const PHOTO =
 /** Whether a part of a file has signs of GPS data. @param {string} text One character for each byte. */
 export const namesLocation = (text) => GPS_POINTER.test(text) || GPS_TEXT.test(text);
 
-/** Only a photo is read into memory, where its location can be removed. @param {{name?: string, type?: string}} [file] */
+/** Whether a file's type or name says that it is a photo, perhaps of an unknown format. @param {{name?: string, type?: string}} [file] */
 export const isPhoto = (file) => PHOTO.test(file?.type ?? '') || PHOTO.test(file?.name ?? '');
+
+/** A Blob in React Native has no `arrayBuffer`. @param {Blob} blob */
+export const bytesOf = async (blob) => new Uint8Array(await new Response(blob).arrayBuffer());
 
 /** @param {string} kind */
 const cannotRemove = (kind) =>
@@ -30,11 +33,13 @@ const cannotRemove = (kind) =>
 
 /**
  * Fails for a video that it cannot read, and for a photo of an unknown format with GPS data.
- * @param {Uint8Array<ArrayBuffer> | Blob} body A photo must be passed as bytes.
+ * @param {Uint8Array<ArrayBuffer> | Blob} body Of a Blob, only the start is read unless that is a known photo's.
  * @param {{name?: string, type?: string}} [file]
  * @returns {Promise<Uint8Array<ArrayBuffer> | Blob>}
  */
 export async function withoutLocation(body, file) {
+    if ('size' in body && removerFor(await bytesOf(body.slice(0, PHOTO_HEADER_BYTES))))
+        body = await bytesOf(body);
     const photo = !('size' in body) && photoWithoutLocation(body);
     if (photo) return photo;
     if (!('size' in body) && isPhoto(file) && namesLocation(binary(body)))
@@ -44,7 +49,7 @@ export async function withoutLocation(body, file) {
         const video = await videoWithoutMetadata(blob, file?.name);
         return video === blob ? body : video;
     } catch {
-        // React Native gets here with every file, because it cannot read or make a Blob.
+        // React Native gets here with every file, because its Blob has no `arrayBuffer`, and cannot be made of bytes.
         if (!file || !isVideo(file)) return body;
         throw cannotRemove('video');
     }

@@ -5,6 +5,7 @@ import { jpegWithoutMetadata, withoutRanges } from './jpeg.js';
 
 /** @typedef {Uint8Array<ArrayBuffer>} Bytes */
 
+export const PHOTO_HEADER_BYTES = 12;
 /** HEIF, AVIF and Canon's RAW files. */
 export const PHOTO_BRAND = /^.{4}ftyp(avi[fs]|crx |hei[cmsx]|hev[cx]|mif1|msf1)/s;
 /** EXIF data, TIFF files and most RAW files start like this, in either byte order. */
@@ -88,12 +89,17 @@ function webpWithoutMetadata(original) {
     return bytes;
 }
 
-/** Returns a copy, or nothing if the format is unknown. @param {Bytes} bytes */
-export function photoWithoutLocation(bytes) {
-    const header = binary(bytes.subarray(0, 12));
-    if (header.startsWith('\x89PNG')) return pngWithoutMetadata(bytes);
-    if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata(bytes);
-    if (header.startsWith('\xff\xd8\xff'))
-        return jpegWithoutMetadata(bytes) ?? withBlankLocation(bytes);
-    if (PHOTO_BRAND.test(header) || header.search(TIFF) === 0) return withBlankLocation(bytes);
+/** @param {Bytes} bytes */
+const jpegWithoutLocation = (bytes) => jpegWithoutMetadata(bytes) ?? withBlankLocation(bytes);
+
+/** The function for a photo's format, if that is known. @param {Bytes} bytes At least its first `PHOTO_HEADER_BYTES`. */
+export function removerFor(bytes) {
+    const header = binary(bytes.subarray(0, PHOTO_HEADER_BYTES));
+    if (header.startsWith('\x89PNG')) return pngWithoutMetadata;
+    if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata;
+    if (header.startsWith('\xff\xd8\xff')) return jpegWithoutLocation;
+    if (PHOTO_BRAND.test(header) || header.search(TIFF) === 0) return withBlankLocation;
 }
+
+/** Returns a copy, or nothing if the format is unknown. @param {Bytes} bytes */
+export const photoWithoutLocation = (bytes) => removerFor(bytes)?.(bytes);

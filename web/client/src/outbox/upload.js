@@ -4,7 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
 import { ChatError, ignoreRefusal, isPermanent, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
-import { isPhoto, withoutLocation } from '../metadata/location.js';
+import { bytesOf, isPhoto, withoutLocation } from '../metadata/location.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -231,8 +231,7 @@ async function copyOf(session, connection, { uri = '', isEncrypted, file: info }
     if (needsCopy && !file)
         throw new ChatError('download-failed', 'The file cannot be downloaded.');
     if (file && isEncryptedUrl(uri)) return session.cipher?.decryptFile(uri, file);
-    // A Blob in React Native has no `arrayBuffer`.
-    return file && isPhoto(info) ? new Uint8Array(await new Response(file).arrayBuffer()) : file;
+    return file && isPhoto(info) ? bytesOf(file) : file;
 }
 
 /**
