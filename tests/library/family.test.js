@@ -9,6 +9,7 @@ import {
   library,
   people,
   plainSession,
+  stopsJoining,
 } from "./support/devices.js";
 import { Proxy } from "./support/proxy.js";
 import { Eider, eventually } from "./support/servers.js";
@@ -364,6 +365,47 @@ describe("a family", { concurrency: 4 }, () => {
     await equals(() => described(carla), { ...outside, isGone: true });
     await restart(carla);
     await equals(() => described(carla), { ...outside, isGone: true });
+  });
+
+  test("a later group at a deleted group's address gets none of its members", async (t) => {
+    const [anna, bert, carla, eve] = await people(t, server, "anna", "bert", "carla", "eve");
+    const members = [bert.address, carla.address];
+    const group = await anna.chat.groups.create({ name: "Parents", members });
+    for (const { chat } of [bert, carla]) await chat.groups.join(group);
+    await anna.say(group, "private");
+    await bert.sees(group, "private");
+    await carla.chat.close();
+
+    await anna.chat.groups.delete(group);
+    await server.command("room", "create", group, "membersonly=0", "--owner", eve.address);
+    await eve.chat.groups.join(group);
+    await eve.say(group, "Welcome");
+    for (const address of members) await stopsJoining(server, address, group);
+
+    const described = (device) => {
+      const { name, left, isGone } = device.summary(group) ?? {};
+      return { name, left, isGone };
+    };
+    const deleted = { name: "Parents", left: true, isGone: true };
+    await equals(() => described(bert), deleted);
+    assert.deepEqual(bert.texts(group).filter(Boolean), ["private"]);
+    for (const one of [bert, carla]) {
+      await one.chat.close();
+      one.sent.length = 0;
+      await restart(one);
+      await equals(() => described(one), deleted);
+      await equals(() => one.timeline(group).get().isLoading, false);
+      assert.deepEqual(one.texts(group), []);
+      assert.doesNotMatch(one.sent.join(), new RegExp(`to="${group}/`));
+    }
+
+    // One removes the deleted group from his list, and the other joins the new one.
+    await bert.chat.groups.leave(group);
+    await equals(() => bert.summary(group), undefined);
+    await carla.chat.groups.join(group);
+    await carla.sees(group, "Welcome");
+    await carla.sees(group, (await eve.say(group, "Her own bookmark still joins")).text);
+    await equals(() => [described(carla).left, described(carla).isGone], [false, undefined]);
   });
 
   test("a blocked person keeps her name, and has her new one after the unblocking", async (t) => {

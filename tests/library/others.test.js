@@ -4,7 +4,14 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
-import { archivedTexts, deviceOf, equals, people, REPOSITORY } from "./support/devices.js";
+import {
+  archivedTexts,
+  deviceOf,
+  equals,
+  people,
+  REPOSITORY,
+  stopsJoining,
+} from "./support/devices.js";
 import { OMEMO, Tab } from "./support/encrypted.js";
 import { prosodyUser } from "./support/prosody-user.js";
 import { daemon, Eider, eventually, PASSWORD, run, scratch } from "./support/servers.js";
@@ -308,4 +315,27 @@ test("a user and a private group on Prosody", async (t) => {
     await assert.rejects(anna.chat.groups.setPublic(FAMILY, true), { code: "unsupported" });
     await assert.rejects(bert.chat.groups.join(FAMILY), { code: "registration-required" });
   });
+
+  await t.test(
+    "a group that he deletes is no longer joined, also by an absent member",
+    async () => {
+      const club = "club@rooms.prosody.test";
+      const owner = (content) => romeo.ask(`<query xmlns='${MUC}#owner'>${content}</query>`, club);
+      romeo.send(`<presence to='${club}/Romeo'><x xmlns='${MUC}'/></presence>`);
+      await owner(`<x xmlns='jabber:x:data' type='submit'>
+      <field var='FORM_TYPE'><value>${MUC}#roomconfig</value></field>
+      <field var='muc#roomconfig_persistentroom'><value>1</value></field></x>`);
+      const members = await people(t, server, "carla", "dora");
+      for (const { chat } of members) await chat.groups.join(club);
+      const [, dora] = members;
+      await dora.chat.close();
+
+      await owner("<destroy/>");
+      dora.start();
+      for (const one of members) {
+        await stopsJoining(server, one.address, club);
+        await equals(() => one.summary(club)?.isGone, true);
+      }
+    },
+  );
 });

@@ -4,6 +4,7 @@
 //! account's home to apply its current groups. An account stays due until that has succeeded, so a crash only delays the update.
 
 pub(crate) mod channels;
+mod destroyed;
 pub(crate) mod directory;
 mod other_rooms;
 pub(crate) mod outsiders;
@@ -134,7 +135,12 @@ impl SharedGroups {
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let names = assigned_names::classify_old_names(&*self.storage);
-            tokio::join!(self.apply_changes(), self.follow_directories(), names);
+            tokio::join!(
+                self.apply_changes(),
+                self.follow_directories(),
+                self.follow_destroyed_rooms(),
+                names
+            );
         })
     }
 
@@ -246,6 +252,9 @@ impl SharedGroups {
         let Some(state) = storage.group_states(&[id]).await?.pop() else {
             return Ok(());
         };
+        if state.has_destroyed_rooms {
+            self.mark_gone(account, id).await?;
+        }
         let progress = &state.progress;
         let groups = self.groups_of(account, &state).await?;
         let has_group = groups.iter().any(|group| !channels::is_channel(group));

@@ -18,6 +18,8 @@ pub struct GroupState {
     pub is_indexed: bool,
     /// Whether version 0.1 has left shared contacts in its roster.
     pub has_stored_shared_contacts: bool,
+    /// Whether any destroyed room may still have bookmarks that join automatically.
+    pub has_destroyed_rooms: bool,
 }
 
 #[async_trait]
@@ -29,19 +31,20 @@ pub trait GroupStates: Sql {
         let sql = format!(
             "SELECT s.account, NULL AS name, s.rooms, s.changed, (SELECT published FROM profile p WHERE p.account = s.account),
                  s.changed > s.applied, EXISTS (SELECT 1 FROM search_entry e WHERE e.account = s.account),
-                 EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.shared IS NOT NULL)
+                 EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.shared IS NOT NULL),
+                 EXISTS (SELECT 1 FROM destroyed_room)
              FROM group_account s WHERE s.account {is_listed}
              UNION ALL SELECT m.account, g.name, g.room, g.room_id,
                  (SELECT coalesce((SELECT affiliation FROM room_affiliation
                                    WHERE room = r.id AND jid = m.localpart || '@' || m.host), 'none')
-                  FROM room r WHERE r.id = g.room_id), false, false, false
+                  FROM room r WHERE r.id = g.room_id), false, false, false, false
              FROM group_member m JOIN shared_group g ON g.host = m.host AND g.name = m.name WHERE m.account {is_listed}
              ORDER BY 1, 2 NULLS FIRST"
         );
         let rows = self.select(statement!(sql, accounts)).await?;
         let rows = rows.all(|row| {
             let texts: [Option<String>; 3] = [row.get(1)?, row.get(2)?, row.get(4)?];
-            let flags: [bool; 3] = [row.get(5)?, row.get(6)?, row.get(7)?];
+            let flags: [bool; 4] = [row.get(5)?, row.get(6)?, row.get(7)?, row.get(8)?];
             Ok((
                 row.get::<AccountId>(0)?,
                 texts,
@@ -51,7 +54,13 @@ pub trait GroupStates: Sql {
         })?;
 
         let mut states: Vec<GroupState> = Vec::new();
-        for (account, texts, number, [is_due, is_indexed, has_stored_shared_contacts]) in rows {
+        for (account, texts, number, flags) in rows {
+            let [
+                is_due,
+                is_indexed,
+                has_stored_shared_contacts,
+                has_destroyed_rooms,
+            ] = flags;
             match (texts, states.last_mut()) {
                 ([None, rooms, published], _) => states.push(GroupState {
                     account,
@@ -65,6 +74,7 @@ pub trait GroupStates: Sql {
                     affiliations: Vec::new(),
                     is_indexed,
                     has_stored_shared_contacts,
+                    has_destroyed_rooms,
                 }),
                 ([Some(name), room, affiliation], Some(state)) if state.account == account => {
                     let room_id = number.map(AccountId);

@@ -29,6 +29,7 @@ mod conversations;
 mod copy;
 mod damage;
 mod deleted_messages;
+mod destroyed_rooms;
 mod device_passwords;
 pub mod disk;
 mod dsn;
@@ -115,6 +116,7 @@ pub use conversations::{
 };
 pub use copy::{check_restorable, copy, restore};
 pub use deleted_messages::{DeletedChat, DeletedMatches, DeletedMessages};
+pub use destroyed_rooms::{DestroyedRooms, OldBookmark};
 pub use device_passwords::DevicePassword;
 pub use dsn::Dsn;
 pub use erasures::Erasures;
@@ -214,6 +216,7 @@ pub trait Storage:
     + Captchas
     + Conversations
     + DeletedMessages
+    + DestroyedRooms
     + Erasures
     + HookEvents
     + Idempotency

@@ -13,6 +13,7 @@ mod stores;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
+pub use by_server::still_joining;
 use eider_config::Feature;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::push::Push;

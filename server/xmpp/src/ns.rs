@@ -386,6 +386,8 @@ namespaces! {
     EIDER_MEMBERSHIP = "urn:eider:membership:0";
     /// Eider's own: the notice that somebody has created an account with the user's invitation
     EIDER_INVITATION = "urn:eider:invitation:0";
+    /// What Eider's client library adds to messages and bookmarks
+    EIDER_CLIENT = "urn:eider:client:0";
     /// The user's state in a conversation
     EIDER_CONVERSATIONS = "urn:eider:conversations:0";
     /// Tigase's extension of XEP-0357

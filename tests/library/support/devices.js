@@ -155,6 +155,18 @@ export async function plainSession(server, address, work) {
   return work(exchange).finally(() => socket.terminate());
 }
 
+/** Waits until an account's bookmark of a group no longer joins. */
+export const stopsJoining = (server, address, group) =>
+  plainSession(server, address, (exchange) =>
+    eventually(async () => {
+      const frames = await exchange([
+        `<iq type='get' id='b'><pubsub xmlns='http://jabber.org/protocol/pubsub'>
+        <items node='urn:xmpp:bookmarks:1'><item id='${group}'/></items></pubsub></iq>`,
+      ]);
+      assert.match(frames.join(), /autojoin=.false/);
+    }, 250),
+  );
+
 /** The bodies in an archive, including the duplicates that a timeline would hide. `part` can select something else. */
 export const archivedTexts = (
   server,

@@ -435,6 +435,9 @@ impl SharedGroups {
                     is_missing = !list.contains_key(&room)
                 })
                 .await?;
+                if !is_missing && self.has_pep(account) {
+                    self.unmark_gone(account, id, &room).await?;
+                }
                 // An interrupted attempt may have added the bookmark already. It then still counts as added by the group.
                 grants[at].bookmark |= is_missing;
                 self.storage
@@ -570,7 +573,7 @@ impl SharedGroups {
     }
 
     /// Edits an account's bookmarks. Does nothing on a host without PEP, or if the bookmarks would exceed a limit.
-    async fn edit_bookmarks(
+    pub(super) async fn edit_bookmarks(
         &self,
         account: &BareJid,
         id: AccountId,

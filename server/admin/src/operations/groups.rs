@@ -416,7 +416,8 @@ async fn wait_until_applied(context: &Context) {
 
 async fn show(context: &Context, group: &str) -> Result<GroupInfo, Failure> {
     let (host, mut group) = existing(context, group).await?;
-    // A destroyed room stays stored with the group, so that members keep its bookmark and their apps can say that it is gone.
+    // A destroyed room stays stored with the group, so that members keep its bookmark, which no longer joins, and their apps
+    // can say that it is gone.
     if let Some((_, id)) = group.room
         && context.storage().room_get(id).await?.is_none()
     {

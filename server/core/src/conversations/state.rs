@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, HashMap};
 use eider_storage::{AccountId, Error, PubsubItem, Storage, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::bookmarks::is_gone;
 use eider_xmpp::payload::push::{Notify, RoomSetting};
 use eider_xmpp::{boolean, datetime, ns};
 use futures_util::future::BoxFuture;
@@ -337,6 +338,11 @@ impl Bookmarked {
 
     fn parse(item: &PubsubItem) -> Option<(BareJid, Bookmarked)> {
         let conference = Element::parse_stored(&item.payload).ok()?;
+        // The user has not accepted a stranger's room at the address of a destroyed one.
+        if is_gone(&conference) {
+            return None;
+        }
+
         let extensions = conference.child("extensions", ns::BOOKMARKS);
         let bookmarked = Bookmarked {
             setting: RoomSetting {

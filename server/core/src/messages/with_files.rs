@@ -11,8 +11,6 @@ use super::selection;
 
 /// The namespace of XEP-0385.
 const MEDIA_SHARING: &str = "urn:xmpp:sims:1";
-/// The namespace in which Eider's client library marks the text that belongs to a file.
-const EIDER_CLIENT: &str = "urn:eider:client:0";
 /// The link of an encrypted file has at least 99 bytes, of which 88 are its key (XEP-0454). This is their length in Base64.
 const ENCRYPTED_LINK_CHARS_MIN: usize = 132;
 
@@ -38,7 +36,7 @@ fn may_be_encrypted_file(stanza: &Stanza) -> bool {
 fn concerns_files(stanza: &Stanza) -> bool {
     stanza.children().any(is_file)
         || announced_file(stanza).is_some()
-        || stanza.has("caption", EIDER_CLIENT)
+        || stanza.has("caption", ns::EIDER_CLIENT)
         || is_edit(stanza)
         || is_retraction(stanza)
         || may_be_encrypted_file(stanza)

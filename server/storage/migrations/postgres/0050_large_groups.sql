@@ -151,3 +151,11 @@ BEGIN
             LIMIT scan_max) scanned
         HAVING count(*) < scan_max) t;
 END $$;
+
+-- The destroyed rooms whose bookmarks may still join automatically. Unlike `room_gone`, a row outlives a new room of that name.
+CREATE TABLE destroyed_room (
+    room text COLLATE "C" PRIMARY KEY,
+    service text COLLATE "C" NOT NULL,
+    until bigint NOT NULL
+);
+INSERT INTO destroyed_room (room, service, until) SELECT name || '@' || service, service, until FROM room_gone;

@@ -25,3 +25,11 @@ ALTER TABLE invitation ADD COLUMN was_inviters INTEGER NOT NULL DEFAULT 0;
 -- Who has been sent whose presence in a large room: a client knows the occupants whose `known_below` is above its `arrival`.
 ALTER TABLE room_occupant ADD COLUMN arrival INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE room_occupant ADD COLUMN known_below INTEGER NOT NULL DEFAULT 1;
+
+-- The destroyed rooms whose bookmarks may still join automatically. Unlike `room_gone`, a row outlives a new room of that name.
+CREATE TABLE destroyed_room (
+    room TEXT PRIMARY KEY,
+    service TEXT NOT NULL,
+    until INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+INSERT INTO destroyed_room (room, service, until) SELECT name || '@' || service, service, until FROM room_gone;

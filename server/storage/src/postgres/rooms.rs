@@ -316,6 +316,12 @@ async fn destroy(
         pooled.execute(sqlx::query(sql).bind(room)).await?;
     }
     if let Some(gone) = gone {
+        let sql =
+            "INSERT INTO destroyed_room (room, service, until) VALUES ($2 || '@' || $1, $1, $3)
+                   ON CONFLICT (room) DO UPDATE SET until = excluded.until";
+        let statement = sqlx::query(sql).bind(&service).bind(&name);
+        pooled.execute(statement.bind(gone.until.0)).await?;
+
         let sql = "INSERT INTO room_gone (service, name, until, address, reason) VALUES ($1, $2, $3, $4, $5)
                    ON CONFLICT (service, name) DO UPDATE SET until = excluded.until, address = excluded.address,
                    reason = excluded.reason";

@@ -258,6 +258,9 @@ fn destroy(connection: &Connection, room: i64, gone: Option<&RoomGone>) -> Resul
         let sql = "INSERT OR REPLACE INTO room_gone (service, name, until, address, reason) VALUES (?1, ?2, ?3, ?4, ?5)";
         let values = params![service, name, gone.until.0, gone.address, gone.reason];
         execute(connection, sql, values)?;
+
+        let sql = "INSERT OR REPLACE INTO destroyed_room (room, service, until) VALUES (?2 || '@' || ?1, ?1, ?3)";
+        execute(connection, sql, params![service, name, gone.until.0])?;
     }
     if let Some(owner) = gone.and_then(RoomGone::owner_value) {
         let sql = "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)";

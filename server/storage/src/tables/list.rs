@@ -356,6 +356,7 @@ pub const TABLES: &[Table] = &[
     rooms::AFFILIATION,
     rooms::OCCUPANT,
     rooms::GONE,
+    rooms::DESTROYED,
     Table {
         name: "client",
         key: 2,

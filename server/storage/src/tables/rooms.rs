@@ -73,6 +73,15 @@ pub(super) const OCCUPANT: Table = Table {
     ],
 };
 
+pub(super) const DESTROYED: Table = Table {
+    name: "destroyed_room",
+    key: 1,
+    account: &[],
+    host: Matching("substr(service, {find}(service, '.') + 1) = {host}"),
+    export: No(BOOKKEEPING),
+    columns: &[("room", Text), ("service", Text), ("until", Integer)],
+};
+
 pub(super) const GONE: Table = Table {
     name: "room_gone",
     key: 2,

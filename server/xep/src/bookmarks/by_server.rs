@@ -8,12 +8,12 @@
 use std::sync::Arc;
 
 use eider_config::Config;
-use eider_storage::AccountId;
+use eider_storage::{AccountId, OldBookmark};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::bookmarks::List;
+use eider_xmpp::payload::bookmarks::{Bookmark, List, is_gone, with_gone};
 use eider_xmpp::payload::push::Notify;
 use eider_xmpp::stanza::{Kind, Stanza};
 
@@ -21,7 +21,72 @@ use super::Bookmarks;
 use super::stores::{NODE_OPTIONS, Stores, publish};
 use crate::{DeferredWork, Request, storage_error};
 
+/// The `<conference/>` of a destroyed room's bookmark, if it still joins automatically.
+pub fn still_joining(bookmark: &OldBookmark) -> Option<Element> {
+    let conference = Element::parse_stored(&bookmark.payload).ok()?;
+    let joins = conference.is("conference", ns::BOOKMARKS) && Bookmark::parse(&conference).autojoin;
+    joins.then_some(conference)
+}
+
 impl Bookmarks {
+    /// Makes an account's bookmarks of destroyed rooms stop joining. Returns whether it had any. Only the native node is written,
+    /// and the next [`Bookmarks::edit`] or client request updates the legacy copies.
+    ///
+    /// # Errors
+    /// The database fails, or a limit is exceeded.
+    pub async fn mark_gone(&self, account: &BareJid, id: AccountId) -> Result<bool, StanzaError> {
+        let _guard = self.lock_of(id).lock_owned().await;
+        let old = self.storage.old_bookmarks_of(account.as_str()).await;
+        let mut is_changed = false;
+        for bookmark in old.map_err(|error| storage_error(&error))? {
+            if let Some(conference) = still_joining(&bookmark) {
+                let marked = with_gone(conference, true);
+                self.publish_native(account, &bookmark.item_id, &marked)
+                    .await?;
+                is_changed = true;
+            }
+        }
+        Ok(is_changed)
+    }
+
+    /// Undoes [`Bookmarks::mark_gone`] for one address, whose new room the account is to join. Returns whether it was marked.
+    ///
+    /// # Errors
+    /// The database fails, or a limit is exceeded.
+    pub async fn unmark_gone(
+        &self,
+        account: &BareJid,
+        id: AccountId,
+        room: &str,
+    ) -> Result<bool, StanzaError> {
+        let _guard = self.lock_of(id).lock_owned().await;
+        let Some(conference) = self.native(account, room).await?.filter(is_gone) else {
+            return Ok(false);
+        };
+        self.publish_native(account, room, &with_gone(conference, false))
+            .await?;
+        Ok(true)
+    }
+
+    async fn native(&self, account: &BareJid, room: &str) -> Result<Option<Element>, StanzaError> {
+        let ids = [room.to_owned()];
+        let items = self
+            .storage
+            .pubsub_items_by_id(account.as_str(), ns::BOOKMARKS, &ids);
+        let item = items.await.map_err(|error| storage_error(&error))?.pop();
+        Ok(item.and_then(|one| Element::parse_stored(&one.payload).ok()))
+    }
+
+    async fn publish_native(
+        &self,
+        account: &BareJid,
+        room: &str,
+        conference: &Element,
+    ) -> Result<(), StanzaError> {
+        let node = ns::BOOKMARKS;
+        publish(&self.pep, account, node, room, conference, &NODE_OPTIONS).await
+    }
+
     /// Lets `change` read and change an account's bookmarks, stores them in all formats, and notifies its clients.
     ///
     /// # Errors
@@ -72,13 +137,7 @@ impl Bookmarks {
         notify: Option<Notify>,
     ) -> Result<bool, StanzaError> {
         let _guard = self.lock_of(id).lock_owned().await;
-        let ids = [room.to_owned()];
-        let items = self
-            .storage
-            .pubsub_items_by_id(account.as_str(), ns::BOOKMARKS, &ids);
-        let item = items.await.map_err(|error| storage_error(&error))?.pop();
-        let Some(mut conference) = item.and_then(|one| Element::parse_stored(&one.payload).ok())
-        else {
+        let Some(mut conference) = self.native(account, room).await? else {
             return Ok(false);
         };
         let known = conference.child("extensions", ns::BOOKMARKS).cloned();
@@ -94,15 +153,7 @@ impl Bookmarks {
         }
         conference.retain_children(|child| !child.is("extensions", ns::BOOKMARKS));
         conference.push(extensions);
-        publish(
-            &self.pep,
-            account,
-            ns::BOOKMARKS,
-            room,
-            &conference,
-            &NODE_OPTIONS,
-        )
-        .await?;
+        self.publish_native(account, room, &conference).await?;
         Ok(true)
     }
 

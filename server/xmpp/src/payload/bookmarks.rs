@@ -63,6 +63,28 @@ impl Bookmark {
     }
 }
 
+/// Whether a native bookmark has stopped joining because its room was destroyed. It says nothing about a later room at that
+/// address.
+pub fn is_gone(conference: &Element) -> bool {
+    let extensions = conference.child("extensions", ns::BOOKMARKS);
+    !boolean::is_true(conference.attr("autojoin"))
+        && extensions.is_some_and(|all| all.has("gone", ns::EIDER_CLIENT))
+}
+
+/// Makes a native bookmark stop joining because its room was destroyed, or undoes that.
+pub fn with_gone(mut conference: Element, is_gone: bool) -> Element {
+    let known = conference.child("extensions", ns::BOOKMARKS).cloned();
+    let mut extensions = known.unwrap_or_else(|| Element::new("extensions", ns::BOOKMARKS));
+    extensions.retain_children(|child| !child.is("gone", ns::EIDER_CLIENT));
+    if is_gone {
+        extensions.push(Element::new("gone", ns::EIDER_CLIENT));
+    }
+
+    conference.retain_children(|child| !child.is("extensions", ns::BOOKMARKS));
+    conference.push(extensions);
+    conference.with_attr("autojoin", if is_gone { "false" } else { "true" })
+}
+
 /// The room that a child of `<storage/>` bookmarks, if it is a valid room bookmark.
 fn legacy_key(child: &Element) -> Option<String> {
     let address = child

@@ -6,7 +6,7 @@ import { Signal } from '../live.js';
 import { unwrap } from '../messages/record.js';
 import { bare, domainOf } from '../protocol/address.js';
 import { describe } from '../protocol/discovery.js';
-import { eventOf, itemsOf, pubsub } from '../protocol/items.js';
+import { eventOf, itemsOf, publishPrivate, pubsub } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { Job } from '../tasks.js';
 import { Group } from './group.js';
@@ -119,6 +119,29 @@ export class Groups {
         this.removeInvitation(address).catch(logUnexpected);
         this.changed.emit(address);
         this.outdated.emit(address);
+    }
+
+    /**
+     * Keeps the bookmark of a deleted group from joining a stranger's group at the same address. The server does that for its own
+     * groups. After a failure, the next connection finds the group gone again.
+     * @param {Group} group
+     */
+    async noteGone({ address, bookmark, isLocal, wantsJoin }) {
+        const { connection } = this.#session;
+        if (!connection || isLocal || !bookmark || !wantsJoin) return;
+
+        const extensions = bookmark.getChild('extensions');
+        const others = extensions
+            ?.getChildElements()
+            .filter((one) => !one.is('gone', ns.EIDER_CLIENT));
+        const marked = xml(
+            'conference',
+            { ...bookmark.attrs, autojoin: false },
+            bookmark.getChildElements().filter((child) => child !== extensions),
+            xml('extensions', {}, others, xml('gone', { xmlns: ns.EIDER_CLIENT })),
+        );
+        await publishPrivate(connection, ns.BOOKMARKS, xml('item', { id: address }, marked));
+        this.setBookmark(address, marked);
     }
 
     /**

@@ -1,5 +1,6 @@
 // Decides how the user takes part in a group, from what the server and the user's devices have said about it.
 
+import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 
 /**
@@ -15,6 +16,11 @@ import { isTrue } from '../protocol/xml.js';
  * @property {boolean} [isRemoved] It has refused or removed the user's session.
  */
 
+/** Whether a bookmark has stopped joining because its group was deleted. @param {Facts['bookmark']} bookmark */
+export const isMarkedGone = (bookmark) =>
+    !isTrue(bookmark?.attrs.autojoin) &&
+    Boolean(bookmark?.getChild('extensions')?.getChild('gone', ns.EIDER_CLIENT));
+
 /**
  * An `occupant` joins with each session. A `subscriber` (MUC/Sub) sends and receives without joining. An `invited` user is a
  * member, but her sessions wait for her answer.
@@ -26,6 +32,7 @@ export function membershipOf(facts) {
     if (isRemoved) return 'removed';
     if (isTrue(bookmark?.attrs.autojoin)) return 'occupant';
     if (isSubscribed) return 'subscriber';
+    if (isMarkedGone(bookmark) && !listing) return 'removed';
     if (bookmark || listing === 'left') return 'left';
     if (listing !== 'member' && !isAdded) return 'none';
     return facts.isInviterTrusted || facts.hasWritten ? 'occupant' : 'invited';

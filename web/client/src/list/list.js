@@ -1,5 +1,6 @@
 // The live conversation list: the server's entries, with the messages that have arrived since, the outbox, and what it lacks.
 
+import { isMarkedGone } from '../groups/membership.js';
 import { isEqual, Value } from '../live.js';
 import { fold } from '../messages/fold.js';
 import { mentionsUser } from '../messages/mentions.js';
@@ -192,7 +193,8 @@ export class List {
             const isListed =
                 isProvisional ||
                 isShown(this.#entry(address), group) ||
-                (group?.bookmark && group.wantsJoin);
+                (group?.bookmark && group.wantsJoin) ||
+                isMarkedGone(group?.bookmark);
             const summary =
                 saved.find((one) => one.address === address) ??
                 (isListed ? this.#summarise(address, unsent.has(address)) : undefined);

@@ -1,6 +1,6 @@
 // A window onto a conversation: a stretch of its archive without gaps, then what has arrived live, then the outbox.
 
-import { ignoreRefusal, reasonOf } from '../errors.js';
+import { ChatError, ignoreRefusal, reasonOf } from '../errors.js';
 import { reuse, Value } from '../live.js';
 import { Job, serial } from '../tasks.js';
 import { Archive, PAGE_ROWS, PAGE_ROWS_MAX, recordsOf, STEP_PAGES_MAX } from './archive.js';
@@ -182,6 +182,9 @@ export class Timeline {
     /** @param {Connection} connection */
     async #archive(connection) {
         const group = this.#parts.groups.find(this.#address);
+        // A stranger's group may have its address by now.
+        if (group?.isGone && group.membership === 'removed')
+            throw new ChatError('gone', 'The group has been deleted.');
         // Reading must not undo a kick.
         if (group?.membership !== 'removed') await group?.ready(connection).catch(ignoreRefusal);
         return new Archive(connection, this.#parts.groups, this.#address, {
