@@ -6,17 +6,21 @@ import { Eider, eventually } from "./support/servers.js";
 
 const server = await new Eider().start();
 const PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
+const OWNER = "http://jabber.org/protocol/muc#owner";
 const NAMES = /名|anna|bert|carla/;
 const NEUTRAL = /^anon-[0-9a-f]{6}$/;
 
 const userOf = ({ address }) => address.split("@")[0];
 const joinAs = (group, nickname) =>
   `<presence to='${group}/${nickname}'><x xmlns='http://jabber.org/protocol/muc'/></presence>`;
+const sayIn = (group, text) =>
+  `<message to='${group}' type='groupchat'><body>${text}</body></message>`;
 const neutralNickname = async ({ chat }, group) =>
   (await chat.groups.rights(group)).neutralNickname;
 
 /** A group of people with assigned names, who have all accepted it. */
 async function privateGroup(owner, ...members) {
+  const { server } = owner;
   for (const one of [owner, ...members])
     await server.command("user", "profile", one.address, "--name", `名 ${userOf(one)}`);
   const group = await owner.chat.groups.create({
@@ -34,9 +38,9 @@ async function restart(device) {
 }
 
 /** Everything that a stranger's app gets from a group, when it joins, while `work` runs, and from the archive. */
-async function visit(group, work) {
-  const address = await server.addUser(`visitor-${group.split("@")[0]}`);
-  return plainSession(server, address, async (exchange) => {
+async function visit(group, work, on = server) {
+  const address = await on.addUser(`visitor-${group.split("@")[0]}`);
+  return plainSession(on, address, async (exchange) => {
     const frames = await exchange([joinAs(group, "Visitor")], /<subject/);
     await work();
     const history = `<iq type='set' id='q' to='${group}'><query xmlns='urn:xmpp:mam:2'/></iq>`;
@@ -44,7 +48,78 @@ async function visit(group, work) {
   });
 }
 
+/** Opens a room as most apps do, which send the whole form back. */
+const openWithApp = (owner, group) =>
+  plainSession(server, owner.address, async (exchange) => {
+    const iq = (type, content) =>
+      `<iq type='${type}' id='c' to='${group}'><query xmlns='${OWNER}'>${content}</query></iq>`;
+    const form = (await exchange([iq("get", "")]))
+      .join("")
+      .match(/<x .*<\/x>/s)[0]
+      .replace(/type=.form./, "type='submit'")
+      .replace(/(roomconfig_membersonly[^>]*><value>)1/, (_, start) => `${start}0`);
+    assert.match((await exchange([iq("set", form)])).join(), /type=.result/);
+  });
+
+const OPENERS = {
+  "the library": (owner, group) => owner.chat.groups.setPublic(group, true),
+  "a command": (_, group) => server.command("room", "set", group, "membersonly=0"),
+  "another app": openWithApp,
+};
+
 describe("a group that becomes public", { concurrency: 3 }, () => {
+  for (const [opener, open] of Object.entries(OPENERS))
+    test(`shows no name and no address if ${opener} opens it`, async (t) => {
+      const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+      const group = await privateGroup(anna, bert, carla);
+      await carla.chat.close();
+      await plainSession(server, carla.address, async (app) => {
+        await app([joinAs(group, `名 ${userOf(carla)}`)], /<subject/);
+        await open(anna, group);
+        const seen = await visit(group, async () => {
+          await app([sayIn(group, "app")], /<body>app/);
+          for (const one of [anna, bert])
+            assert.match((await one.say(group, `text ${one === anna}`)).nickname, NEUTRAL);
+        });
+        assert.match(seen, /<body>app<.*<body>text false</s);
+        assert.doesNotMatch(seen, NAMES);
+      });
+    });
+
+  test("shows no name if it is opened while the server is stopped", async (t) => {
+    const stopped = await new Eider({ number: 1 }).start();
+    const [anna, bert] = await people(t, stopped, "anna", "bert");
+    const group = await privateGroup(anna, bert);
+    await stopped.process.kill("SIGTERM");
+    await stopped.command("room", "set", group, "membersonly=0");
+    await stopped.start();
+
+    const write = async () => assert.match((await bert.say(group, "public")).nickname, NEUTRAL);
+    const seen = await visit(group, write, stopped);
+    assert.match(seen, /<body>public</);
+    assert.doesNotMatch(seen, NAMES);
+  });
+
+  test("shows its members if the operator asks for that", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const group = await privateGroup(anna);
+    await server.command("room", "set", group, "membersonly=0", "whois=anyone");
+    assert.match(await visit(group, () => {}), /\/名 anna.*jid=.anna/s);
+  });
+
+  test("hides the members of another kind of room only if the library opens it", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    for (const [opener, open] of Object.entries(OPENERS)) {
+      const group = `${opener.replace(" ", "-")}@conference.localhost`;
+      const settings = ["whois=anyone", "announcemembers=1", "--owner", anna.address];
+      await server.command("room", "create", group, ...settings);
+      await anna.chat.groups.join(group);
+      await open(anna, group);
+      const seen = await visit(group, () => anna.say(group, "public"));
+      assert.equal(NAMES.test(seen), opener !== "the library", opener);
+    }
+  });
+
   test("shows a stranger no name, and each member under one nickname on all her devices", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     const group = await privateGroup(anna, bert, carla);
@@ -76,15 +151,14 @@ describe("a group that becomes public", { concurrency: 3 }, () => {
     const bert = await server.addUser("bert-asleep");
     const group = await privateGroup(anna);
     await anna.chat.groups.setRole(group, bert, "admin");
-    const say = (text) => `<message to='${group}' type='groupchat'><body>${text}</body></message>`;
 
     await plainSession(server, bert, async (phone) => {
       await phone([joinAs(group, "bert")], /<subject/);
       await anna.chat.groups.setPublic(group, true);
       const seen = await visit(group, async () => {
-        await phone([say("awake")], /<body>awake/);
+        await phone([sayIn(group, "awake")], /<body>awake/);
         await plainSession(server, bert, (laptop) =>
-          laptop([joinAs(group, "bert"), say("laptop")], /<body>laptop/),
+          laptop([joinAs(group, "bert"), sayIn(group, "laptop")], /<body>laptop/),
         );
       });
       assert.match(seen, /affiliation=.admin/);
@@ -97,7 +171,7 @@ describe("a group that becomes public", { concurrency: 3 }, () => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const group = await privateGroup(anna);
     await server.command("room", "affiliate", group, "--member", bert.address, "--subscribe");
-    await eventually(() => bert.summary(group));
+    await equals(() => bert.summary(group)?.name, "Parents");
     assert.match((await bert.say(group, "private")).nickname, /bert/);
     await anna.chat.groups.setPublic(group, true);
 
@@ -199,9 +273,11 @@ describe("a group that becomes public", { concurrency: 3 }, () => {
     await anna.chat.groups.setPublic(group, true);
     await dora.chat.groups.join(group, { nickname: "Dora" });
     await emil.chat.groups.join(group);
+    const neutral = await neutralNickname(emil, group);
+    assert.match(neutral, NEUTRAL);
     for (const [one, nickname] of [
       [dora, "Dora"],
-      [emil, userOf(emil)],
+      [emil, neutral],
     ]) {
       const before = await one.say(group, `${nickname}?`);
       await restart(one);
@@ -235,4 +311,30 @@ describe("a group that becomes public", { concurrency: 3 }, () => {
       assert.doesNotMatch(named, new RegExp(`Night owl|${nickname}`));
     });
   });
+});
+
+test("an anonymous public group shows no user name of those who have chosen none", async (t) => {
+  const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+  const group = "square@conference.localhost";
+  const settings = ["membersonly=0", "roomname=Square", "--owner", anna.address];
+  await server.command("room", "create", group, ...settings);
+
+  const seen = await visit(group, async () => {
+    await bert.chat.groups.join(group);
+    await server.command("room", "affiliate", group, "--member", carla.address);
+    await equals(() => carla.summary(group)?.name, "Square");
+    for (const one of [bert, carla]) {
+      const { nickname } = await one.say(group, `first ${one === bert}`);
+      assert.match(nickname, NEUTRAL);
+      assert.equal(await neutralNickname(one, group), nickname);
+      await restart(one);
+      assert.equal((await one.say(group, `again ${nickname}`)).nickname, nickname);
+    }
+
+    await bert.chat.groups.join(group, { nickname: "伯特" });
+    await restart(bert);
+    assert.equal((await bert.say(group, "chosen")).nickname, "伯特");
+    assert.equal(await neutralNickname(bert, group), undefined);
+  });
+  assert.doesNotMatch(seen, NAMES);
 });

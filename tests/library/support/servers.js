@@ -39,9 +39,9 @@ export function daemon(log, [program, ...words], env) {
   });
   child.unref();
   const isRunning = () => child.exitCode === null && child.signalCode === null;
-  async function kill() {
+  async function kill(signal = "SIGKILL") {
     child.ref();
-    if (isRunning() && child.kill("SIGKILL")) await once(child, "exit");
+    if (isRunning() && child.kill(signal)) await once(child, "exit");
   }
   return { isRunning, kill };
 }

@@ -10,7 +10,7 @@ import { publishPrivate } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { form } from '../protocol/xml.js';
 import { adminQuery, readHiddenOccupants, readMembers, readMutedOthers } from './members.js';
-import { isNeutral, reserveNeutralNicknames } from './nicknames.js';
+import { isNeutral } from './nicknames.js';
 import { rightsIn, rightsOver } from './rights.js';
 
 /** @import * as api from '../../api.js' */
@@ -45,6 +45,7 @@ const SHOWN_MEMBERS = {
 const OWN_SETTINGS = [
     'announcemembers',
     'hidehistory',
+    'hidemembers',
     'onlyadminswrite',
     'openhistory',
     'reservednick',
@@ -254,22 +255,19 @@ export class GroupActions {
         // Only a private group that shows addresses announces its members, so that setting records that it was one.
         if (isPublic) {
             const needsMark = isSet('whois', ['anyone']) && isSet('announcemembers', ['0']);
-            const hidden = { ...HIDDEN_MEMBERS, ...(needsMark && { announcemembers: '1' }) };
+            const opened = { membersonly: '0', ...(needsMark && { announcemembers: '1' }) };
             if (!isSet('membersonly')) {
-                await change({ ...hidden, membersonly: '0' });
+                await change({ ...opened, ...HIDDEN_MEMBERS });
                 return;
             }
-            if (!isSet('reservednick', ['0', '1'])) {
+            // A server that has this setting also understands `hidemembers`.
+            if (!isSet('openhistory', ['0', '1'])) {
                 throw new ChatError(
                     'unsupported',
                     "The group's server would show its earlier messages and its members' names to strangers.",
                 );
             }
-
-            // A group that shows addresses would put the assigned names back. It opens last, so a failure reveals nothing.
-            await change(hidden);
-            await reserveNeutralNicknames(connection, to);
-            await change({ membersonly: '0', reservednick: '1' });
+            await change({ ...opened, hidemembers: '1' });
             return;
         }
         // The visitors leave first, because their departure would show their addresses.
@@ -434,11 +432,13 @@ export class GroupActions {
     /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
     async #bookmark(connection, group, autojoin, password) {
         const secret = password ?? group.bookmark?.getChildText('password');
-        const nickname = isNeutral(group.nickname) ? undefined : group.nickname;
+        // A group that hides names keeps the nickname itself, and only until it becomes private again.
+        const isHidden = group.hidesNames && isNeutral(group.nickname);
+        const nickname = isHidden ? undefined : group.nickname;
         const extensions = (
             group.bookmark?.getChild('extensions')?.getChildElements() ?? []
-        ).filter((child) => child !== group.privateMark);
-        if ((group.info && !group.isPublic) || isNeutral(group.nickname))
+        ).filter((child) => child !== group.privateMark && !child.is('gone', ns.EIDER_CLIENT));
+        if ((group.info && !group.isPublic) || (isHidden && !group.isVisitor))
             extensions.push(xml('private', { xmlns: ns.EIDER_CLIENT }));
         const bookmark = xml(
             'conference',

@@ -16,13 +16,13 @@ import { describe } from '../protocol/discovery.js';
 import * as ns from '../protocol/ns.js';
 import { Job, serial } from '../tasks.js';
 import { MemberCache } from './members.js';
-import { membershipOf } from './membership.js';
+import { isMarkedGone, membershipOf } from './membership.js';
 import { isNeutral, neutralNickname, reservedNickname, reserveNickname } from './nicknames.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Facts } from './membership.js' */
-/** @typedef {{nickname?: string, password?: string, isAutomatic?: boolean}} JoinOptions */
+/** @typedef {{nickname?: string, password?: string}} JoinOptions */
 
 const SELF_PING_MS = 60_000;
 const MEMBERS_BURST_MS = 1000;
@@ -154,15 +154,18 @@ export class Group {
         return this.bookmark?.getChild('extensions')?.getChild('private', ns.EIDER_CLIENT);
     }
 
+    /** Whether the user is in the group without having been a member of it while it was private. */
+    get isVisitor() {
+        return this.occupants.get(this.nickname ?? '')?.affiliation === 'none' && !this.privateMark;
+    }
+
     /**
      * Whether a message may be from before the group became public. The group does not say when that was.
      * @param {{nickname?: string, time?: number}} message
      */
     mayBePrivate({ nickname, time = 0 }) {
-        const own = this.occupants.get(this.nickname ?? '');
-        const isVisitor = own?.affiliation === 'none' && !this.privateMark;
         const isRecent = this.#joined && time >= this.#followedSince;
-        return this.hidesNames && !isVisitor && !isRecent && !isNeutral(nickname);
+        return this.hidesNames && !this.isVisitor && !isRecent && !isNeutral(nickname);
     }
 
     /** Mentions there name a nickname, by which the server finds an absent member only if it is reserved or in her bookmark. */
@@ -188,6 +191,7 @@ export class Group {
     learn(changes) {
         const { membership, wantsJoin, isListed, isAddedByUser, isAddedByOperator } = this;
         this.#facts = { ...this.#facts, ...changes };
+        this.isGone ||= isMarkedGone(changes.bookmark);
         if (this.wantsJoin !== wantsJoin) this.update();
         const hasNewOrigin =
             this.isAddedByUser !== isAddedByUser || this.isAddedByOperator !== isAddedByOperator;
@@ -307,7 +311,7 @@ export class Group {
      * @param {Connection} connection
      * @param {JoinOptions} options
      */
-    async #reservation(connection, { nickname, isAutomatic }) {
+    async #reservation(connection, { nickname }) {
         if (!this.hidesNames && !this.#needsReservation) return undefined;
         const reserved = await reservedNickname(connection, this.address);
         if (!this.hidesNames) return reserved;
@@ -319,10 +323,11 @@ export class Group {
             });
             return nickname;
         }
-        const hasChosenGroup = !isAutomatic || (this.bookmark && !this.privateMark);
-        if (reserved || hasChosenGroup) return reserved;
+        const hasChosenName =
+            nickname || (this.bookmark?.getChildText('nick') && !this.privateMark);
+        if (reserved || hasChosenName) return reserved;
 
-        // She was removed before the group became public, or has been added since.
+        // She is new, or was removed before the group became public.
         const neutral = neutralNickname();
         await reserveNickname(connection, this.address, neutral).catch(ignoreRefusal);
         return neutral;
@@ -334,9 +339,12 @@ export class Group {
         const reserved = await this.#reservation(connection, options);
         const chosen = nickname || reserved || this.bookmark?.getChildText('nick') || this.nickname;
         const user = userOf(connection.account);
-        // Strangers need not learn the user's real name.
+        // Strangers need not learn the user's real name, nor the user name if they do not see her address.
         const wanted =
-            chosen || (this.isLocal && !this.isPublic && (await this.#groups.ownName())) || user;
+            chosen ||
+            (this.isAnonymousAndPublic && neutralNickname()) ||
+            (this.isLocal && !this.isPublic && (await this.#groups.ownName())) ||
+            user;
         const secret = password ?? this.bookmark?.getChildText('password');
         this.occupants.clear();
         for (let attempt = 1; ; attempt++) {
@@ -366,7 +374,10 @@ export class Group {
             if (!answer.attrs.type) break;
             const error = errorOf(answer.getChild('error'));
             const isUnusableName =
-                !chosen && wanted !== user && INVALID_NICKNAME.includes(error.code);
+                !chosen &&
+                !this.isPublic &&
+                wanted !== user &&
+                INVALID_NICKNAME.includes(error.code);
             if (isUnusableName) return this.#join(connection, { nickname: user, password });
             if (error.code !== 'conflict' || attempt === NICKNAME_ATTEMPTS) throw error;
         }
@@ -411,6 +422,7 @@ export class Group {
         if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical))
             return this.#stay.schedule(1000);
         this.isGone = Boolean(presence.getChild('x', ns.MUC_USER)?.getChild('destroy'));
+        if (this.isGone) this.#groups.noteGone(this).catch(logUnexpected);
         // Unlike a kick, this ends when the list has the group again.
         const isExpelled = affiliation === 'none' || affiliation === 'outcast';
         this.learn({ isRemoved: true, ...(isExpelled && { details: undefined }) });
@@ -493,11 +505,14 @@ export class Group {
             // This fails for a group that no longer exists, which the join would create.
             await this.describe(connection).catch(expectReturn);
             if (!this.wantsJoin) return;
-            await this.join(connection, { isAutomatic: true }).catch(expectReturn);
+            await this.join(connection).catch(expectReturn);
             // The user may have left meanwhile.
             if (!this.wantsJoin) this.#leave();
         } catch (error) {
-            this.isGone ||= reasonOf(error).code === 'gone';
+            if (reasonOf(error).code === 'gone') {
+                this.isGone = true;
+                this.#groups.noteGone(this).catch(logUnexpected);
+            }
             if (isPermanent(error)) this.learn({ isRemoved: true });
             throw error;
         }

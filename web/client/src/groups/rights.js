@@ -25,7 +25,8 @@ export function rightsIn(group, members, account) {
         isChannel,
         isForEverybody,
         isAnonymous: group.isAnonymousAndPublic,
-        ...(group.hidesNames && isNeutral(group.nickname) && { neutralNickname: group.nickname }),
+        ...(group.isAnonymousAndPublic &&
+            isNeutral(group.nickname) && { neutralNickname: group.nickname }),
         mayWrite: isChannel ? hasVoice : !isMuted,
         mayInvite: isAdmin(role) || (isOpenToInvitations && group.takesPart && !isMuted),
         mayEdit: isOwner,
