@@ -433,7 +433,9 @@ async fn the_account_page_allows_only_what_the_configuration_allows() -> Result<
         .await?
         .expect(403, &["disabled"]);
     server.json_rows(&["user", "enable", "anna@localhost"])?;
-    act(&server, ticket, "").await?.expect(200, &[]);
+    act(&server, ticket, "").await?.expect(403, &["expired"]);
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    act(&server, page.ticket()?, "").await?.expect(200, &[]);
     reload("login.plain = false").await?;
     let page = log_in(&server, "anna", PASSWORD).await?;
     page.expect(403, &["may not log in here"]);
