@@ -183,6 +183,34 @@ async fn a_device_that_was_logged_out_cannot_return_with_what_it_has_saved() -> 
 }
 
 #[tokio::test]
+async fn a_logout_that_the_database_interrupts_is_reported_and_can_be_repeated() -> Result<()> {
+    for step in ["INSERT ON client_logout", "DELETE ON client"] {
+        let (server, ticket) = with_anna().await?;
+        let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+        let (_, token) = with_token(&server, PASSWORD).await?;
+        let action = format!("revoke&client={}", only_device(&server)?);
+
+        database.execute_batch(&format!(
+            "CREATE TRIGGER failing BEFORE {step} BEGIN SELECT RAISE(ABORT, 'failing'); END"
+        ))?;
+        let page = act(&server, &ticket, &action).await?;
+        page.expect(503, &[]).lacks("saved password is refused");
+        let (_, answer) = by_token(&server, &token, "").await?;
+        assert_eq!(outcome(&answer), "success");
+
+        database.execute_batch("DROP TRIGGER failing")?;
+        let page = act(&server, &ticket, &action).await?;
+        page.expect(200, &["saved password is refused"]);
+        let (_, refusal) = by_token(&server, &token, "").await?;
+        ensure!(refusal.to_string().contains("<logged-out"), "{refusal}");
+        let plain = BASE64_STANDARD.encode(format!("\0anna\0{PASSWORD}"));
+        let (_, refusal) = one_round_trip(&server, "PLAIN", &plain, "").await?;
+        assert_eq!(outcome(&refusal), "not-authorized");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn revoking_a_device_password_logs_its_device_out() -> Result<()> {
     let (server, ticket) = with_anna().await?;
     let password = create(&server, &ticket, "Laptop").await?;

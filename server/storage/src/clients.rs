@@ -191,11 +191,7 @@ pub trait Clients: Sql {
              (SELECT id FROM client_logout WHERE account = $1 ORDER BY logged_out_at DESC {offset} $2)"
         );
         let trim = statement!(sql, account, LOGOUTS_MAX);
-        // A server may have copied the revocation that the client's deletion recorded. A new time makes it read this row too.
-        let sql = "UPDATE revocation SET at = at + 1
-                   WHERE subject = (SELECT 'account ' || id || ' ' || created_at FROM account WHERE id = $1)";
-        let touch = statement!(sql, account);
-        self.transact(Transaction::of([insert, trim, touch]))
+        self.transact(Transaction::of([insert, trim]))
             .await
             .map(drop)
     }

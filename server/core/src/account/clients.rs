@@ -56,27 +56,25 @@ impl Client {
     }
 }
 
-/// Deletes a client's record, and remembers the logout for its next login. Returns the resource that it bound last.
+/// Remembers a client's logout for its next login, and deletes its record. Returns the resource that it bound last.
 async fn log_out(
     storage: &dyn Storage,
     account: AccountId,
     client: ClientRecord,
     refuses_password: bool,
 ) -> Result<Option<String>, Error> {
-    // The deletion comes first, so that a device that is still logged in is never told to delete its data.
-    let resource = storage
-        .client_remove(account, &client.id, Cause::Request)
-        .await?;
     let logout = ClientLogout {
         account,
         client,
         at: eider_base::clock::timestamp(),
         refuses_password,
     };
-    if let Err(error) = storage.client_logout_add(&logout).await {
-        tracing::warn!(%error, "cannot remember a logout; the device keeps its data, and can use a saved password");
-    }
-    Ok(resource)
+    // The deletion comes last, so that the client is still listed after a failure, and the request can be repeated. A device is
+    // told to delete its data only once its record is gone.
+    storage.client_logout_add(&logout).await?;
+    storage
+        .client_remove(account, &logout.client.id, Cause::Request)
+        .await
 }
 
 /// Logs out the stored clients of an account that is about to be erased, so that they delete their data. If no account has the
