@@ -22,7 +22,7 @@ pub enum Decoded {
     PartlyHidden(String),
 }
 
-/// What to do with hidden rows. They can be leavers, or just the classes that a forgotten filter leaves out.
+/// Whether hidden rows are imported. They can be leavers, or just the classes that a forgotten filter leaves out.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema, clap::ValueEnum,
 )]

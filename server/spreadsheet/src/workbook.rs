@@ -7,7 +7,7 @@ use std::io::{Cursor, Read as _};
 use calamine::{Data, Reader as _, SheetType, SheetVisible, Xlsx};
 
 use super::file::{Decoded, HiddenRows, Question};
-use super::{FILE_BYTES, PROBLEMS_SHOWN, hidden};
+use super::{FILE_BYTES, hidden, shortened};
 use crate::Error;
 
 /// Replaces each date cell, because Excel turns a class typed as `5-1` into a date. The import reports it as a damaged value
@@ -137,11 +137,7 @@ fn convert(
 }
 
 fn describe_hidden(rows: &[u32]) -> String {
-    let shown = rows.iter().take(PROBLEMS_SHOWN);
-    let mut lines = Vec::from_iter(shown.map(|row| (row + 1).to_string())).join(", ");
-    if rows.len() > PROBLEMS_SHOWN {
-        lines.push_str(&format!(" and {} more", rows.len() - PROBLEMS_SHOWN));
-    }
+    let lines = shortened(rows.iter().map(|row| (row + 1).to_string()), ", ");
     format!("these rows of the sheet are hidden or filtered out: {lines}")
 }
 
