@@ -308,7 +308,8 @@ pub struct Model {
     pub profiles: BTreeMap<ValueId, Profile>,
     pub room_values: BTreeMap<ValueId, RoomValue>,
     pub grants: Vec<Grant>,
-    /// Who is in the `admins` of their host. If the account is removed, the name's next holder is appointed again.
+    /// For each person, whether their host's `admins` lists them. If the account is removed, the name's next holder is
+    /// appointed again.
     pub is_admin: [bool; PEOPLE],
     /// For each host, whether `invitations` is `admins` instead of `accounts`.
     pub only_admins_invite: [bool; 3],

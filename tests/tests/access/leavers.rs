@@ -22,7 +22,7 @@ fn admins(server: &Server, host: &str) -> Result<Value> {
     Ok(server.json_rows(&["host", "show", host])?[0]["options"]["admins"].clone())
 }
 
-/// What a command writes to its standard error.
+/// Runs a command, and returns its standard error.
 fn warnings(server: &Server, words: &str) -> Result<String> {
     let output = server.command_line()?.args(words.split(' ')).output()?;
     ensure!(output.status.success(), "{output:?}");
