@@ -11,6 +11,7 @@ mod join_buffer;
 pub mod lua;
 pub mod openfire;
 pub mod passwords;
+mod privacy;
 pub mod prosody;
 pub mod record;
 pub mod sink;

@@ -15,6 +15,7 @@ mod database;
 mod directory;
 mod metronome;
 mod pep;
+mod privacy;
 mod profiles;
 mod rooms;
 mod snikket;
@@ -79,6 +80,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         scratch: Rc::new(scratch().map_err(scratch_error)?),
         in_database: HashSet::new(),
         is_metronome: false,
+        has_prosody_store: stores.iter().any(privacy::is_prosody_store),
         reported: HashSet::new(),
         has_block_list: HashSet::new(),
         has_vcard: HashSet::new(),
@@ -181,6 +183,8 @@ struct Reader<'a> {
     in_database: HashSet<(String, String)>,
     /// Whether the database is Metronome's.
     is_metronome: bool,
+    /// Whether the data directory has a store that Metronome does not use.
+    has_prosody_store: bool,
     /// The hosts and stores that have been reported as left out, so that each is reported only once.
     reported: HashSet<(String, String)>,
     /// The accounts with a block list, whose old privacy lists are therefore ignored.

@@ -1,19 +1,18 @@
 //! Privacy lists. ejabberd keeps the block list in an account's default list.
 
-use eider_xmpp::{Element, ns};
-
-use super::{Outcome, Reader, optional, standalone};
+use super::{Outcome, Reader, optional};
 use crate::dump::Row;
 use crate::join_buffer::HeldRow;
-use crate::record::{Kind, Owner, Record};
+use crate::privacy::{self, Rule, STANZAS};
+use crate::record::{Kind, Owner};
 use crate::sink::Error;
 
-/// The column for each child of an item (XEP-0016 §2.1).
-const STANZAS: [(&str, &str); 4] = [
-    ("match_iq", "iq"),
-    ("match_message", "message"),
-    ("match_presence_in", "presence-in"),
-    ("match_presence_out", "presence-out"),
+/// The column for each of [`STANZAS`].
+const COLUMNS: [&str; 4] = [
+    "match_iq",
+    "match_message",
+    "match_presence_in",
+    "match_presence_out",
 ];
 
 impl Reader<'_> {
@@ -24,7 +23,7 @@ impl Reader<'_> {
             return self.hold(row, &key, &[host, user, name, optional(row, "id")?]);
         }
         let mut stanzas = Vec::new();
-        for (column, name) in STANZAS {
+        for (column, name) in COLUMNS.into_iter().zip(STANZAS) {
             if row.boolean(column)? {
                 stanzas.push(name);
             }
@@ -59,36 +58,21 @@ impl Reader<'_> {
         let defaults = self.held.with_key("privacy_default_list", &row.key)?;
         let is_default = !defaults.is_empty();
         let rows = self.held.with_key("privacy_list_data", id)?;
-        let mut items: Vec<[&str; 5]> = rows.iter().map(HeldRow::values).collect();
-        let blocks = |item: &[&str; 5]| matches!(item, ["jid", _, "deny", _, ""]);
-        if items.is_empty() || (is_default && items.iter().all(blocks)) {
-            for [_, jid, ..] in items {
-                let jid = jid.to_owned();
-                self.emit(&owner, Record::Blocked { jid })?;
-            }
-            return Ok(());
+        let rules = rows.iter().map(rule).collect();
+        for record in privacy::records(name, is_default, rules) {
+            self.emit(&owner, record)?;
         }
-        // Every blocked address has the order 0, but orders must be unique.
-        items.sort_by_key(|[_, _, _, order, _]| order.parse::<i64>().ok());
-        let list = Element::new("list", ns::PRIVACY)
-            .with_attr("name", name)
-            .with_children(items.into_iter().enumerate().map(item));
-        let record = Record::PrivacyList {
-            name: name.to_owned(),
-            is_default,
-            xml: standalone(&list),
-        };
-        self.emit(&owner, record)
+        Ok(())
     }
 }
 
-fn item((index, [kind, value, action, _, stanzas]): (usize, [&str; 5])) -> Element {
-    let mut item = Element::new("item", ns::PRIVACY);
-    if !kind.is_empty() {
-        item = item.with_attr("type", kind).with_attr("value", value);
+fn rule(row: &HeldRow) -> Rule<'_> {
+    let [kind, value, action, order, stanzas] = row.values();
+    Rule {
+        kind,
+        value,
+        action,
+        order: order.parse().ok(),
+        stanzas: stanzas.split_whitespace().collect(),
     }
-    let stanzas = stanzas.split_whitespace();
-    item.with_attr("action", action)
-        .with_attr("order", (index + 1).to_string())
-        .with_children(stanzas.map(|name| Element::new(name.to_owned(), ns::PRIVACY)))
 }

@@ -102,38 +102,6 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Metronome keeps the block list as the default privacy list. So did Prosody before 0.10, and it converts that list
-    /// only when the user has no block list.
-    pub(super) fn privacy(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
-        let owner = at.account();
-        if self.has_block_list.contains(&owner) {
-            return Ok(());
-        }
-        for (name, list) in table.get("lists").named() {
-            let is_default = table.get("default").text() == Some(&name);
-            let mut has_other_rules = false;
-            for rule in list.get("items").list() {
-                let is = |field, value| rule.get(field).text() == Some(value);
-                // A rule with one of these fields applies only to that kind of stanza, so it is not a complete block.
-                let limited = ["message", "iq", "presence-in", "presence-out"];
-                let blocks = is("type", "jid")
-                    && is("action", "deny")
-                    && !limited.iter().any(|kind| rule.get(kind).is_true());
-                match string(rule.get("value")).filter(|_| is_default && blocks) {
-                    Some(jid) => self
-                        .sink
-                        .record(at.place, &owner, Record::Blocked { jid })?,
-                    None => has_other_rules = true,
-                }
-            }
-            if has_other_rules {
-                let reason = "only the addresses that the default privacy list blocks are imported";
-                self.skip(at, Kind::PrivacyList, reason)?;
-            }
-        }
-        Ok(())
-    }
-
     /// Turns the role of Snikket's limited users into the contact policy `host`. `account_roles` has a user's role under the key
     /// `_default`, and the older `roles` has a key for each role.
     pub(super) fn roles(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {

@@ -12,7 +12,7 @@ use crate::{Error, Kind, Owner, Place, Sink, files};
 /// A directory with one file for each user, or the file of a host.
 pub(super) struct Store {
     host: String,
-    name: String,
+    pub name: String,
     path: PathBuf,
     is_directory: bool,
 }

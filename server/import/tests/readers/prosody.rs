@@ -301,3 +301,65 @@ fn snikkets_general_chat_stays_closed_to_other_servers() {
     members_only(&snikket, "other", "0");
     members_only(&read(directory("no-snikket", &[general])), "general", "0");
 }
+
+const PRIVACY: (&str, &str) = (
+    "~/privacy/romeo.dat",
+    "return { default = 'quiet', lists = {
+        quiet = { items = {
+            { type = 'group', value = 'Work', action = 'deny', order = 10, ['presence-out'] = true, message = false },
+            { type = 'jid', value = 'tybalt@example.net', action = 'deny', order = '9' },
+            { action = 'allow', order = 11 } } },
+        spare = { items = { { type = 'jid', value = 'paris@example.net', action = 'deny', order = 1 } } } } }",
+);
+
+#[test]
+fn metronomes_privacy_lists_keep_their_rules() {
+    let found = read(directory("privacy", &[PRIVACY]));
+    assert_skips(&found, &[]);
+    let list = |name: &str, is_default, items: &str| Record::PrivacyList {
+        name: name.to_owned(),
+        is_default,
+        xml: format!("<list xmlns='jabber:iq:privacy' name='{name}'>{items}</list>"),
+    };
+    let quiet = "<item type='jid' value='tybalt@example.net' action='deny' order='1'/>\
+        <item type='group' value='Work' action='deny' order='2'><presence-out/></item><item action='allow' order='3'/>";
+    let spare = "<item type='jid' value='paris@example.net' action='deny' order='1'/>";
+    assert_eq!(
+        found.of(ROMEO, Kind::PrivacyList),
+        [&list("quiet", true, quiet), &list("spare", false, spare)]
+    );
+}
+
+#[test]
+fn an_invalid_privacy_rule_does_not_cost_the_others() {
+    let lists = "return { default = 'a', lists = { a = { items = {
+        { type = 'jid', value = 'a b@', action = 'deny', order = 1 },
+        { type = 'group', action = 'deny', order = 2 },
+        { action = 'deny', order = 3, ['presence-out'] = true } } } } }";
+    let found = read(directory("privacy-invalid", &[(PRIVACY.0, lists)]));
+    assert_skips(&found, &["a rule of the privacy list \"a\""; 2]);
+    let only_rule = "name='a'><item action='deny' order='1'><presence-out/></item></list>";
+    assert_has(&found, ROMEO, Kind::PrivacyList, only_rule);
+}
+
+#[test]
+fn prosodys_leftover_privacy_lists_give_only_their_blocks() {
+    let dump = "INSERT INTO prosody (host, user, store, key, type, value) VALUES
+        ('example.net', 'juliet', 'accounts', 'password', 'string', 'pencil');";
+    for sign in [
+        ("~/cron.dat", "return {}"),
+        ("~/blocklist/juliet.dat", "return {}"),
+        ("turn-auth-secret-v2", "Snikket"),
+        ("prosody.sql", dump),
+    ] {
+        let found = read(directory("privacy-leftover", &[PRIVACY, sign]));
+        assert_skips(&found, &["only the addresses"; 2]);
+        assert_has(&found, ROMEO, Kind::Blocked, "tybalt@example.net");
+        assert!(found.of(ROMEO, Kind::PrivacyList).is_empty(), "{sign:?}");
+    }
+
+    let block_list = ("~/blocklist/romeo.dat", "return {}");
+    let found = read(directory("privacy-leftover", &[PRIVACY, block_list]));
+    assert_skips(&found, &[]);
+    assert!(found.records.is_empty(), "{found:?}");
+}
