@@ -3,6 +3,7 @@
 mod carried;
 mod inline;
 mod memory;
+mod replace;
 mod watermark;
 
 use std::sync::Arc;
@@ -15,10 +16,10 @@ use eider_base::random;
 use eider_config::{Config, ResourceConflict};
 use eider_core::account::sourced::revocation::check_new_session;
 use eider_core::peers::BindingGuard;
+use eider_core::sessions::SessionHandle;
 use eider_core::sessions::control::{Control, Resume};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::resumable::Lineage;
-use eider_core::sessions::{InsertSessionError, SessionHandle, Sessions};
 use eider_net::stream::client_stream::{ClientStream, Read};
 use eider_net::stream::{Authenticated, Identity, Inline, Kick, LoginBasis, MovedSession};
 use eider_xmpp::element::Element;
@@ -32,6 +33,8 @@ use futures_util::future::BoxFuture;
 use rustls::ProtocolVersion;
 use tokio::time::Instant;
 
+pub use self::replace::BindQueues;
+use self::replace::insert_session;
 pub use self::watermark::acknowledged;
 use crate::session::{Session, SessionParts, after_panic};
 
@@ -39,10 +42,6 @@ use crate::session::{Session, SessionParts, after_panic};
 const CLOSE_TIME: Duration = Duration::from_secs(2);
 /// The most input that is discarded during that time.
 const CLOSE_BYTES: usize = 1024 * 1024;
-/// How long a new session waits in total for the sessions that it replaces to end.
-const REPLACE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long it waits for one such session before it checks again which session is in the way.
-const REPLACE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Serves an authenticated stream until it ends.
 pub fn serve(
@@ -52,9 +51,8 @@ pub fn serve(
 ) -> impl Future<Output = ()> + Send {
     // Box these before creating the future. A future keeps space for its arguments for its whole life, and every byte of an idle
     // session counts.
-    let deadline = Instant::from_std(authenticated.deadline);
     let binding = Box::new(Binding::new(parts.clone(), authenticated, slot_guard));
-    let binding = run_binding(parts.clone(), binding, deadline);
+    let binding = run_binding(parts.clone(), binding);
     async move {
         if let Some(session) = binding.await {
             run(parts, session).await;
@@ -66,9 +64,9 @@ pub fn serve(
 fn run_binding(
     parts: Arc<SessionParts>,
     mut binding: Box<Binding>,
-    deadline: Instant,
 ) -> BoxFuture<'static, Option<Box<Session>>> {
     Box::pin(async move {
+        let deadline = binding.deadline;
         let negotiated = tokio::select! {
             negotiated = tokio::time::timeout_at(deadline, binding.negotiate()) => negotiated,
             () = parts.draining.cancelled() => Ok(Outcome::Unfinished),
@@ -264,6 +262,8 @@ enum Outcome {
 struct Binding {
     parts: Arc<SessionParts>,
     identity: Identity,
+    /// When the time for binding or resuming ends.
+    deadline: Instant,
     /// The credentials of the login, for checking whether they were revoked since.
     login_basis: LoginBasis,
     /// The account as the login has read it, until it is passed to the account cache.
@@ -294,6 +294,7 @@ impl Binding {
         slot_guard: Option<BindingGuard>,
     ) -> Binding {
         let identity = authenticated.identity.clone();
+        let deadline = Instant::from_std(authenticated.deadline);
         let account = authenticated.login.as_ref().map(|login| login.id);
         if let Some(login) = &authenticated.login {
             parts.last_logins.note(login);
@@ -324,6 +325,7 @@ impl Binding {
             unresumed: Lineage::new(),
             parts,
             identity,
+            deadline,
             login_basis,
             login,
             watermark,
@@ -463,7 +465,6 @@ impl Binding {
     /// Chooses the resource for a bind request, applies `login.resource_conflict`, and registers the session.
     async fn bind(&mut self, bind: &Element) -> Result<Arc<SessionHandle>, StanzaError> {
         Pause::Bind.sleep().await;
-        self.prepare_account().await;
 
         let requested = bind
             .child_text("resource", ns::BIND)
@@ -479,6 +480,12 @@ impl Binding {
         };
 
         let config = self.parts.config.borrow().clone();
+        let _queue_guard = match config.login.resource_conflict {
+            ResourceConflict::ReplaceOld => self.wait_for_resource(&full).await,
+            ResourceConflict::NewResource | ResourceConflict::Refuse => None,
+        };
+        self.prepare_account().await;
+
         let sessions = self.parts.sessions.of(account.as_str());
         let is_taken = sessions
             .iter()
@@ -599,32 +606,6 @@ impl Binding {
         self.unresumed = self.parts.resumables.read(previd);
         None
     }
-}
-
-/// Adds a session to its account, which may have `max` sessions. A session that is in the way is told to end, and awaited.
-async fn insert_session(
-    sessions: &Sessions,
-    handle: &Arc<SessionHandle>,
-    watermark: &Acknowledged,
-    max: usize,
-) -> Result<(), StanzaError> {
-    let deadline = Instant::now() + REPLACE_TIMEOUT;
-    while Instant::now() < deadline {
-        let (holder, command) = match sessions.insert(handle, watermark.clone(), max) {
-            Ok(()) => return Ok(()),
-            Err(InsertSessionError::Taken(holder)) => (holder, Control::Replaced),
-            // The account is at its limit, but a session that waits for resumption can make room.
-            Err(InsertSessionError::Full(Some(disconnected))) => (disconnected, Control::Evict),
-            Err(InsertSessionError::Full(None)) => {
-                return Err(StanzaError::over("sessions_per_account").kind(ErrorType::Wait));
-            }
-        };
-
-        let _ = holder.mailbox.control(command);
-        // A session whose client has just reconnected ignores the eviction, so the next round may choose another session.
-        let _ = tokio::time::timeout(REPLACE_POLL_INTERVAL, holder.ended().cancelled()).await;
-    }
-    Err(StanzaError::new(StanzaCondition::Conflict))
 }
 
 /// Generates a unique resource from 72 random bits.

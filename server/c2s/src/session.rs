@@ -74,6 +74,7 @@ pub struct SessionParts {
     pub accounts: Arc<eider_core::account::cache::AccountCache>,
     /// The sessions that can be resumed, by id.
     pub resumables: Arc<Resumables>,
+    pub bind_queues: Arc<crate::bind::BindQueues>,
     /// Handles presence, for example when a session ends.
     pub presence: Arc<Presence>,
     pub storage: Arc<dyn Storage>,

@@ -75,7 +75,8 @@ choice! {
 choice! {
     /// What happens when a resource is asked for that is bound already (RFC 6120 §7.7.2.2).
     pub enum ResourceConflict {
-        /// The older session is closed with the stream error `conflict`.
+        /// The older session is closed with the stream error `conflict`. If it is connected and less than three seconds old, the
+        /// new client first waits until it ends or reaches that age. A SASL2 client replaces its own session at once.
         ReplaceOld = "replace-old",
         /// The new client gets a resource that the server generates.
         NewResource = "new-resource",

@@ -395,6 +395,7 @@ async fn build_services(
         router,
         sessions,
         resumables: Arc::new(Resumables::new(resumption_ids)),
+        bind_queues: Arc::default(),
         presence,
         catch_up: Arc::new(OwedMessages::new(storage.clone(), delivery, cache.clone())),
         stanza_ids,

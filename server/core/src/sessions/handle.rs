@@ -12,6 +12,7 @@ use eider_xmpp::payload::caps::Interests;
 use eider_xmpp::stanza::{self, Stanza};
 use parking_lot::Mutex;
 use rustls::ProtocolVersion;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::sessions::federation::{OutboundRoute, ToServer};
@@ -68,6 +69,8 @@ pub struct SessionHandle {
     pub mailbox: Mailbox,
     /// When the resource was bound.
     pub since: SystemTime,
+    /// The same by the monotonic clock. It is not set for a session that was restored, or has come from another member.
+    pub bound_at: OnceLock<Instant>,
     /// The serialised `to` attribute, created for the first stanza that is shared by many recipients.
     to: OnceLock<Box<str>>,
     ended: OnceLock<CancellationToken>,
@@ -143,6 +146,7 @@ impl SessionHandle {
             key: NEXT_KEY.fetch_add(1, Ordering::Relaxed),
             mailbox,
             since,
+            bound_at: OnceLock::new(),
             to: OnceLock::new(),
             ended: OnceLock::new(),
             about: SessionDetails::default(),
