@@ -727,7 +727,7 @@ describe("the API", { concurrency: 3 }, () => {
     const address = await server.addUser("promoted");
     const group = await bert.chat.groups.create({ name: "Team", members: [] });
     // A public group sends no invitation.
-    await server.command("room", "set", group, "membersonly=0");
+    await server.command("room", "set", group, "membersonly=0", "whois=anyone");
     await server.command("room", "set", group, "--member", address);
     await server.command("room", "set", group, "membersonly=1");
     await bert.say(group, "hello");
@@ -1049,7 +1049,7 @@ describe("the API", { concurrency: 3 }, () => {
     const open = "market@conference.localhost";
     await server.command("room", "create", open, "membersonly=0", "--owner", anna.address);
     await anna.chat.groups.join(open);
-    assert.equal(await nicknameIn(open), user);
+    assert.match(await nicknameIn(open), /^anon-/);
   });
 
   test("the removal of an absent member is reported", async (t) => {
