@@ -188,6 +188,7 @@ async fn begin(start: Start) -> Result<Setup, Error> {
     for run in [
         eider_admin::declared::run,
         eider_admin::hosts::restored::run,
+        backups::catch_up::run,
     ] {
         let stop = lifecycle.soft_stop().clone();
         tasks::spawn(stop.run_until_cancelled_owned(run(answers.clone())));
@@ -297,7 +298,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
 /// two have copies in the data directory, so that the access which a restored backup brings back ends before anybody can log in.
 pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> Result<(), Error> {
     let config = setup.reloader.current();
-    lifecycle::with_extended_timeout(backups::records::fetch_at_start(&**storage, &config)).await;
+    lifecycle::with_extended_timeout(backups::catch_up::at_start(&**storage, &config)).await;
     // This comes first, because it can take administrators out of the stored hosts.
     lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, &config)).await?;
     eider_admin::hosts::load(&**storage, &setup.reloader).await?;

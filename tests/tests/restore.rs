@@ -8,6 +8,7 @@ mod items;
 mod policies;
 mod removals;
 mod settings;
+mod snapshots;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

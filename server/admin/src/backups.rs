@@ -15,6 +15,7 @@
 
 pub mod archive;
 pub mod catalog;
+pub mod catch_up;
 mod downtime;
 mod files;
 pub mod holder;

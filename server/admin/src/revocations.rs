@@ -9,6 +9,7 @@
 mod compact;
 mod deletions;
 mod describe;
+pub(crate) mod missed;
 mod undone;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -141,8 +142,17 @@ pub async fn apply(
     config: &Config,
     undo_since: Option<Timestamp>,
 ) -> Result<Applied, Error> {
+    let entries = with_file(&config.data_directory, Entries::read).await?;
+    apply_entries(storage, config, entries, undo_since).await
+}
+
+async fn apply_entries(
+    storage: &dyn Storage,
+    config: &Config,
+    entries: Entries,
+    undo_since: Option<Timestamp>,
+) -> Result<Applied, Error> {
     let directory = &config.data_directory;
-    let entries = with_file(directory, Entries::read).await?;
     let mut applied = Applied {
         damaged_lines: entries.damaged_lines,
         ..Applied::default()
@@ -280,7 +290,12 @@ pub async fn apply_at_start(
     storage: &dyn Storage,
     config: &Config,
 ) -> Result<(), eider_storage::Error> {
-    match apply(storage, config, None).await {
+    log_applied(apply(storage, config, None).await)
+}
+
+/// Logs what a server has applied by itself, or why it could not. Returns only a temporary failure of the database.
+fn log_applied(result: Result<Applied, Error>) -> Result<(), eider_storage::Error> {
+    match result {
         Ok(applied) => {
             for change in applied.changes {
                 tracing::warn!("the database was restored: {change}");
@@ -317,6 +332,7 @@ pub(crate) fn adopt_some(
     entries
         .all
         .retain(|_, entry| is_wanted(entry.revocation.at));
+    let _writing = WRITING.lock();
     append(&directory.join(FILE), entries.all.into_values())?;
     Ok(entries.damaged_lines)
 }

@@ -18,8 +18,8 @@ use super::downtime::{self, Downtime};
 use super::schedule::destination_name;
 use super::store::{Scratch, Store};
 use super::write::{self, Source};
-use super::{TEMPORARY_PREFIX, blocking, cannot, holder};
-use crate::protocol::Failure;
+use super::{TEMPORARY_PREFIX, blocking, cannot, catch_up, holder};
+use crate::protocol::{Failure, FailureKind};
 use crate::{erasure, revocations};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,7 +29,6 @@ const BYTES_PER_SECOND: u64 = 256 << 10;
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// How long a stopping server waits for the destination.
 const LAST_TIMEOUT: Duration = Duration::from_secs(2);
-const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a single server records that it is running.
 const RUNNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -127,6 +126,10 @@ impl Record {
         if sent.get(&self) == Some(&current) {
             return Ok(0);
         }
+        // Only the newest revocation of a subject is kept, and that of an old snapshot would replace one that it has not read.
+        if self == Record::Revocations && catch_up::is_behind(source.storage, config).await? {
+            return Ok(0);
+        }
 
         // What is erased or revoked in a test must not be repeated when the original is restored.
         let destination = write::destination(source).await?;
@@ -172,19 +175,17 @@ pub struct Fetched {
     pub warnings: Vec<String>,
 }
 
-/// Adds the destination's records of `database` from these times to those in the data directory.
+/// Adds the destination's records of `database` from these times to those in `directory`.
 pub(super) async fn fetch_all(
     destination: &Store,
     database: &str,
-    config: &Config,
+    directory: &Path,
     times: &Downtime,
 ) -> Result<Fetched, Failure> {
     let mut fetched = Fetched::default();
     for record in RECORDS {
         let file = format!("{database}/{} in {destination}", record.name());
-        let damaged = record
-            .fetch(destination, database, &config.data_directory, times)
-            .await;
+        let damaged = record.fetch(destination, database, directory, times).await;
         let damaged = damaged.map_err(cannot(format_args!("read {file}")))?;
         fetched.has_revocations |= record == Record::Revocations && damaged.is_some();
         if let Some(lines @ 1..) = damaged {
@@ -205,7 +206,8 @@ pub async fn fetch_after_restore(storage: &dyn Storage, config: &Config) -> Fetc
             return Ok(Fetched::default());
         };
         let destination = write::existing_destination(config, None).await?;
-        fetch_all(&destination, database, config, &Downtime::default()).await
+        let directory = &config.data_directory;
+        fetch_all(&destination, database, directory, &Downtime::default()).await
     };
     Box::pin(fetching)
         .await
@@ -302,43 +304,6 @@ pub async fn send_before_closing(storage: &dyn Storage, config: &Config, sources
     }
 }
 
-/// Adds the destination's records from its [`downtime`] to those of a single server that is starting, whose disk may be an old
-/// snapshot. A destination that fails must not stop the start.
-pub async fn fetch_at_start(storage: &dyn Storage, config: &Config) {
-    downtime::started();
-    if config.cluster.is_on() || !config.backup.has_destination() {
-        return;
-    }
-    let fetching = async {
-        let destination = write::existing_destination(config, None).await?;
-        let source = Source {
-            storage,
-            config,
-            files: None,
-            sources: None,
-        };
-        // This fails for a disk that is not mounted, which would seem to have no records.
-        holder::destination_doubt(&source, &destination).await?;
-        let (database, times) = (identity::id(storage).await?, Downtime::read(storage).await?);
-        for warning in fetch_all(&destination, &database, config, &times)
-            .await?
-            .warnings
-        {
-            tracing::warn!("{warning}");
-        }
-        Ok::<_, Failure>(downtime::caught_up(storage).await?)
-    };
-    let problem = match timeout(START_TIMEOUT, Box::pin(fetching)).await {
-        Ok(Ok(())) => return,
-        Ok(Err(failure)) => failure.what,
-        Err(_) => "it does not answer".to_owned(),
-    };
-    tracing::warn!(
-        problem,
-        "cannot read the erasures and revocations beside the backups; after a restore, restart the server when that works"
-    );
-}
-
 /// The records from before a command that changes the database of a stopped server.
 pub struct BeforeCommand([Option<Version>; 2]);
 
@@ -355,6 +320,11 @@ impl BeforeCommand {
         if self.0 == BeforeCommand::read(config).0 {
             return Ok(());
         }
-        send_last(storage, config, None).await
+        send_last(storage, config, None).await?;
+        if catch_up::is_behind(storage, config).await? {
+            let what = "cannot send the revocations to the backups before those there are read";
+            return Err(Failure::new(FailureKind::Failed, what));
+        }
+        Ok(())
     }
 }

@@ -115,8 +115,8 @@ impl Chosen {
         let fetched = fetched.await;
         let file = fetched.map_err(cannot(format_args!("read {}", self.describe())))?;
         if !entry.id().is_empty() {
-            let fetched =
-                records::fetch_all(destination, entry.id(), config, &Downtime::default()).await?;
+            let (directory, always) = (&config.data_directory, Downtime::default());
+            let fetched = records::fetch_all(destination, entry.id(), directory, &always).await?;
             self.warnings.extend(fetched.warnings);
         }
         Ok(file)

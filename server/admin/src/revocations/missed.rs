@@ -1,0 +1,70 @@
+//! Applies the revocations from the backups' destination that a server has been serving without.
+//!
+//! Usually the newest revocation of a subject stands for all earlier ones. That does not hold for one that such a server has
+//! recorded meanwhile: if it has logged out a device, its revocation of the account still allows the replaced password.
+
+use std::collections::HashMap;
+use std::path::Path;
+
+use eider_base::clock;
+use eider_config::Config;
+use eider_storage::{Storage, Timestamp, identity};
+
+use super::{
+    BeforeCommand, Entries, Error, apply_entries, can_be_given_back, log_applied, with_file,
+};
+
+/// The time of this database's newest revocation, in the database or in the data directory.
+pub(crate) async fn newest_known(
+    storage: &dyn Storage,
+    directory: &Path,
+) -> Result<Timestamp, eider_storage::Error> {
+    let times = storage.revocation_times(None).await?;
+    let mut newest = times.last().map(|(_, at)| *at);
+    // A file that cannot be read is not applied either.
+    let entries = with_file(directory, Entries::read).await;
+    let ids = identity::ids(storage).await?;
+    for entry in entries.unwrap_or_default().all.into_values() {
+        if ids.contains(&entry.database) {
+            newest = newest.max(Some(entry.revocation.at));
+        }
+    }
+    Ok(newest.unwrap_or_default())
+}
+
+/// Applies the revocations in the directory `fetched`, and returns whether the server has missed any. It knew none after
+/// `known_until`.
+pub(crate) async fn apply(
+    storage: &dyn Storage,
+    config: &Config,
+    fetched: &Path,
+    known_until: Timestamp,
+) -> Result<bool, Error> {
+    let mut entries = with_file(fetched, Entries::read).await?;
+    let times: HashMap<_, _> = storage.revocation_times(None).await?.into_iter().collect();
+    entries.all.retain(|(_, subject), entry| {
+        let at = entry.revocation.at;
+        at > known_until || Some(&at) > times.get(subject)
+    });
+    if entries.all.is_empty() {
+        return Ok(false);
+    }
+
+    for entry in entries.all.values_mut() {
+        let missed = &mut entry.revocation;
+        if let Some(own) = times.get(&missed.subject)
+            && *own > missed.at
+            && can_be_given_back(&missed.access)
+        {
+            missed.at = clock::timestamp().max(Timestamp(own.0 + 1));
+        }
+    }
+
+    let before = BeforeCommand::read(storage).await;
+    log_applied(apply_entries(storage, config, entries, None).await)?;
+    // The file is sent to the destination next, and must then have the result of both revocations.
+    before
+        .copy_later_ones(storage, &config.data_directory)
+        .await;
+    Ok(true)
+}

@@ -1,0 +1,129 @@
+//! A server that starts from an old snapshot while its destination is away gets the later revocations when that is back.
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::load::scram::Hash;
+use eider_tests::scripts::client::{Client, Transport};
+
+use super::{CONFIG, PASSWORD, file};
+use crate::backups::shell;
+use crate::commands::run;
+use crate::device_passwords::scram;
+use crate::waiting::until;
+
+const ROLLING_BACK: &str = "rm -f data/eider.sqlite* data/erased-accounts data/revocations
+                            cp snapshot/eider.sqlite* snapshot/revocations data";
+
+async fn until_logged(server: &Server, text: &str, count: usize) -> Result<()> {
+    let is_logged = async || Ok(server.log_of_run().matches(text).count() >= count);
+    until(text, is_logged).await
+}
+
+/// A server with a destination, which is stopped and has the directory `snapshot`.
+async fn with_snapshot() -> Result<Server> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let directory = server.directory.join("destination");
+    std::fs::create_dir(&directory)?;
+    let path = directory.display();
+    server.change_config(&format!("backup.directory = '{path}'\n{CONFIG}"))?;
+    server.run()?;
+    let users = ["anna", "erased"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    run(&server, "token add leaked --scope accounts:read", "").await?;
+    // A backup after the snapshot would keep that from sending anything.
+    until_logged(&server, "backup written", 1).await?;
+    until("the file exists", async || Ok(file(&server).exists())).await?;
+    server.terminate()?;
+    shell(&server, None, "cp -a data snapshot")?;
+    Ok(server)
+}
+
+/// Starts the server without its destination, and has it record a revocation of Anna that allows her current password.
+async fn start_behind(server: &Server) -> Result<()> {
+    shell(server, None, "mv destination away")?;
+    server.run()?;
+    until_logged(server, "cannot read the erasures and revocations", 1).await?;
+    run(server, "user disable anna@localhost", "").await?;
+    run(server, "user enable anna@localhost", "").await?;
+    let is_copied = async || Ok(std::fs::read_to_string(file(server))?.contains("\"account "));
+    until("the revocation is in the data directory", is_copied).await
+}
+
+async fn revoked_and_rolled_back() -> Result<Server> {
+    let server = with_snapshot().await?;
+    for command in [
+        "token remove leaked",
+        "user passwd anna@localhost",
+        "user erase erased@localhost",
+    ] {
+        run(&server, command, "second-password\n").await?;
+    }
+    shell(&server, None, ROLLING_BACK)?;
+    start_behind(&server).await?;
+    Ok(server)
+}
+
+async fn check_revoked(server: &Server) -> Result<()> {
+    let login = scram(server, Hash::Sha256, PASSWORD).await?;
+    assert_eq!(login, "not-authorized");
+    ensure!(server.json_rows(&["token", "list"])?.is_empty());
+    let is_erased = async || Ok(run(server, "user list --names", "").await? == "anna@localhost\n");
+    until("the erasure is repeated", is_erased).await
+}
+
+/// Checks the revocations, and that the destination still has them for the next restore.
+async fn check_revoked_for_good(server: &Server) -> Result<()> {
+    check_revoked(server).await?;
+    run(server, "user disable anna@localhost", "").await?;
+    server.terminate()?;
+    // This command sends the whole file before it exits.
+    run(server, "user enable anna@localhost", "").await?;
+    shell(server, None, ROLLING_BACK)?;
+    server.run()?;
+    check_revoked(server).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_running_server_applies_them_when_the_destination_is_back() -> Result<()> {
+    let server = revoked_and_rolled_back().await?;
+    let thief = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    shell(&server, None, "mv away destination")?;
+    until_logged(&server, "ready_ms", 2).await?;
+    let sessions = server.json_rows(&["session", "list"])?;
+    ensure!(sessions.is_empty(), "{sessions:?}");
+    drop(thief);
+    check_revoked_for_good(&server).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_later_revocation_of_the_account_does_not_replace_them() -> Result<()> {
+    let server = revoked_and_rolled_back().await?;
+    server.terminate()?;
+    shell(&server, None, "mv away destination")?;
+    let sent = || shell(&server, None, "cat destination/*/revocations");
+    let before = sent()?;
+    run(&server, "user disable anna@localhost", "").await?;
+    run(&server, "user enable anna@localhost", "").await?;
+    assert_eq!(sent()?, before);
+    server.run()?;
+    check_revoked_for_good(&server).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_server_that_has_missed_nothing_keeps_running_and_sends_its_own() -> Result<()> {
+    let server = with_snapshot().await?;
+    run(&server, "user passwd anna@localhost", "second-password\n").await?;
+    start_behind(&server).await?;
+    run(&server, "user passwd anna@localhost", "third-password\n").await?;
+    run(&server, "token remove leaked", "").await?;
+    shell(&server, None, "mv away destination")?;
+    let is_sent = async || {
+        let sent = shell(&server, None, "cat destination/*/revocations")?;
+        Ok(sent.contains("\"token "))
+    };
+    until("the revocation is sent", is_sent).await?;
+    let login = scram(&server, Hash::Sha256, "third-password").await?;
+    assert_eq!(login, "success");
+    ensure!(!server.log_of_run().contains("restarting"));
+    Ok(())
+}
