@@ -7,9 +7,10 @@
 mod ended;
 mod group_rooms;
 mod guesses;
+mod pubsub_service;
 mod strangers;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -81,11 +82,12 @@ impl Report {
 }
 
 fn import(server: &Server, content: &str, flags: &[&str]) -> Result<Report> {
+    import_path(server, &save(server, content)?, flags)
+}
+
+fn import_path(server: &Server, path: &Path, flags: &[&str]) -> Result<Report> {
     let mut command = server.command_line()?;
-    command
-        .args(["--json", "import"])
-        .arg(save(server, content)?)
-        .args(flags);
+    command.args(["--json", "import"]).arg(path).args(flags);
     let output = command.output()?;
     let text = String::from_utf8(output.stdout)?;
     Ok(Report {

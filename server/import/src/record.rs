@@ -78,7 +78,8 @@ pub enum Record {
         namespace: String,
         xml: String,
     },
-    /// A PEP node. Items without such a record get a node that only the owner can read.
+    /// A PEP node. Items without such a record get a node that only the owner can read. A host's nodes and items are those of
+    /// its pubsub service: see [`Sink::pubsub_service`](crate::Sink::pubsub_service).
     Node(Node),
     Item(Item),
     /// One entry of the block list (XEP-0191).
@@ -212,13 +213,32 @@ pub struct Node {
     pub node: String,
     /// XEP-0060 §16.4.4. An unknown access model is passed on; the server then lets only the owner read.
     pub config: Fields,
-    /// Pairs of a JID and an affiliation as XEP-0060 spells it, without the owner.
+    /// Pairs of a JID and an affiliation as XEP-0060 spells it, without the account of a PEP node.
     pub affiliations: Vec<(String, String)>,
     /// The JIDs with an explicit subscription.
     pub subscribers: Vec<String>,
+    /// In a pubsub service, these replace `subscribers`: the subscriptions of each JID.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub subscriptions: BTreeMap<String, Vec<Subscription>>,
 }
 
-/// A PEP item.
+/// The field of [`Node::config`] with the parent of a pubsub service's node (XEP-0248). The parent's record comes first.
+pub const NODE_PARENT: &str = "pubsub#collection";
+/// The field with the owner whose roster gives access to a pubsub service's node.
+pub const NODE_ROSTER: &str = "{urn:eider:export:0}roster-of";
+
+/// A subscription to a node of a pubsub service.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Subscription {
+    pub subid: String,
+    /// As XEP-0060 spells it.
+    pub state: String,
+    /// JSON as Eider stores it, or empty.
+    pub options: String,
+    pub ends_at: Option<i64>,
+}
+
+/// An item of a node.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Item {
     pub node: String,
@@ -239,7 +259,7 @@ pub struct Room {
     pub past: PrivatePast,
 }
 
-/// What outsiders do not read in a room that was opened. Eider's own export has it; other readers call
+/// The parts of an opened room that outsiders do not read. Eider's own export has it; other readers call
 /// [`Sink::private_past`](crate::Sink::private_past).
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct PrivatePast {
@@ -400,8 +420,8 @@ impl Kind {
             Kind::Request => "subscription requests",
             Kind::VCard => "vCards",
             Kind::Private => "private XML",
-            Kind::Node => "PEP nodes",
-            Kind::Item => "PEP items",
+            Kind::Node => "PEP or pubsub nodes",
+            Kind::Item => "PEP or pubsub items",
             Kind::Blocked => "blocked addresses",
             Kind::PrivacyList => "privacy lists",
             Kind::ArchivePreferences => "archive preferences",

@@ -148,6 +148,12 @@ pub trait Sink {
         Ok(())
     }
 
+    /// Declares that the source has a host's whole pubsub service, even if that is empty. Its nodes and items follow as records
+    /// of the host.
+    fn pubsub_service(&mut self, _host: &str, _domain: &str) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Reports something that loses no record, such as an unknown field. Equal texts are printed once, with their number.
     fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error>;
 }

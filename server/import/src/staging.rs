@@ -82,6 +82,8 @@ pub struct Staging {
     counts: BTreeMap<(String, Kind), Counts>,
     /// The hosts whose account source supplies shared groups.
     hosts_with_directory: Vec<String>,
+    /// The domain of each host's pubsub service, if the data has it.
+    pubsub_services: BTreeMap<String, String>,
 }
 
 /// A file's id and a line.
@@ -132,6 +134,7 @@ impl Staging {
             source: 0,
             counts: BTreeMap::new(),
             hosts_with_directory: Vec::new(),
+            pubsub_services: BTreeMap::new(),
         })
     }
 
@@ -139,6 +142,15 @@ impl Staging {
     pub fn next_source(&mut self) {
         self.source += 1;
         self.last_file = None;
+    }
+
+    /// The pubsub service whose nodes and items are among the records of this owner. Only a host has one.
+    pub fn pubsub_service_of(&self, owner: &Owner) -> Option<Owner> {
+        if owner.is_room || !owner.name.is_empty() {
+            return None;
+        }
+        let domain = self.pubsub_services.get(&owner.host)?;
+        Some(Owner::host(domain))
     }
 
     fn run(&self, sql: &str, values: impl rusqlite::Params) -> Result<(), Error> {
@@ -337,7 +349,9 @@ impl Sink for Staging {
             return self.warn(place, &format!("{host} is left out because of --host"));
         }
         // The `name` of the host is empty.
-        if owner.name.is_empty() != is_of_host(&record) {
+        let is_of_service =
+            matches!(kind, Kind::Node | Kind::Item) && self.pubsub_services.contains_key(&host);
+        if owner.name.is_empty() != is_of_host(&record) && !is_of_service {
             return self.skip(place, &host, kind, "it names no account or room");
         }
         // The members go to their own table, where those of several records for one group are merged.
@@ -434,6 +448,16 @@ impl Sink for Staging {
             "DELETE FROM present WHERE owner = ? AND source = ?",
             [id, self.source],
         )
+    }
+
+    fn pubsub_service(&mut self, host: &str, domain: &str) -> Result<(), Error> {
+        let prepared = prepared_host(host);
+        if self.is_wanted(&prepared, false) && self.pubsub_services.len() < COUNTS_MAX {
+            // The host is an owner even without records, because a repeated import must remove the service's last node too.
+            self.owner_id(&Owner::host(host))?;
+            self.pubsub_services.insert(prepared, prepared_host(domain));
+        }
+        Ok(())
     }
 
     fn private_past(&mut self, room: &Owner, until: i64) -> Result<(), Error> {

@@ -252,11 +252,9 @@ impl<'a> Reader<'a> {
                 (ns::EIDER_EXPORT, "destroyed-room" | "name-mark" | "name-salt") => {
                     reader.held_name(document, &child, host)
                 }
-                // The pubsub service is not imported, which is reported only if it has content.
-                (ns::EIDER_EXPORT, "pubsub-service") => match document.child()? {
-                    Some(_) => reader.skip_unknown(document, host, &child),
-                    None => Ok(()),
-                },
+                (ns::EIDER_EXPORT, "pubsub-service") => {
+                    reader.pubsub_service(document, &child, host)
+                }
                 (TIGASE_MUC, "muc") => reader.children(document, &mut |reader, document, room| {
                     reader.room(document, &room, host)
                 }),

@@ -142,8 +142,7 @@ async fn check_export(life: &Life) -> Result<()> {
     let directory = life.server.directory.join("export");
     run(&life.server, &format!("export {}", directory.display()), "").await?;
     let next = Server::start(Kind::Eider, &life.script_config)?;
-    // The command fails if the import skips anything, as it does with the nodes of the pubsub service. Its result is therefore
-    // only shown in the errors below.
+    // The command fails if the import skips anything. Its result is only shown in the errors below, which name the tables.
     let said = run(&next, &format!("import {}", directory.display()), "").await;
     let file = next.directory.join("data/eider.sqlite");
     let database = Database::Sqlite(rusqlite::Connection::open(file)?);

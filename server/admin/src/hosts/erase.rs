@@ -9,6 +9,7 @@ use eider_maintenance::files;
 use eider_storage::{Cause, ErasedRooms, RoomsListed, Storage, Timestamp};
 use tokio::sync::Mutex;
 
+use crate::migration::import::forget_service;
 use crate::operations::Context;
 use crate::protocol::{Failure, FailureKind, Reply};
 
@@ -47,6 +48,7 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
             break;
         }
     }
+    forget_service(storage, host).await?;
     while eraser
         .record_step(storage.host_erase_step(host, BATCH, Cause::Request).await?)
         .await?

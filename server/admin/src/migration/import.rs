@@ -23,6 +23,7 @@ mod pep;
 mod removals;
 mod retractions;
 mod room;
+mod service;
 mod starts;
 mod unwanted;
 
@@ -35,6 +36,7 @@ pub use self::holders::note_hosts;
 use self::owner::Owner;
 pub use self::owner::imported_owners;
 pub use self::removals::compare;
+pub(crate) use self::service::forget_service;
 use self::unwanted::ImportExclusions;
 use crate::erasure::lookup::ErasedAccounts;
 use crate::groups::channels;
@@ -190,6 +192,7 @@ async fn store(
         channels::set_importing(owner.storage, owner.id, true).await?;
     }
     outcome.awaited = holders::check(owner, erased, &mut values).await?;
+    removals::protect_blocks(owner, batch.pass, &values).await?;
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;

@@ -113,6 +113,13 @@ pub fn kinds_to_keep(job: Job<'_>, staging: &Staging, owner: &Owner) -> Result<V
     Ok(keep)
 }
 
+/// The same for a host's pubsub service, which the data has either as a whole or not at all.
+pub fn kinds_to_keep_in_service(staging: &Staging, host: &Owner) -> Result<Vec<Kind>, Failure> {
+    let mut keep = staging.unread_kinds(host)?;
+    keep.retain(|kind| matches!(kind, Kind::Node | Kind::Item));
+    Ok(keep)
+}
+
 /// Finds the removals without writing.
 pub async fn predict(job: Job<'_>, staging: &Staging) -> Result<Removals, Failure> {
     let mut removals = Removals::default();
@@ -121,14 +128,19 @@ pub async fn predict(job: Job<'_>, staging: &Staging) -> Result<Removals, Failur
     }
     let mut page = staging.owners(None, OWNERS_PER_PAGE)?;
     while !page.is_empty() {
-        for staged in page.iter().filter(|staged| !staged.owner.name.is_empty()) {
-            let keep = kinds_to_keep(job, staging, &staged.owner)?;
-            for value in absent(job, staging, staged).await? {
+        for staged in &page {
+            let owner = &staged.owner;
+            let (owner, keep) = match staging.pubsub_service_of(owner) {
+                Some(service) => (service, kinds_to_keep_in_service(staging, owner)?),
+                None if owner.name.is_empty() => continue,
+                None => (owner.clone(), kinds_to_keep(job, staging, owner)?),
+            };
+            for value in absent(job, staging, staged, &owner).await? {
                 if keep.contains(&value.kind) {
                     removals.kept += 1;
                 } else {
                     removals.removed += 1;
-                    removals.list(job.global, &staged.owner, &value);
+                    removals.list(job.global, &owner, &value);
                 }
             }
         }
@@ -137,15 +149,16 @@ pub async fn predict(job: Job<'_>, staging: &Staging) -> Result<Removals, Failur
     Ok(removals)
 }
 
-/// The values that an earlier import stored for this account or room, and that are missing from its staged records.
+/// The values that an earlier import stored for `owner`, and that are missing from the records of `staged`.
 async fn absent(
     job: Job<'_>,
     staging: &Staging,
     staged: &Staged,
+    owner: &Owner,
 ) -> Result<Vec<ImportedValue>, Failure> {
     let request = |records, after| ImportCompare {
-        owner: address(&staged.owner),
-        is_room: staged.owner.is_room,
+        owner: address(owner),
+        is_room: owner.is_room,
         records,
         after,
     };

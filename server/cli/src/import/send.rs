@@ -29,7 +29,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 
 pub use self::groups::member_entry;
 use super::Job;
-use super::removals::{Removals, kinds_to_keep};
+use super::removals::{Removals, kinds_to_keep, kinds_to_keep_in_service};
 use super::target::Target;
 use crate::progress_bar::ProgressBar;
 
@@ -118,6 +118,9 @@ impl Job<'_> {
 }
 
 pub fn address(owner: &Owner) -> String {
+    if owner.name.is_empty() {
+        return owner.host.clone();
+    }
     format!("{}@{}", owner.name, owner.host)
 }
 
@@ -143,8 +146,9 @@ impl Sender<'_> {
         let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
         if staged.owner.name.is_empty() {
             self.send_held_names(staged).await?;
+            self.send_pubsub_service(staged).await?;
         }
-        // An owner without a name stands for the host, which has only groups, held names and files of removed accounts.
+        // An owner without a name stands for the host, which otherwise has only groups and files of removed accounts.
         if staged.owner.name.is_empty() || self.send_batches(staged, &keep).await? {
             if staged.owner.is_room {
                 self.rooms.borrow_mut().insert(address(&staged.owner));
@@ -223,6 +227,17 @@ impl Sender<'_> {
         origins: &[Origin],
         outcome: &ImportOutcome,
     ) -> Result<(), Failure> {
+        self.record_outcome_as(owner, owner, origins, outcome)
+    }
+
+    /// Like [`Sender::record_outcome`], but lists the removals under the address of `shown`.
+    fn record_outcome_as(
+        &self,
+        owner: &Owner,
+        shown: &Owner,
+        origins: &[Origin],
+        outcome: &ImportOutcome,
+    ) -> Result<(), Failure> {
         let default_result = outcome
             .refused
             .as_deref()
@@ -256,7 +271,7 @@ impl Sender<'_> {
         removals.removed += u64::from(outcome.removed);
         removals.kept += u64::from(outcome.kept);
         for value in &outcome.removals {
-            removals.list(self.job.global, owner, value);
+            removals.list(self.job.global, shown, value);
         }
         self.advance(origins.len() as u64);
         Ok(())
@@ -273,6 +288,30 @@ impl Sender<'_> {
                 );
                 staging.remark(origin, &text)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Sends the nodes and items of a host's pubsub service, if the data has that.
+    async fn send_pubsub_service(&self, staged: &Staged) -> Result<(), Failure> {
+        let Some(service) = self.staging.borrow().pubsub_service_of(&staged.owner) else {
+            return Ok(());
+        };
+        let keep = kinds_to_keep_in_service(&self.staging.borrow(), &staged.owner)?;
+        let mut cursor = Cursor::new(staged, Kind::Node..=Kind::Item);
+        while !cursor.is_done() {
+            let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
+            let batch = ImportBatch {
+                owner: address(&service),
+                is_room: false,
+                pass: self.pass,
+                records,
+                last: cursor.is_done(),
+                keep: keep.clone(),
+                recreate: self.job.import.recreate,
+            };
+            let outcome = self.ask(&batch).await?;
+            self.record_outcome_as(&staged.owner, &service, &origins, &outcome)?;
         }
         Ok(())
     }

@@ -96,6 +96,7 @@ impl Reader<'_> {
                 .filter_map(|(jid, value)| Some((jid.into_owned(), super::string(value)?)))
                 .collect(),
             subscribers: subscribers.map(|(jid, _)| jid.into_owned()).collect(),
+            ..Node::default()
         };
         node.affiliations.sort();
         node.subscribers.sort();

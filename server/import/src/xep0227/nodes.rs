@@ -1,4 +1,4 @@
-//! XEP-0227 §4.10: PEP nodes and their items.
+//! XEP-0227 §4.10: PEP nodes and their items. Eider's export has those of a pubsub service in the same form.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,63 @@ use eider_xmpp::{Element, ns};
 
 use super::document::Document;
 use super::{Reader, fields, namespaced, optional, required, time, xml};
-use crate::record::{Item, Kind, Node, Owner, Record};
+use crate::record::{Item, Kind, Node, Owner, Record, Subscription};
 use crate::sink::Error;
 
 /// The most nodes of one account, which are held in memory together.
 const NODES_MAX: usize = 10_000;
 
 impl Reader<'_> {
+    /// Reads the `pubsub-service` of Eider's export.
+    pub(super) fn pubsub_service(
+        &mut self,
+        document: &mut Document,
+        tag: &Element,
+        host: &str,
+    ) -> Result<(), Error> {
+        let Some(domain) = tag.attr("jid") else {
+            return self.skip_unknown(document, host, tag);
+        };
+        self.sink.pubsub_service(host, domain)?;
+        let owner = Owner::host(host);
+        self.children(
+            document,
+            &mut |reader, document, child| match (child.ns(), child.name()) {
+                (ns::PUBSUB_OWNER, "pubsub") => reader.service_nodes(document, &owner),
+                (ns::PUBSUB, "pubsub") => reader.items(document, &owner),
+                _ => reader.skip_unknown(document, host, &child),
+            },
+        )
+    }
+
+    /// Reads a service's nodes one by one, because there can be many. Each begins with its `configure`.
+    fn service_nodes(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
+        let mut current = None::<Node>;
+        while let Some(tag) = document.child()? {
+            if tag.name() == "configure"
+                && let Some(node) = current.take()
+            {
+                self.emit_node(document, owner, node)?;
+            }
+            let added = document.element(tag)?.and_then(|part| {
+                let name = required(&part, "node")?;
+                if part.name() == "configure" {
+                    current.get_or_insert_default().node.clone_from(&name);
+                }
+                let node = current.as_mut().filter(|node| node.node == name);
+                let node = node.ok_or_else(|| format!("the node {name} has no configuration"))?;
+                if part.name() == "subscriptions" {
+                    return add_subscriptions(node, &part);
+                }
+                add(node, &part, owner)
+            });
+            if let Err(reason) = added {
+                self.emit(document, owner, Kind::Node, Err(reason))?;
+            }
+        }
+        current.map_or(Ok(()), |node| self.emit_node(document, owner, node))
+    }
+
     /// §4.10.1: reads the nodes. A node's `configure`, `affiliations` and `subscriptions` may come in any order.
     pub(super) fn nodes(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
         let mut nodes = BTreeMap::<String, Node>::new();
@@ -30,17 +80,26 @@ impl Reader<'_> {
         }
         for (name, mut node) in nodes {
             node.node = name;
-            // Without the field, the old server's default is unknown.
-            let model = node.config.entry("pubsub#access_model".to_owned());
-            let model = model.or_insert_with(|| vec!["whitelist".to_owned()]);
-            // Prosody writes a field without a value for each option that has the default of XEP-0163.
-            if model.is_empty() {
-                model.push("presence".to_owned());
-            }
-            node.config.retain(|_, values| !values.is_empty());
-            self.emit(document, owner, Kind::Node, Ok(Record::Node(node)))?;
+            self.emit_node(document, owner, node)?;
         }
         Ok(())
+    }
+
+    fn emit_node(
+        &mut self,
+        document: &Document,
+        owner: &Owner,
+        mut node: Node,
+    ) -> Result<(), Error> {
+        // Without the field, the old server's default is unknown.
+        let model = node.config.entry("pubsub#access_model".to_owned());
+        let model = model.or_insert_with(|| vec!["whitelist".to_owned()]);
+        // Prosody writes a field without a value for each option that has the default of XEP-0163.
+        if model.is_empty() {
+            model.push("presence".to_owned());
+        }
+        node.config.retain(|_, values| !values.is_empty());
+        self.emit(document, owner, Kind::Node, Ok(Record::Node(node)))
     }
 
     /// §4.10.2: reads the items of all nodes.
@@ -81,6 +140,21 @@ fn add(node: &mut Node, part: &Element, owner: &Owner) -> Result<(), String> {
                 .collect();
         }
         other => return Err(format!("the element {other:?} is unknown")),
+    }
+    Ok(())
+}
+
+fn add_subscriptions(node: &mut Node, list: &Element) -> Result<(), String> {
+    for entry in list.children() {
+        let options = namespaced(entry, "options", ns::EIDER_EXPORT);
+        let subscription = Subscription {
+            subid: optional(entry, "subid").unwrap_or_default(),
+            state: required(entry, "subscription")?,
+            options: options.unwrap_or_default().to_owned(),
+            ends_at: time(namespaced(entry, "expires", ns::EIDER_EXPORT)),
+        };
+        let of_jid = node.subscriptions.entry(required(entry, "jid")?);
+        of_jid.or_default().push(subscription);
     }
     Ok(())
 }

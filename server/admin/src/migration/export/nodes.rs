@@ -1,5 +1,6 @@
 //! XEP-0227 §4.10: the nodes and items of an account (PEP) or of a pubsub service.
 
+use eider_import::record::{NODE_PARENT, NODE_ROSTER};
 use eider_pubsub::{AccessModel, NodeConfig};
 use eider_storage::{PubsubItem, PubsubNode, PubsubRelation};
 use eider_xmpp::element::Element;
@@ -26,7 +27,8 @@ impl Export {
                 for node in &page {
                     match namespace {
                         ns::PUBSUB => self.items(out, service, &node.node).await?,
-                        _ => self.node(out, service, node).await?,
+                        _ if node.collection.is_some() => {}
+                        _ => self.tree(out, service, node).await?,
                     }
                 }
                 let next = self.storage.pubsub_nodes(service, Some(&last), PAGE_ROWS);
@@ -50,12 +52,33 @@ impl Export {
         }))
     }
 
+    /// Writes a top-level node and all nodes below it, each after its collection, which an import must create first.
+    async fn tree(
+        &mut self,
+        out: &mut Output,
+        service: &str,
+        top: &PubsubNode,
+    ) -> Result<(), Error> {
+        let mut waiting = vec![(top.clone(), None::<String>)];
+        while let Some((node, parent)) = waiting.pop() {
+            let config = serde_json::from_slice::<NodeConfig>(&node.config);
+            if config.ok().is_none_or(|config| config.is_collection()) {
+                for child in self.storage.pubsub_children(node.id).await? {
+                    waiting.push((child, Some(node.node.clone())));
+                }
+            }
+            self.node(out, service, &node, parent).await?;
+        }
+        Ok(())
+    }
+
     /// §4.10.1: writes a node's configuration, affiliations and subscriptions.
     async fn node(
         &mut self,
         out: &mut Output,
         service: &str,
         node: &PubsubNode,
+        parent: Option<String>,
     ) -> Result<(), Error> {
         let name = node.node.as_str();
         let Ok(mut config) = serde_json::from_slice::<NodeConfig>(&node.config) else {
@@ -72,7 +95,11 @@ impl Export {
         }
         let fields = config.fields();
         let fields = fields.map(|field| (field.var.to_owned(), (field.get)(&config)));
-        let configuration = form(ns::PUBSUB_NODE_CONFIG, fields.collect());
+        let mut fields = Vec::from_iter(fields);
+        for (var, value) in [(NODE_PARENT, parent), (NODE_ROSTER, config.roster_of)] {
+            fields.extend(value.map(|value| (var.to_owned(), vec![value])));
+        }
+        let configuration = form(ns::PUBSUB_NODE_CONFIG, fields);
         let named =
             |kind: &'static str| Element::new(kind, ns::PUBSUB_OWNER).with_attr("node", name);
         out.element(
@@ -127,10 +154,21 @@ impl Export {
 /// Converts affiliations or subscriptions to elements. `kind` names both the element and the attribute with its state.
 fn relations(kind: &'static str, all: Vec<PubsubRelation>) -> Vec<Element> {
     let element = |relation: PubsubRelation| {
-        Element::new(kind, ns::PUBSUB_OWNER)
+        let mut element = Element::new(kind, ns::PUBSUB_OWNER)
             .with_attr("jid", relation.jid)
-            .with_attr(kind, relation.state)
-            .with_attr_opt("subid", Some(relation.subid).filter(|id| !id.is_empty()))
+            .with_attr(kind, relation.state);
+        // Only the subscriptions of a pubsub service have ids.
+        if relation.subid.is_empty() {
+            return element;
+        }
+        if !relation.options.is_empty() {
+            let options = String::from_utf8_lossy(&relation.options).into_owned();
+            element.push_attr_ns("options", ns::EIDER_EXPORT, options);
+        }
+        if let Some(end) = relation.ends_at {
+            element.push_attr_ns("expires", ns::EIDER_EXPORT, datetime::format(end.0));
+        }
+        element.with_attr("subid", relation.subid)
     };
     all.into_iter().map(element).collect()
 }

@@ -14,8 +14,8 @@ use eider_xmpp::stanza::{Kind, Stanza};
 use eider_xmpp::stream::StreamContext;
 
 use super::merge::{Key, Value, encode};
-use super::owner::Owner;
-use super::{exceeds_limit, pep};
+use super::owner::{Owner, Values};
+use super::{exceeds_limit, pep, service};
 use crate::migration::export::settings;
 use crate::operations::import::ImportSkip;
 
@@ -341,6 +341,9 @@ fn convert(
     notes: &mut Vec<String>,
 ) -> Result<Converted, String> {
     let limits = &owner.config.limits;
+    if matches!(owner.values, Values::Service) {
+        return service::convert(owner, record, notes);
+    }
     let value = match (record, owner.is_room()) {
         (Record::VCard { xml }, _) => vcard(xml, limits)?,
         (Record::Setting { name, value }, is_room) => setting(name, value, is_room)?,
@@ -353,6 +356,9 @@ fn convert(
         }
         (Record::Private { xml, .. }, false) => private(xml, limits)?,
         (Record::Node(node), false) => return pep::node_values(node, notes),
+        (Record::Item(item), false) if item.xml.trim().len() > limits.pep_item_bytes as usize => {
+            return Err(exceeds_limit("pep_item_bytes"));
+        }
         (Record::Item(item), false) => pep::item_value(&owner.jid, item, limits)?,
         (Record::Blocked { jid }, false) => {
             (Key::Blocked(normalised_address(jid)?), Some(String::new()))

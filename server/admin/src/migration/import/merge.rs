@@ -12,8 +12,8 @@ use eider_storage::{Error, ImportMark, Timestamp};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::Problem;
-use super::owner::Owner;
+use super::owner::{Owner, Values};
+use super::{Problem, service};
 use crate::migration::export::settings;
 use crate::operations::import::ImportOutcome;
 
@@ -21,8 +21,8 @@ use crate::operations::import::ImportOutcome;
 const KEY_BYTES_MAX: usize = 2_500;
 const DIGEST_BYTES: usize = 16;
 
-/// Identifies a value of an account or a room. Its JSON form is the key of the value's mark. Marks are read in the order of
-/// those texts, in which `Item` precedes `Node`, so items are removed before their node.
+/// Identifies a value of an account, a room or a pubsub service. Its JSON form ends the key of the value's mark. Marks are read
+/// in the order of those texts, in which `Item` precedes `Node`, so items are removed before their node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Key {
     Disabled,
@@ -40,6 +40,8 @@ pub(super) enum Key {
     NodeAffiliation(String, String),
     /// The node and the JID.
     NodeSubscriber(String, String),
+    /// A node of a pubsub service that is in a collection.
+    NodeParent(String),
     Blocked(String),
     PrivacyList(String),
     ArchivePreferences,
@@ -61,7 +63,10 @@ impl Key {
             Key::Request(_) => Kind::Request,
             Key::VCard => Kind::VCard,
             Key::Private(..) => Kind::Private,
-            Key::Node(_) | Key::NodeAffiliation(..) | Key::NodeSubscriber(..) => Kind::Node,
+            Key::Node(_)
+            | Key::NodeAffiliation(..)
+            | Key::NodeSubscriber(..)
+            | Key::NodeParent(_) => Kind::Node,
             Key::Item(..) => Kind::Item,
             Key::Blocked(_) => Kind::Blocked,
             Key::PrivacyList(_) => Kind::PrivacyList,
@@ -72,6 +77,39 @@ impl Key {
             Key::Offline(_) => Kind::Offline,
             Key::Setting(_) => Kind::Setting,
         }
+    }
+}
+
+impl Owner<'_> {
+    /// The start of the keys of its marks. A pubsub service has no id, so its marks are among others of `NO_OWNER`.
+    fn mark_prefix(&self) -> String {
+        match self.values {
+            Values::Service => service::mark_prefix(&self.host.name),
+            Values::Account(_) | Values::Room(_) => String::new(),
+        }
+    }
+
+    pub fn mark_key(&self, key: &Key) -> String {
+        self.mark_prefix() + &encode(key)
+    }
+
+    /// At most `limit` of its marks after the key `after` that `pass` has not written, each with the key of its value.
+    pub async fn stale_marks(
+        &self,
+        pass: i64,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<(Key, ImportMark)>, Error> {
+        let prefix = self.mark_prefix();
+        let after = after.max(prefix.as_str());
+        let marks = self.storage.import_stale(self.id, pass, after, limit);
+        let mut own = Vec::new();
+        for mark in marks.await? {
+            if let Some(key) = mark.key.strip_prefix(&prefix) {
+                own.push((decode(key)?, mark));
+            }
+        }
+        Ok(own)
     }
 }
 
@@ -196,7 +234,7 @@ pub(super) async fn values(
     if values.is_empty() {
         return Ok(());
     }
-    let keys: Vec<String> = values.iter().map(|value| encode(&value.key)).collect();
+    let keys = Vec::from_iter(values.iter().map(|value| owner.mark_key(&value.key)));
     let previous = owner.storage.import_marks(owner.id, &keys).await?;
     let previous: HashMap<_, _> = previous
         .into_iter()

@@ -243,7 +243,7 @@ async fn store_new(
         Values::Room(room) => {
             Some(ImportedOccupantIds::load(storage, &owner.jid, owner.id, &room.settings).await?)
         }
-        Values::Account(_) => None,
+        Values::Account(_) | Values::Service => None,
     };
     // History continues at the position `next`. Times must not decrease with positions, so they must stay between those of the
     // last imported row (`not_before`) and the first live row (`not_after`).

@@ -20,6 +20,7 @@ use eider_xmpp::payload::vcard::hex;
 use super::account::AccountValues;
 use super::merge::{Key, digest_of, encode};
 use super::room::RoomValues;
+use super::service::{self, Service};
 use super::{Problem, convert};
 use crate::erasure::lookup::ErasedAccounts;
 use crate::migration::export::settings;
@@ -36,6 +37,8 @@ const PAGE_OWNERS: u32 = 500;
 pub(super) enum Values {
     Account(Box<AccountValues>),
     Room(Box<RoomValues>),
+    /// A pubsub service buffers nothing.
+    Service,
 }
 
 pub(super) struct Owner<'a> {
@@ -230,7 +233,7 @@ async fn claim(
             why_foreign(storage, jid, (id, trust), was_imported, is_confirmed).await?
         }
         Values::Room(room) if is_unfinished && room.has_placeholder_owner() => None,
-        Values::Room(_) => Some(may_be_foreign(jid)),
+        Values::Room(_) | Values::Service => Some(may_be_foreign(jid)),
     };
     if let Some(reason) = refusal {
         return Err(reason.into());
@@ -316,6 +319,14 @@ impl<'a> Owner<'a> {
         erased: &ErasedAccounts,
         outcome: &mut ImportOutcome,
     ) -> Result<Owner<'a>, Problem> {
+        if service::is_service(&batch.owner) {
+            let is_its_own = |record: &Record| matches!(record, Record::Node(_) | Record::Item(_));
+            if batch.is_room || !batch.records.iter().all(is_its_own) {
+                return Err(format!("{} can only have nodes and items", batch.owner).into());
+            }
+            let service = Owner::service(context, accounts, &batch.owner, batch.recreate);
+            return Ok(service?);
+        }
         let (config, storage) = (&*context.config, context.storage());
         let (jid, host) = locate(config, &batch.owner, batch.is_room)?;
         let is_erased = erased.has(jid.as_str());
@@ -339,13 +350,38 @@ impl<'a> Owner<'a> {
         })
     }
 
-    /// The account or room at this address, if it exists. Unlike [`Owner::open`], this writes nothing.
+    fn service(
+        context: &'a Context,
+        accounts: &'a AccountChanges,
+        domain: &str,
+        is_recreating: bool,
+    ) -> Result<Owner<'a>, String> {
+        let (jid, host) = service::locate(&context.config, domain)?;
+        Ok(Owner {
+            context,
+            accounts,
+            storage: context.storage(),
+            config: &context.config,
+            host,
+            jid,
+            id: NO_OWNER,
+            values: Values::Service,
+            is_unfinished: false,
+            is_recreating,
+            is_changed: false,
+        })
+    }
+
+    /// The owner at this address, if it exists. Unlike [`Owner::open`], this writes nothing.
     pub async fn existing(
         context: &'a Context,
         accounts: &'a AccountChanges,
         address: &str,
         is_room: bool,
     ) -> Result<Option<Owner<'a>>, Error> {
+        if service::is_service(address) {
+            return Ok(Owner::service(context, accounts, address, false).ok());
+        }
         let (config, storage) = (&*context.config, context.storage());
         let Ok((jid, host)) = locate(config, address, is_room) else {
             return Ok(None);
@@ -406,6 +442,7 @@ impl<'a> Owner<'a> {
         match &mut self.values {
             Values::Account(account) => account.get(self.storage, key).await,
             Values::Room(room) => room.get(self.storage, key).await,
+            Values::Service => Service::of(self).get(key).await,
         }
     }
 
@@ -427,6 +464,7 @@ impl<'a> Owner<'a> {
                     .await
             }
             Values::Room(room) => room.put(self.storage, key, text, at).await,
+            Values::Service => Service::of(self).put(key, text, at).await,
         }
     }
 
@@ -435,6 +473,7 @@ impl<'a> Owner<'a> {
         match &mut self.values {
             Values::Account(account) => account.flush(self.storage).await,
             Values::Room(room) => room.flush(self.storage).await,
+            Values::Service => Ok(()),
         }
     }
 
@@ -449,6 +488,9 @@ impl<'a> Owner<'a> {
         else {
             return;
         };
+        if matches!(self.values, Values::Service) {
+            return live.pubsub.changed(self.jid.as_str());
+        }
         live.origin_ids.forget(self.id);
         let Values::Account(account) = &self.values else {
             return live.rooms.reload(&self.jid).await;

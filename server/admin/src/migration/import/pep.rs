@@ -28,7 +28,7 @@ const ACCESS_MODEL: &str = "pubsub#access_model";
 const SUBSCRIBED: &str = "subscribed";
 
 /// Checks a node's name or an item's id.
-fn name(text: &str) -> Result<String, String> {
+pub(super) fn name(text: &str) -> Result<String, String> {
     if check_xml_text(text)?.is_empty() {
         Err("its node or id is empty".to_owned())
     } else {
@@ -95,7 +95,7 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
     Ok(values)
 }
 
-/// Converts an item. If its publisher is missing or invalid, the account counts as the publisher.
+/// Converts an item. If its publisher is missing or invalid, `owner` counts as the publisher.
 pub(super) fn item_value(
     owner: &BareJid,
     item: &Item,
@@ -103,9 +103,6 @@ pub(super) fn item_value(
 ) -> Result<(Key, Option<String>), String> {
     let payload = match item.xml.trim().len() {
         0 => String::new(),
-        bytes if bytes > limits.pep_item_bytes as usize => {
-            return Err(exceeds_limit("pep_item_bytes"));
-        }
         _ => element(&item.xml, limits)?.to_xml(),
     };
     let publisher = item.publisher.as_ref().and_then(|jid| address(jid).ok());
@@ -114,6 +111,17 @@ pub(super) fn item_value(
         .map_or(owner.as_str(), |jid| jid.as_str());
     let key = Key::Item(name(&item.node)?, name(&item.id)?);
     Ok((key, Some(format!("{publisher}\n{payload}"))))
+}
+
+/// The reverse of [`item_value`].
+pub(super) fn stored_item(id: &str, text: &str, at: Timestamp) -> PubsubItem {
+    let (publisher, payload) = text.split_once('\n').unwrap_or_default();
+    PubsubItem {
+        id: id.to_owned(),
+        publisher: publisher.to_owned(),
+        payload: payload.to_owned().into(),
+        at,
+    }
 }
 
 /// The text that Eider currently has for a key, or `None` if it has none.
@@ -153,17 +161,18 @@ pub(super) async fn get(
     })
 }
 
-fn config_of(node: &PubsubNode) -> NodeConfig {
+pub(super) fn config_of(node: &PubsubNode) -> NodeConfig {
     serde_json::from_slice(&node.config).unwrap_or_default()
 }
 
-/// How many items a node keeps, and for how long. A node that does not persist items keeps 0.
 fn retention(node: &str, config: &NodeConfig, limits: &Limits) -> PubsubRetention {
+    retention_within(config, pep_items_max(node, limits.pep_items))
+}
+
+/// How many items a node keeps, and for how long. A node that does not persist items keeps 0.
+pub(super) fn retention_within(config: &NodeConfig, items_max: u32) -> PubsubRetention {
     PubsubRetention {
-        items: u32::from(config.persist_items)
-            * config
-                .max_items
-                .or_max(pep_items_max(node, limits.pep_items)),
+        items: u32::from(config.persist_items) * config.max_items.or_max(items_max),
         seconds: match config.item_expire {
             Amount::Max => None,
             Amount::Of(seconds) => Some(seconds),
@@ -196,6 +205,30 @@ async fn find_or_create_node(
     found.ok_or_else(|| exceeds_limit("pep_nodes").into())
 }
 
+pub(super) async fn remove_node(
+    storage: &dyn Storage,
+    service: &str,
+    name: &str,
+) -> Result<(), Problem> {
+    // The import removes its own items before their node. Items that are still here count as published on Eider, and must not
+    // be deleted with the node.
+    if !storage
+        .pubsub_item_heads(service, name, 1)
+        .await?
+        .is_empty()
+    {
+        return Err("it has items that were published on Eider"
+            .to_owned()
+            .into());
+    }
+    if let Some(node) = storage.pubsub_node(service, name).await? {
+        storage
+            .pubsub_delete(service, node.id, None, Cause::Request)
+            .await?;
+    }
+    Ok(())
+}
+
 /// Creates or reconfigures a node, or removes it if `text` is `None`.
 async fn put_node(
     storage: &dyn Storage,
@@ -205,23 +238,7 @@ async fn put_node(
     text: Option<&str>,
 ) -> Result<(), Problem> {
     let Some(text) = text else {
-        // The import removes its own items before their node. Items that are still here count as published on Eider, and must not
-        // be deleted with the node.
-        if !storage
-            .pubsub_item_heads(service, name, 1)
-            .await?
-            .is_empty()
-        {
-            return Err("it has items that were published on Eider"
-                .to_owned()
-                .into());
-        }
-        if let Some(node) = storage.pubsub_node(service, name).await? {
-            storage
-                .pubsub_delete(service, node.id, None, Cause::Request)
-                .await?;
-        }
-        return Ok(());
+        return remove_node(storage, service, name).await;
     };
     let node = find_or_create_node(storage, limits, service, name, text).await?;
     if node.config != text.as_bytes() {
@@ -283,13 +300,7 @@ pub(super) async fn put(
             return put_node(storage, limits, service, name.as_str(), text).await;
         }
         (Key::Item(name, id), Some(text)) => {
-            let (publisher, payload) = text.split_once('\n').unwrap_or_default();
-            let item = PubsubItem {
-                id: id.clone(),
-                publisher: publisher.to_owned(),
-                payload: payload.to_owned().into(),
-                at,
-            };
+            let item = stored_item(id, text, at);
             return publish(storage, limits, service, name.as_str(), item).await;
         }
         (

@@ -1,12 +1,13 @@
 //! Removes previously imported values that the old server no longer has, or lists them for a dry run. Such values have a stale
 //! mark.
 
+use eider_core::account::privacy::Lists;
 use eider_import::{Kind, Record};
 use eider_storage::{Error, ImportMark, Timestamp};
 
-use super::merge::{Key, decode, digest_of, encode};
+use super::merge::{Key, Value, decode, digest_of};
 use super::messages::OldMessage;
-use super::owner::Owner;
+use super::owner::{Owner, Values};
 use super::{Problem, convert};
 use crate::migration::export::settings;
 use crate::operations::Context;
@@ -14,12 +15,16 @@ use crate::operations::import::{ImportCompare, ImportComparison, ImportOutcome, 
 use crate::protocol::Failure;
 
 /// Marks that are read at once, and the limit on the values that an answer lists.
-const PAGE_MARKS: u32 = 100;
+pub(super) const PAGE_MARKS: u32 = 100;
 /// No pass has this number, so querying with it returns all marks as stale.
-const NO_PASS: i64 = -1;
+pub(super) const NO_PASS: i64 = -1;
 
 /// Describes a value in the report. `None` for those that an import never removes.
-fn label(key: &Key) -> Option<String> {
+fn label(owner: &Owner<'_>, key: &Key) -> Option<String> {
+    let service = match owner.values {
+        Values::Service => "pubsub",
+        Values::Account(_) | Values::Room(_) => "PEP",
+    };
     Some(match key {
         Key::Credentials | Key::ArchivePreferences | Key::LastActivity | Key::Configuration => {
             return None;
@@ -29,10 +34,11 @@ fn label(key: &Key) -> Option<String> {
         Key::Request(jid) => format!("subscription request of {jid}"),
         Key::VCard => "vCard".to_owned(),
         Key::Private(namespace, name) => format!("private XML {name} in {namespace}"),
-        Key::Node(node) => format!("PEP node {node}"),
-        Key::Item(node, id) => format!("PEP item {id} of {node}"),
+        Key::Node(node) => format!("{service} node {node}"),
+        Key::Item(node, id) => format!("{service} item {id} of {node}"),
         Key::NodeAffiliation(node, jid) => format!("affiliation of {jid} with {node}"),
         Key::NodeSubscriber(node, jid) => format!("subscription of {jid} to {node}"),
+        Key::NodeParent(node) => format!("place of {node} in its collection"),
         Key::Blocked(jid) => format!("blocked address {jid}"),
         Key::PrivacyList(name) => format!("privacy list {name}"),
         Key::Subject => "subject".to_owned(),
@@ -52,7 +58,7 @@ async fn removable(
     key: &Key,
     mark: &ImportMark,
 ) -> Result<Option<ImportedValue>, Error> {
-    let Some(label) = label(key) else {
+    let Some(label) = label(owner, key) else {
         return Ok(None);
     };
     let kind = key.kind();
@@ -86,11 +92,42 @@ pub(super) async fn protect(owner: &Owner<'_>, pass: i64, record: &Record) -> Re
     };
     let marks = owner
         .storage
-        .import_marks(owner.id, &[encode(&key)])
+        .import_marks(owner.id, &[owner.mark_key(&key)])
         .await?;
     if marks.is_empty() {
         return Ok(());
     }
+    owner.storage.import_mark(owner.id, pass, &marks).await
+}
+
+/// The keys of the addresses that a default privacy list among `values` blocks.
+fn listed_blocks(owner: &Owner<'_>, values: &[Value]) -> Vec<Key> {
+    let mut lists = Lists::default();
+    for value in values {
+        if let Key::PrivacyList(name) = &value.key
+            && let Ok((true, items)) = decode(&value.text)
+        {
+            lists.default = Some(name.clone());
+            lists.lists.insert(name.clone(), items);
+        }
+    }
+    let blocks = lists.blocks(&owner.jid).into_iter();
+    Vec::from_iter(blocks.map(|jid| Key::Blocked(jid.as_str().to_owned())))
+}
+
+/// Marks the addresses that the default privacy list blocks as found. An earlier pass may have imported them as a block list,
+/// because the list had no other rules then.
+pub(super) async fn protect_blocks(
+    owner: &Owner<'_>,
+    pass: i64,
+    values: &[Value],
+) -> Result<(), Error> {
+    let blocks = listed_blocks(owner, values);
+    if blocks.is_empty() {
+        return Ok(());
+    }
+    let keys = Vec::from_iter(blocks.iter().map(|key| owner.mark_key(key)));
+    let marks = owner.storage.import_marks(owner.id, &keys).await?;
     owner.storage.import_mark(owner.id, pass, &marks).await
 }
 
@@ -103,24 +140,21 @@ pub(super) async fn remove_stale(
 ) -> Result<(), Error> {
     let (storage, mut after) = (owner.storage, String::new());
     loop {
-        let mut stale = storage
-            .import_stale(owner.id, pass, &after, PAGE_MARKS)
-            .await?;
-        let Some(last) = stale.last() else {
+        let mut stale = owner.stale_marks(pass, &after, PAGE_MARKS).await?;
+        let Some((_, last)) = stale.last() else {
             return Ok(());
         };
         after.clone_from(&last.key);
-        for mark in &mut stale {
-            let key: Key = decode(&mark.key)?;
-            let value = removable(owner, &key, mark).await?;
+        for (key, mark) in &mut stale {
+            let value = removable(owner, key, mark).await?;
             // Keep the value and its mark, so that a later pass can still update the value.
-            if keep.contains(&key.kind()) || label(&key).is_none() {
+            if keep.contains(&key.kind()) || label(owner, key).is_none() {
                 outcome.kept += u32::from(value.is_some());
                 continue;
             }
             // Storing a mark with an empty digest deletes it.
             mark.digest.clear();
-            if value.is_some() && remove(owner, &key).await? {
+            if value.is_some() && remove(owner, key).await? {
                 outcome.removed += 1;
                 if outcome.removed <= PAGE_MARKS {
                     outcome.removals.extend(value);
@@ -128,7 +162,8 @@ pub(super) async fn remove_stale(
             }
         }
         owner.flush().await?;
-        storage.import_mark(owner.id, pass, &stale).await?;
+        let marks = Vec::from_iter(stale.into_iter().map(|(_, mark)| mark));
+        storage.import_mark(owner.id, pass, &marks).await?;
     }
 }
 
@@ -138,7 +173,11 @@ fn keys_of(owner: &Owner<'_>, record: &Record) -> Vec<Key> {
         return vec![Key::Offline(OldMessage::new(0, message, true).key)];
     }
     match convert::values(owner, 0, record, &mut Vec::new()) {
-        Ok(values) => values.into_iter().map(|value| value.key).collect(),
+        Ok(values) => {
+            let mut keys = listed_blocks(owner, &values);
+            keys.extend(values.into_iter().map(|value| value.key));
+            keys
+        }
         Err(_) => Vec::from_iter(convert::key_of_refused(record)),
     }
 }
@@ -160,23 +199,19 @@ pub async fn compare(
     };
     for record in &request.records {
         for key in keys_of(&owner, record) {
-            comparison.found.push(encode(&key));
+            comparison.found.push(owner.mark_key(&key));
         }
     }
     let Some(after) = &request.after else {
         return Ok(comparison);
     };
-    let marks = context
-        .storage()
-        .import_stale(owner.id, NO_PASS, after, PAGE_MARKS)
-        .await?;
-    for mark in &marks {
-        let key: Key = decode(&mark.key)?;
-        let value = removable(&mut owner, &key, mark).await?;
+    let marks = owner.stale_marks(NO_PASS, after, PAGE_MARKS).await?;
+    for (key, mark) in &marks {
+        let value = removable(&mut owner, key, mark).await?;
         comparison.removable.extend(value);
     }
     comparison.next = marks
         .get(PAGE_MARKS as usize - 1)
-        .map(|last| last.key.clone());
+        .map(|(_, last)| last.key.clone());
     Ok(comparison)
 }
