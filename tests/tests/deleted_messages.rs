@@ -11,6 +11,7 @@ use crate::pages::get;
 
 const ROOM: &str = "team@conference.localhost";
 const HISTORY: &str = "<query xmlns='urn:xmpp:mam:2'/>";
+const CONVERSATIONS: &str = "urn:eider:conversations:0";
 const NO_STORE: &str = "<no-store xmlns='urn:xmpp:hints'/>";
 
 async fn start(config: &str) -> Result<Server> {
@@ -43,6 +44,10 @@ async fn exchange(client: &mut Client, stanzas: &str) -> Result<String> {
 /// Sends a request, and returns the messages that precede its result.
 async fn ask(client: &mut Client, to: &str, payload: &str) -> Result<String> {
     let request = format!("<iq type='set' id='q' to='{to}'>{payload}</iq>");
+    answer(client, &request).await
+}
+
+async fn answer(client: &mut Client, request: &str) -> Result<String> {
     client.send(request.as_bytes()).await?;
     let mut all = String::new();
     loop {
@@ -60,8 +65,7 @@ fn chat(id: &str, payload: &str) -> String {
 }
 
 async fn delete_chat(anna: &mut Client, with: &str) -> Result<()> {
-    let change =
-        format!("<conversation xmlns='urn:eider:conversations:0' jid='{with}' deleted='true'/>");
+    let change = format!("<conversation xmlns='{CONVERSATIONS}' jid='{with}' deleted='true'/>");
     ask(anna, "anna@localhost", &change).await.map(drop)
 }
 
@@ -355,6 +359,45 @@ async fn deleted_conversations_do_not_return_by_export_and_import() -> Result<()
         );
     }
     Ok(())
+}
+
+#[tokio::test]
+async fn archived_and_unread_marks_outlast_an_export_and_import() -> Result<()> {
+    let mut server = start("").await?;
+    let create = format!("room create {ROOM} --owner anna@localhost");
+    run(&server, &create).await?;
+    run(&server, &format!("send {ROOM} earlier")).await?;
+    let mut anna = log_in(&server, "anna").await?;
+    exchange(&mut anna, &chat("a", "<body>hello</body>")).await?;
+    // The marks name the last row of her archive, which is in a chat that the export leaves out.
+    let note = "<message type='chat' to='anna@localhost'><body>note</body></message>";
+    exchange(&mut anna, note).await?;
+    for with in ["bert@localhost", ROOM] {
+        let both = "archived='true' read='false'";
+        let change = format!("<conversation xmlns='{CONVERSATIONS}' jid='{with}' {both}/>");
+        ask(&mut anna, "anna@localhost", &change).await?;
+    }
+    delete_chat(&mut anna, "anna@localhost").await?;
+    assert_eq!(marks(&mut anna).await?, (2, 2));
+
+    for _ in 0..2 {
+        let next = Server::start(Kind::Eider, "")?;
+        run(&next, &format!("import {}", export(&server).await?)).await?;
+        server = next;
+        anna = log_in(&server, "anna").await?;
+        assert_eq!(marks(&mut anna).await?, (2, 2));
+    }
+    exchange(&mut anna, &chat("b", "<body>again</body>")).await?;
+    assert_eq!(marks(&mut anna).await?, (1, 1), "a new message ends them");
+    Ok(())
+}
+
+/// How many of Anna's conversations are archived, and how many are marked as unread.
+async fn marks(anna: &mut Client) -> Result<(usize, usize)> {
+    let request = "<iq type='get' id='q'><inbox xmlns='urn:xmpp:inbox:1'/></iq>";
+    let list = answer(anna, request).await?;
+    let count = |attribute| list.matches(attribute).count();
+    Ok((count(" archived='true'"), count(" read='false'")))
 }
 
 /// Anna joins the room, and posts a message with this payload.

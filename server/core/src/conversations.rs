@@ -21,6 +21,7 @@ mod change;
 mod deleted;
 mod entry;
 mod group;
+mod imported;
 mod notices;
 mod recent_rooms;
 mod scan;
@@ -47,6 +48,7 @@ pub use self::entry::{Conversation, Place, index_after, total};
 pub use self::group::{
     Group, history_change, report_cleared_archive, report_room, report_room_locally,
 };
+use self::imported::ImportedMarks;
 pub use self::notices::Reaction;
 pub use self::recent_rooms::recent_subscriptions;
 pub use self::scan::{is_message, is_reply};
@@ -259,6 +261,7 @@ impl Conversations {
             account: account.id,
             states,
             deletions: self.deletions(account.id, states, update.rooms).await?,
+            imported: self.imported(account.id, states, update.rooms).await?,
             bookmarks,
             ids: &self.ids,
             now: eider_base::clock::timestamp(),
@@ -305,6 +308,27 @@ impl Conversations {
         for room in rooms {
             if room.group.has_archive && !states.deletion_marks(Some(&room.jid)).is_empty() {
                 all.insert(room.id, read(room.id, Some(room.jid.as_str())).await?);
+            }
+        }
+        Ok(all)
+    }
+
+    /// The account's imported marks "archived" and "unread", by the owner of the archive that has their messages.
+    async fn imported(
+        &self,
+        account: AccountId,
+        states: &States,
+        rooms: &[Room],
+    ) -> Result<HashMap<AccountId, ImportedMarks>, Error> {
+        let mut archives = vec![(account, states.list_marks(None))];
+        for room in rooms.iter().filter(|room| room.group.has_archive) {
+            archives.push((room.id, states.list_marks(Some(&room.jid))));
+        }
+        let mut all = HashMap::new();
+        for (owner, marks) in archives {
+            let found = Box::pin(imported::find(&*self.storage, &self.ids, owner, &marks)).await?;
+            if !found.is_empty() {
+                all.insert(owner, found);
             }
         }
         Ok(all)

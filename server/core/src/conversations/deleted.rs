@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use eider_storage::{AccountId, ArchivedRow, Error, MessageKind, Position, Storage};
 use futures_util::future::BoxFuture;
 
+use super::imported;
 use super::state::States;
 use crate::messages::stanza_ids::StanzaIds;
 
@@ -24,24 +25,14 @@ impl Deletions {
         room: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Deletions, Error>> {
         Box::pin(async move {
-            let (mut found, mut imported) = (HashMap::new(), Vec::new());
-            for (chat, id) in states.deletion_marks(room) {
-                match ids.decode(owner, id) {
-                    Some(position) => _ = found.insert(chat.to_owned(), Position(position)),
-                    None if ids.issuer(id).is_none() => imported.push((chat, id)),
-                    None => {}
-                }
-            }
-
-            let old_ids = Vec::from_iter(imported.iter().map(|(_, id)| String::from(*id)));
-            let positions = ids.find(storage, owner, &old_ids).await?;
-            for (chat, id) in imported {
-                // A message that was imported late follows this server's own, which the user has not deleted.
-                if let Some(position) = positions.get(id).filter(|at| at.is_imported()) {
-                    found.insert(chat.to_owned(), *position);
-                }
-            }
-            Ok(Deletions(found))
+            let marks = states.deletion_marks(room);
+            let all = Vec::from_iter(marks.iter().map(|(_, id)| *id));
+            let imported = imported::find(storage, ids, owner, &all).await?;
+            let found = marks.into_iter().filter_map(|(chat, id)| {
+                let own = ids.decode(owner, id).map(Position);
+                Some((chat.to_owned(), own.or_else(|| imported.get(id).copied())?))
+            });
+            Ok(Deletions(found.collect()))
         })
     }
 

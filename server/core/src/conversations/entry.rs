@@ -15,6 +15,7 @@ use super::cache::Summary;
 use super::calls::CallOutcome;
 use super::deleted::Deletions;
 use super::group::Group;
+use super::imported::ImportedMarks;
 use super::notices::Notices;
 use super::state::{Bookmarks, State, States};
 use super::update::Room;
@@ -113,6 +114,8 @@ pub(super) struct Entries<'a> {
     pub states: &'a States,
     /// By the owner of the archive.
     pub deletions: HashMap<AccountId, Deletions>,
+    /// The imported marks "archived" and "unread", by the owner of the archive.
+    pub imported: HashMap<AccountId, ImportedMarks>,
     pub bookmarks: &'a Bookmarks,
     pub ids: &'a StanzaIds,
     pub now: Timestamp,
@@ -140,7 +143,10 @@ impl Entries<'_> {
         // even if the user has left it.
         state.has_left &= room.is_some();
         // Then add the marks whose stanza-ids are not older than the latest message.
-        let covers_latest = |id: &str| self.ids.decode(owner, id) >= Some(latest);
+        let covers_latest = |id: &str| {
+            let imported = || Some(self.imported.get(&owner)?.get(id)?.0);
+            self.ids.decode(owner, id).or_else(imported) >= Some(latest)
+        };
         self.states.complete(&with, &mut state, covers_latest);
         // Messages are never unread if the user has deleted them, or if they were sent before the user took part in the room
         // (`room.start`).

@@ -235,14 +235,25 @@ impl States {
 
     /// The deleted conversations, or `only` that one, each with the stanza-id up to which it is deleted.
     pub fn deletion_marks(&self, only: Option<&str>) -> Vec<(&str, &str)> {
-        let chats = match only {
-            Some(chat) => Vec::from_iter(self.flags.get_key_value(chat)),
-            None => Vec::from_iter(&self.flags),
-        };
-        let marks = chats
+        let marks = self
+            .flags_of(only)
             .into_iter()
             .filter_map(|(chat, flags)| Some((chat.as_str(), flags.deleted.as_deref()?)));
         marks.collect()
+    }
+
+    /// The stanza-ids of the marks "archived" and "unread", of one conversation or of all.
+    pub(super) fn list_marks(&self, only: Option<&str>) -> Vec<&str> {
+        let chats = self.flags_of(only).into_iter();
+        let marks = chats.flat_map(|(_, flags)| [&flags.archived, &flags.unread]);
+        marks.filter_map(Option::as_deref).collect()
+    }
+
+    fn flags_of(&self, only: Option<&str>) -> Vec<(&String, &Flags)> {
+        match only {
+            Some(chat) => Vec::from_iter(self.flags.get_key_value(chat)),
+            None => Vec::from_iter(&self.flags),
+        }
     }
 
     /// The parts of a conversation's state that a new message does not change.

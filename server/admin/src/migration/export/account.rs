@@ -155,7 +155,7 @@ impl Export {
             let mut query = Element::new("query", ns::PRIVATE);
             for xml in &private {
                 if let Some(element) = self.parse(jid, xml.as_bytes()) {
-                    query.push(self.with_exported_marks(element).await?);
+                    query.push(self.with_exported_marks(id, jid, element).await?);
                 }
             }
             out.element(&query, ns::PIE);

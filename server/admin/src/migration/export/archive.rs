@@ -35,29 +35,60 @@ impl Export {
         Ok(Deletions::read(&states, storage, &self.ids, account, None).await?)
     }
 
-    /// Makes the marks of deleted rooms in an account's private XML name their messages as the rooms' exports do. That differs
-    /// for a message that was itself imported.
-    pub(super) async fn with_exported_marks(&self, list: Element) -> Result<Element, Error> {
+    /// Makes the marks in an account's private XML name messages that the export has, by the ids that they have there.
+    pub(super) async fn with_exported_marks(
+        &self,
+        account: AccountId,
+        jid: &str,
+        list: Element,
+    ) -> Result<Element, Error> {
         if !list.is("conversations", ns::EIDER_CONVERSATIONS) {
             return Ok(list);
         }
         let mut exported = Element::new("conversations", ns::EIDER_CONVERSATIONS);
         for chat in list.children() {
             let mut copy = chat.clone();
-            if let (Some(room), Some(mark)) = (chat.attr("jid"), chat.attr("deleted"))
-                && self
-                    .ids
-                    .locate(mark)
-                    .is_some_and(|(_, at)| Position(at).is_imported())
-                && let Some((_, row)) = self.ids.row(&*self.storage, mark).await?
-                && let Ok(stored) = Stanza::parse_stored(row.bytes)
-                && let Some(id) = imported_id(&stored, room)
-            {
-                copy.set_attr("deleted", id);
+            for name in ["deleted", "archived", "unread"] {
+                if let (Some(with), Some(mark)) = (chat.attr("jid"), chat.attr(name))
+                    && let Some(id) = self.exported_mark(account, jid, with, mark).await?
+                {
+                    copy.set_attr(name, id);
+                }
             }
             exported.push(copy);
         }
         Ok(exported)
+    }
+
+    /// The id of the last row that a mark covers in the conversation `with`. The mark's own row may belong to a deleted chat.
+    async fn exported_mark(
+        &self,
+        account: AccountId,
+        jid: &str,
+        with: &str,
+        mark: &str,
+    ) -> Result<Option<String>, Error> {
+        let located = self.ids.locate(mark);
+        let is_issued = |at| self.ids.issuer(mark).is_some() || Position(at).is_imported();
+        let Some((owner, at)) = located.filter(|(_, at)| is_issued(*at)) else {
+            return Ok(None);
+        };
+        let is_chat = owner == account;
+        let filter = ArchiveFilter {
+            with: is_chat.then(|| (with.to_owned(), None)),
+            ..ArchiveFilter::default()
+        };
+        let request = PageRequest {
+            direction: Direction::Backward,
+            anchor: Some(Position(at + 1)),
+            ..PageRequest::FIRST_ROW
+        };
+        let mut page = self.storage.archive_query(owner, &filter, &request).await?;
+        Ok(page.rows.pop().and_then(|row| {
+            let stored = Stanza::parse_stored(row.bytes).ok()?;
+            let by = if is_chat { jid } else { with };
+            Some(self.ids.of(owner, by, row.pos, &stored))
+        }))
     }
 
     /// Writes the messages that none of the account's clients has acknowledged.
