@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use eider_base::errors::storage_error;
 use eider_core::account::reach::PrivacyList;
+use eider_core::messages::delivery::mailbox_full;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::step::Step;
@@ -129,7 +130,17 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
     let Notification {
         stanza, to, copies, ..
     } = notification;
-    shared.post.send(stanza, to).await?;
+    let mut sent = shared.post.send(stanza, to).await;
+    let mut copies = copies.as_slice();
+    // One client that has stopped reading must not keep the message from the others.
+    while let [next, rest @ ..] = copies
+        && sent == Err(mailbox_full())
+    {
+        sent = shared.post.send(stanza, &next.full).await;
+        copies = rest;
+    }
+    sent?;
+
     // All these clients belong to one account, so the same copy fits them all.
     if let Some(first) = copies.first() {
         let copy = copy_for(shared, first, stanza).await;

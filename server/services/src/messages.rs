@@ -9,7 +9,7 @@ use eider_config::ConfigWatch;
 use eider_core::account::cache::{AccountCache, MaybeAccount};
 use eider_core::destination::Destination;
 use eider_core::messages::cross_member::sender_copy;
-use eider_core::messages::delivery::LocalDelivery;
+use eider_core::messages::delivery::{LocalDelivery, is_groupchat};
 use eider_core::messages::message::Message;
 use eider_core::messages::pipeline::{Next, Pipeline, Sides};
 use eider_core::messages::retraction::{Retraction, store_private_copy};
@@ -17,6 +17,7 @@ use eider_core::messages::writer::{SERVICE_WEIGHT, Writer};
 use eider_core::peers::{Peers, SlotGuard, Verdict, messages};
 use eider_core::roster::Rosters;
 use eider_core::sessions::resends::federation::resend_mark_of;
+use eider_core::spec::Component;
 use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -100,6 +101,9 @@ impl Post {
         };
         let refusal = match local {
             Ok(_slot_guard) => match self.staged_with(stanza, to, sides, uncached).await? {
+                Next::Deliver(message) if self.is_private_in_local_room(&message) => {
+                    return self.delivery.deliver_private(&message);
+                }
                 Next::Deliver(message) => {
                     // Nothing was stored, so there are no archive positions.
                     self.delivery.deliver(&message, &[]);
@@ -129,6 +133,15 @@ impl Post {
         };
         let error = refusal.and_then(|reply| reply.child("error", ns::CLIENT));
         Err(error.map_or_else(unavailable, |error| StanzaError::from_element(&error)))
+    }
+
+    /// Whether one of this server's rooms sends the message from an occupant's address, to one recipient.
+    pub fn is_private_in_local_room(&self, message: &Message) -> bool {
+        let config = self.config.borrow();
+        let sender = Destination::of(&config, &message.from);
+        matches!(sender, Destination::Component(Component::Rooms, _))
+            && !message.from.is_bare()
+            && !is_groupchat(&message.stanza)
     }
 
     /// Returns a guard that keeps the destination's slot from moving to another cluster member until it is dropped.

@@ -222,9 +222,17 @@ impl Router {
         if let Some(error) = self.offline_limit_error(&message) {
             return receipt.answer(Verdict::Refused(error_reply(&message.stanza, &error)));
         }
+        let needs_writer = message.needs_commit() || is_behind;
+        if !needs_writer && self.post.is_private_in_local_room(&message) {
+            return receipt.answer(match self.delivery.deliver_private(&message) {
+                Ok(()) => Verdict::Accepted,
+                Err(error) => Verdict::Refused(error_reply(&message.stanza, &error)),
+            });
+        }
+
         // The sender's home gets `Accepted` once the message is stored or delivered.
         message.receipt = Some(receipt.accepting());
-        if message.needs_commit() || is_behind {
+        if needs_writer {
             drop(self.writer.submit(message, weight));
         } else {
             self.delivery.deliver(&message, &[]);

@@ -143,6 +143,25 @@ impl LocalDelivery {
     /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
     /// resources. `positions` are those of its committed rows.
     pub fn deliver(&self, message: &Message, positions: &[Position]) {
+        if let Err(refused) = self.try_deliver(message, positions) {
+            self.bounce_refused(&message.stanza, refused);
+        }
+    }
+
+    /// Delivers a local room's private message that is not stored. It cannot be bounced, because only the room knows its sender.
+    ///
+    /// # Errors
+    /// The error for that sender, if no session has accepted the message.
+    pub fn deliver_private(&self, message: &Message) -> Result<(), StanzaError> {
+        match self.try_deliver(message, &[]) {
+            Ok(()) => Ok(()),
+            Err(Refused::Full) => Err(mailbox_full()),
+            Err(_) => Err(StanzaError::new(StanzaCondition::ResourceConstraint)),
+        }
+    }
+
+    /// Fails if no session has accepted the message, and it is not stored for later delivery.
+    fn try_deliver(&self, message: &Message, positions: &[Position]) -> Result<(), Refused> {
         // Confirm first, so that the sender's member archives the message before a reply to it can arrive there.
         if let Some(receipt) = &message.receipt {
             receipt.done();
@@ -202,10 +221,12 @@ impl LocalDelivery {
 
         // A bounce replaces the report of delivery that the sender has requested (XEP-0079).
         if let Some(refused) = refused {
-            self.bounce_refused(&message.stanza, refused);
-        } else if let Some(notification) = &message.notification {
+            return Err(refused);
+        }
+        if let Some(notification) = &message.notification {
             self.reply(notification.clone());
         }
+        Ok(())
     }
 
     /// Delivers a message. Fails if no resource has accepted it.
@@ -420,7 +441,8 @@ impl Deliver for LocalDelivery {
     }
 }
 
-fn mailbox_full() -> StanzaError {
+/// The error for a stanza that does not fit into its recipient's mailbox.
+pub fn mailbox_full() -> StanzaError {
     StanzaError::new(StanzaCondition::ResourceConstraint)
         .kind(ErrorType::Wait)
         .text("the recipient's client has not read its earlier stanzas yet; try again later")
