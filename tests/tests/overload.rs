@@ -1,5 +1,7 @@
 //! A database that is slow or blocked: logins are refused early, the cause is named, and the service recovers by itself.
 
+mod priority;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};

@@ -10,6 +10,7 @@
 //! ignoring a new field would do harm, because the previous release cannot restore a session with a higher one.
 
 use std::collections::VecDeque;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
@@ -100,6 +101,9 @@ pub struct Saved {
     /// The id of the device password of its login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     device_password: Option<i64>,
+    /// Its client's last address. During an overload, logins to the account from there go first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    peer: Option<IpAddr>,
     /// Its privacy list and invisibility.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     privacy: Option<Privacy>,
@@ -258,6 +262,7 @@ impl Saved {
             hibernation: Hibernation::of(handle),
             public_rooms: handle.push.public_rooms(),
             device_password: handle.device_password(),
+            peer: handle.peer(),
             privacy,
             gap: None,
             acknowledged_to: handle
@@ -355,7 +360,7 @@ fn handle(
     since: SystemTime,
     limit_bytes: usize,
 ) -> Option<Arc<SessionHandle>> {
-    let handle = SessionHandle::new(full, account, None, since, limit_bytes);
+    let handle = SessionHandle::new(full, account, state.peer, since, limit_bytes);
     if let Some(gap) = state.gap {
         handle.mailbox.add_gap(gap);
     }

@@ -168,7 +168,12 @@ impl Session {
     /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
     pub(super) fn reattach(&mut self, mut stream: ClientStream, id: &str) {
         self.recover_after_failover(id);
-        self.handle.set_peer(Some(stream.peer.ip()));
+        let peer = Some(stream.peer.ip());
+        if self.handle.peer() != peer {
+            self.handle.set_peer(peer);
+            // The mirror has the address too.
+            self.handle.changed();
+        }
         if let Some(earlier) = self.meter.take() {
             stream.meter().continue_from(&earlier);
         }

@@ -515,6 +515,9 @@ fn sessions(lines: &mut Lines) {
         },
         [Default::default()],
     );
+    let (account, address) = ("a@h".into(), [1, 2, 3, 4].into());
+    let message = messages::LoginStateFrom { account, address };
+    lines.add(message, [Default::default()]);
     let (host, after, limit) = (Some("h".into()), Some("a".into()), 2);
     lines.add(messages::SessionPage { host, after, limit }, [Vec::new()]);
     lines.acked(messages::Full {

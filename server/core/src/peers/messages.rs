@@ -442,6 +442,9 @@ protocol::messages! {
     /// Asks an account's home before a waiting login is admitted.
     77 => LoginState { account: String } -> Json<HomeState>;
 
+    /// Like [`LoginState`], but only the sessions from the login's address count. It needs `FeatureLevel::V0_7`.
+    93 => LoginStateFrom { account: String, address: IpAddr } -> Json<HomeState>;
+
     /// Like [`Back`], from a session that also has the room's other broadcasts up to `step`.
     78 => BackAtStep { who: SessionDescriptor, address: Jid, position: i64, step: u64 } -> (),
         route: |m| Route::by_name(m.who.full.bare_str()).for_room(m.address.bare_str()).without_timeout();

@@ -9,6 +9,7 @@ mod handshakes;
 mod line;
 mod pace;
 
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
@@ -58,6 +59,9 @@ const HOME_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const ARCHIVE_WEIGHT_MAX: u32 = 4;
 
 /// The answer of an account's home, which does most of a login's work. Members exchange it as JSON.
+///
+/// Only sessions from the login's own address count. The login has proved nothing yet, and its waiting time would otherwise show
+/// a stranger whether the account has a session.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct HomeState {
     pub has_session: bool,
@@ -74,8 +78,8 @@ pub fn is_resumption_likely(bound_at: SystemTime) -> bool {
     clock::now() > bound_at + CATCH_UP_TIME
 }
 
-/// Takes an account. It must not use the database.
-pub type AskHome = Box<dyn Fn(&str) -> BoxFuture<'static, HomeState> + Send + Sync>;
+/// Takes an account and the address of the client that logs in. It must not use the database.
+pub type AskHome = Box<dyn Fn(&str, IpAddr) -> BoxFuture<'static, HomeState> + Send + Sync>;
 
 /// How long a statement would now wait for a connection, beyond the one turn that keeps a pool busy.
 pub fn queue_delay(pools: &[PoolState]) -> Duration {
@@ -143,7 +147,7 @@ pub struct LoginQueue {
     ask_home: AskHome,
     waiting_for_home: Level,
     new: Line,
-    /// Logins to accounts that have a session, which they may resume or replace. They go before new ones.
+    /// Logins to accounts that have a session from the same address, which they may resume or replace. They go before new ones.
     returning: Line,
     pace: parking_lot::Mutex<Pace>,
     /// Logins to accounts whose session waits for its client. They go before all others.
@@ -240,9 +244,16 @@ impl LoginQueue {
     }
 
     /// Waits until a login may begin. Returns false if it must be refused.
-    pub async fn wait(&self, account: &str, pools: &(dyn Fn() -> Vec<PoolState> + Sync)) -> bool {
+    pub async fn wait(
+        &self,
+        account: &str,
+        address: IpAddr,
+        pools: &(dyn Fn() -> Vec<PoolState> + Sync),
+    ) -> bool {
         let began = Instant::now();
-        let Ok(Some(home)) = timeout(WAIT_MAX, self.wait_for_home(account, &pools())).await else {
+        let Ok(Some(home)) =
+            timeout(WAIT_MAX, self.wait_for_home(account, address, &pools())).await
+        else {
             return false;
         };
 
@@ -266,13 +277,18 @@ impl LoginQueue {
     }
 
     /// Keeps the other members from overloading the slowest one. Returns `None` if too many logins wait here.
-    async fn wait_for_home(&self, account: &str, pools: &[PoolState]) -> Option<HomeState> {
+    async fn wait_for_home(
+        &self,
+        account: &str,
+        address: IpAddr,
+        pools: &[PoolState],
+    ) -> Option<HomeState> {
         let busy_from = login_pool(pools).map_or(u32::MAX, |login| {
             BUSY_HOME_PER_CONNECTION * login.connections_max
         });
         let mut counted = None;
         loop {
-            let home = (self.ask_home)(account).await;
+            let home = (self.ask_home)(account, address).await;
             if home.catching_up < i64::from(busy_from) {
                 return Some(home);
             }
@@ -326,6 +342,7 @@ impl LoginQueue {
 #[cfg(test)]
 mod tests {
     use std::future::ready;
+    use std::net::Ipv4Addr;
     use std::sync::atomic::{AtomicU32, Ordering};
 
     use futures_util::FutureExt as _;
@@ -334,9 +351,11 @@ mod tests {
 
     use super::*;
 
+    const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
     fn queue() -> LoginQueue {
         LoginQueue::new(
-            Box::new(|account| {
+            Box::new(|account, _| {
                 ready(HomeState {
                     has_session: matches!(account, "online" | "disconnected"),
                     expects_resumption: account == "disconnected",
@@ -375,7 +394,7 @@ mod tests {
         let queue = queue();
         let busy = || vec![pool("login", 100, 0)];
         let mut waiting: Vec<_> = (0..=WAITING_MAX)
-            .map(|_| unconstrained(queue.wait("new", &busy)).boxed())
+            .map(|_| unconstrained(queue.wait("new", CLIENT, &busy)).boxed())
             .collect();
         let outcomes: Vec<_> = waiting
             .iter_mut()
@@ -390,7 +409,7 @@ mod tests {
         let queue = queue();
         let idle = || vec![pool("login", 0, 0)];
         queue.catching_up.set(1_000);
-        let mut login = queue.wait("new", &idle).boxed();
+        let mut login = queue.wait("new", CLIENT, &idle).boxed();
         assert_eq!((&mut login).now_or_never(), None);
 
         queue.catching_up.set(0);
@@ -414,11 +433,11 @@ mod tests {
         let queue = queue();
         let waiting = AtomicU32::new(100);
         let pools = || vec![pool("login", waiting.load(Ordering::Relaxed), 0)];
-        let mut returning = queue.wait("online", &pools).boxed();
+        let mut returning = queue.wait("online", CLIENT, &pools).boxed();
         assert_eq!((&mut returning).now_or_never(), None);
 
         waiting.store(0, Ordering::Relaxed);
-        let mut new = queue.wait("new", &pools).boxed();
+        let mut new = queue.wait("new", CLIENT, &pools).boxed();
         assert_eq!((&mut new).now_or_never(), None);
         assert!(returning.await && new.await);
     }
@@ -428,14 +447,14 @@ mod tests {
         let queue = queue();
         let waiting = AtomicU32::new(100);
         let pools = || vec![pool("login", waiting.load(Ordering::Relaxed), 0)];
-        let mut resuming = queue.wait("disconnected", &pools).boxed();
+        let mut resuming = queue.wait("disconnected", CLIENT, &pools).boxed();
         assert_eq!((&mut resuming).now_or_never(), None);
 
         waiting.store(0, Ordering::Relaxed);
         for account in ["online", "new"] {
-            assert_eq!(queue.wait(account, &pools).now_or_never(), None);
+            assert_eq!(queue.wait(account, CLIENT, &pools).now_or_never(), None);
         }
-        assert!(resuming.await && queue.wait("new", &pools).await);
+        assert!(resuming.await && queue.wait("new", CLIENT, &pools).await);
     }
 
     #[tokio::test(start_paused = true)]
@@ -443,7 +462,7 @@ mod tests {
         let admitted = async |account: &str| {
             let queue = queue();
             let pools = || vec![pool("login", 0, 8)];
-            let outcomes = join_all((0..4_000).map(|_| queue.wait(account, &pools))).await;
+            let outcomes = join_all((0..4_000).map(|_| queue.wait(account, CLIENT, &pools))).await;
             outcomes
                 .into_iter()
                 .filter(|has_passed| *has_passed)
@@ -499,7 +518,9 @@ mod tests {
                 .count()
         };
         let busy = || vec![pool("login", 100, 0)];
-        let mut line: Vec<_> = (0..50).map(|_| queue.wait("new", &busy).boxed()).collect();
+        let mut line: Vec<_> = (0..50)
+            .map(|_| queue.wait("new", CLIENT, &busy).boxed())
+            .collect();
         assert!(line.iter_mut().all(|login| login.now_or_never().is_none()));
         assert_eq!(handshakes(), 100);
 
@@ -517,8 +538,8 @@ mod tests {
         let queue = queue();
         let idle = || vec![pool("login", 0, 0)];
         let outcomes = tokio::join!(
-            queue.wait("at a busy home", &idle),
-            queue.wait("new", &idle)
+            queue.wait("at a busy home", CLIENT, &idle),
+            queue.wait("new", CLIENT, &idle)
         );
         assert_eq!(outcomes, (false, true));
         assert!(queue.try_enter(&idle()));

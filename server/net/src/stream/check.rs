@@ -220,7 +220,8 @@ impl LoginCheck<'_> {
         let time_left = self.admission_deadline.map_or(Duration::MAX, |deadline| {
             deadline.saturating_duration_since(Instant::now())
         });
-        let waiting = parts.logins.wait(self.account.as_str(), &pools);
+        let address = self.peer.ip();
+        let waiting = parts.logins.wait(self.account.as_str(), address, &pools);
         if tokio::time::timeout(time_left, waiting).await == Ok(true) {
             return Ok(());
         }

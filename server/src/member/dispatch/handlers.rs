@@ -446,11 +446,17 @@ impl Handle<Dispatcher> for messages::Sessions {
 impl Handle<Dispatcher> for messages::LoginState {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let parts = &dispatcher.parts;
-        receipt.answer(home_state::local(
-            &parts.sessions,
-            &parts.metrics,
-            &self.account,
-        ));
+        let state = home_state::local(&parts.sessions, &parts.metrics, &self.account, None);
+        receipt.answer(state);
+    }
+}
+
+impl Handle<Dispatcher> for messages::LoginStateFrom {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let parts = &dispatcher.parts;
+        let address = Some(self.address);
+        let state = home_state::local(&parts.sessions, &parts.metrics, &self.account, address);
+        receipt.answer(state);
     }
 }
 

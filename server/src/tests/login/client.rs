@@ -102,7 +102,7 @@ impl Server {
             admission: Arc::new(Admission::default()),
             attempts: Arc::new(Attempts::default()),
             logins: LoginQueue::new(
-                Box::new(|_| Box::pin(async { Default::default() })),
+                Box::new(|_, _| Box::pin(async { Default::default() })),
                 Default::default(),
                 1,
             ),
