@@ -408,6 +408,40 @@ describe("a family", { concurrency: 4 }, () => {
     await equals(() => [described(carla).left, described(carla).isGone], [false, undefined]);
   });
 
+  test("a new group at a deleted group's address is joined if the operator adds the user", async (t) => {
+    const [anna, bert, carla, eve] = await people(t, server, "anna", "bert", "carla", "eve");
+    const members = [bert.address, carla.address];
+    const group = await anna.chat.groups.create({ name: "Parents", members });
+    for (const { chat } of [bert, carla]) await chat.groups.join(group);
+    await anna.chat.groups.delete(group);
+    for (const one of [bert, carla]) {
+      await stopsJoining(server, one.address, group);
+      await equals(() => one.summary(group)?.isGone, true);
+    }
+
+    const access = ["--owner", eve.address, "--member", bert.address];
+    await server.command("room", "create", group, "roomname=Choir", "whois=anyone", ...access);
+    await eve.chat.groups.join(group);
+    const described = (device) => {
+      const { name, left, isGone } = device.summary(group) ?? {};
+      return [name, left, isGone];
+    };
+    for (const text of ["live", "after a restart"]) {
+      await equals(() => described(bert), ["Choir", false, undefined]);
+      await eve.say(group, text);
+      await bert.sees(group, text);
+      await bert.chat.close();
+      await restart(bert);
+    }
+
+    // A stranger's invitation still waits for an answer.
+    carla.sent.length = 0;
+    await eve.chat.groups.invite(group, carla.address);
+    await equals(() => carla.chat.groups.invitations.get().map(({ from }) => from), [eve.address]);
+    await equals(() => described(carla), ["Choir", false, undefined]);
+    assert.doesNotMatch(carla.sent.join(), new RegExp(`to="${group}/`));
+  });
+
   test("a blocked person keeps her name, and has her new one after the unblocking", async (t) => {
     const [anna, dora] = await people(t, server, "anna", "dora");
     await dora.chat.people.setProfile({ name: "Dora Lee" });

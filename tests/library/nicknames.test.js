@@ -6,6 +6,12 @@ import { Eider, eventually } from "./support/servers.js";
 
 const server = await new Eider().start();
 const PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
+const BOOKMARKS = "urn:xmpp:bookmarks:1";
+const PRIVATE_NODE = `<publish-options><x xmlns='jabber:x:data' type='submit'>
+  <field var='FORM_TYPE'><value>http://jabber.org/protocol/pubsub#publish-options</value></field>
+  <field var='pubsub#max_items'><value>max</value></field>
+  <field var='pubsub#send_last_published_item'><value>never</value></field>
+  <field var='pubsub#access_model'><value>whitelist</value></field></x></publish-options>`;
 const OWNER = "http://jabber.org/protocol/muc#owner";
 const NAMES = /名|anna|bert|carla/;
 const NEUTRAL = /^anon-[0-9a-f]{6}$/;
@@ -337,4 +343,31 @@ test("an anonymous public group shows no user name of those who have chosen none
     assert.equal(await neutralNickname(bert, group), undefined);
   });
   assert.doesNotMatch(seen, NAMES);
+});
+
+test("a random nickname is added to another app's bookmark, and so survives a restart", async (t) => {
+  const [anna] = await people(t, server, "anna");
+  const owner = await server.addUser("plaza-owner");
+  const group = "plaza@conference.localhost";
+  await server.command("room", "create", group, "membersonly=0", "--owner", owner);
+
+  const nickname = await plainSession(server, anna.address, async (app) => {
+    const ask = async (type, request) => {
+      const pubsub = `<pubsub xmlns='http://jabber.org/protocol/pubsub'>${request}</pubsub>`;
+      return (await app([`<iq type='${type}' id='b'>${pubsub}</iq>`])).join();
+    };
+    const conference = `<conference xmlns='${BOOKMARKS}' autojoin='true'/>`;
+    await ask(
+      "set",
+      `<publish node='${BOOKMARKS}'><item id='${group}'>${conference}</item></publish>${PRIVATE_NODE}`,
+    );
+    await restart(anna);
+    return eventually(async () => {
+      const stored = await ask("get", `<items node='${BOOKMARKS}'/>`);
+      return stored.match(/<nick>(.*)<\/nick>/)?.[1] ?? false;
+    }, 250);
+  });
+  assert.match(nickname, NEUTRAL);
+  await restart(anna);
+  assert.equal((await anna.say(group, "again")).nickname, nickname);
 });

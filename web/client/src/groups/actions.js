@@ -117,7 +117,7 @@ export class GroupActions {
         groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(logUnexpected));
     }
 
-    /** Writing to a group accepts its invitation, for all devices and later starts. @param {Group} group */
+    /** Keeps an answer by writing, or a random nickname, for all devices and later starts. @param {Group} group */
     async #keepAnswer(group) {
         const { connection } = this.#session;
         if (!connection || !group.needsBookmark) return;

@@ -16,7 +16,7 @@ import { describe } from '../protocol/discovery.js';
 import * as ns from '../protocol/ns.js';
 import { Job, serial } from '../tasks.js';
 import { MemberCache } from './members.js';
-import { isMarkedGone, membershipOf } from './membership.js';
+import { bookmarkOf, isMarkedGone, membershipOf } from './membership.js';
 import { isNeutral, neutralNickname, reservedNickname, reserveNickname } from './nicknames.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
@@ -83,7 +83,7 @@ export class Group {
     }
 
     get bookmark() {
-        return this.#facts.bookmark;
+        return bookmarkOf(this.#facts);
     }
 
     get isSubscribed() {
@@ -112,9 +112,13 @@ export class Group {
         return Boolean(this.#facts.isInviterTrusted);
     }
 
-    /** Whether the user has answered by writing, and no bookmark records that yet. */
+    /** Whether the user has answered by writing, or has got a random nickname, and nothing records that yet. */
     get needsBookmark() {
-        return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
+        const { bookmark, nickname, hidesNames } = this;
+        const isUnrecorded = bookmark
+            ? isNeutral(nickname) && !hidesNames && !bookmark.getChildText('nick')
+            : this.#facts.hasWritten;
+        return Boolean(isUnrecorded) && this.wantsJoin;
     }
 
     get isLocal() {
@@ -190,9 +194,13 @@ export class Group {
     /** Joins or leaves if the membership changes. @param {Facts} changes */
     learn(changes) {
         const { membership, wantsJoin, isListed, isAddedByUser, isAddedByOperator } = this;
-        this.#facts = { ...this.#facts, ...changes };
-        this.isGone ||= isMarkedGone(changes.bookmark);
+        // What the user did in a deleted group does not apply to a new one at its address.
+        const isDeleted = isMarkedGone(changes.bookmark) && !isMarkedGone(this.#facts.bookmark);
+        const forgotten = isDeleted && { hasWritten: false, isRemoved: false };
+        this.#facts = { ...this.#facts, ...changes, ...forgotten };
+        this.isGone ||= isDeleted;
         if (this.wantsJoin !== wantsJoin) this.update();
+        if (isDeleted && !this.isSubscribed) this.nickname = undefined;
         const hasNewOrigin =
             this.isAddedByUser !== isAddedByUser || this.isAddedByOperator !== isAddedByOperator;
         if (this.membership !== membership) this.members.forget();

@@ -21,6 +21,10 @@ export const isMarkedGone = (bookmark) =>
     !isTrue(bookmark?.attrs.autojoin) &&
     Boolean(bookmark?.getChild('extensions')?.getChild('gone', ns.EIDER_CLIENT));
 
+/** The bookmark, unless it is that of a deleted group, and the user belongs to a new one at its address. @param {Facts} facts */
+export const bookmarkOf = ({ bookmark, details }) =>
+    details && isMarkedGone(bookmark) ? undefined : bookmark;
+
 /**
  * An `occupant` joins with each session. A `subscriber` (MUC/Sub) sends and receives without joining. An `invited` user is a
  * member, but her sessions wait for her answer.
@@ -28,12 +32,15 @@ export const isMarkedGone = (bookmark) =>
  * @returns {'occupant' | 'subscriber' | 'invited' | 'removed' | 'left' | 'none'}
  */
 export function membershipOf(facts) {
-    const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
+    const { isSubscribed, listing, isAdded, isRemoved } = facts;
+    const bookmark = bookmarkOf(facts);
     if (isRemoved) return 'removed';
     if (isTrue(bookmark?.attrs.autojoin)) return 'occupant';
     if (isSubscribed) return 'subscriber';
     if (isMarkedGone(bookmark) && !listing) return 'removed';
     if (bookmark || listing === 'left') return 'left';
     if (listing !== 'member' && !isAdded) return 'none';
-    return facts.isInviterTrusted || facts.hasWritten ? 'occupant' : 'invited';
+    // The known invitation may be the one to the deleted group, so only the new group's record counts.
+    const isInviterKnown = !facts.bookmark || facts.details?.isAddedByOperator;
+    return (facts.isInviterTrusted && isInviterKnown) || facts.hasWritten ? 'occupant' : 'invited';
 }
