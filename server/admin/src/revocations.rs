@@ -143,14 +143,16 @@ pub async fn apply(
     undo_since: Option<Timestamp>,
 ) -> Result<Applied, Error> {
     let entries = with_file(&config.data_directory, Entries::read).await?;
-    apply_entries(storage, config, entries, undo_since).await
+    apply_entries(storage, config, entries, undo_since, &HashSet::new()).await
 }
 
+/// The entries of the `superseded` subjects are lost although the database has later revocations of them.
 async fn apply_entries(
     storage: &dyn Storage,
     config: &Config,
     entries: Entries,
     undo_since: Option<Timestamp>,
+    superseded: &HashSet<String>,
 ) -> Result<Applied, Error> {
     let directory = &config.data_directory;
     let mut applied = Applied {
@@ -177,7 +179,7 @@ async fn apply_entries(
         let is_outdated = can_be_given_back(&new.access) && Some(&new.at) < times.get(UNRECORDED);
         let is_lost =
             horizon.keeps(&new.subject, new.at) && Some(&new.at) > times.get(&new.subject);
-        if is_lost && !is_outdated {
+        if (is_lost || superseded.contains(&new.subject)) && !is_outdated {
             lost.push(new);
         }
     }
@@ -193,7 +195,7 @@ async fn apply_entries(
     given_up.extend_from_slice(&undone);
     storage.revocations_settle(&given_up).await?;
 
-    applied.changes = repeat(storage, directory, lost, erasures).await?;
+    applied.changes = repeat(storage, directory, lost, erasures, superseded).await?;
     applied.given_back = undone::describe(storage, &undone).await?;
     Ok(applied)
 }
@@ -204,6 +206,7 @@ async fn repeat(
     directory: &Path,
     mut lost: Vec<Revocation>,
     erasures: LostErasures,
+    superseded: &HashSet<String>,
 ) -> Result<Vec<String>, Error> {
     // The archive of a destroyed room gets a revocation of its own, so that a later start can repeat a deletion that fails.
     let histories = Vec::from_iter(lost.iter().filter_map(Revocation::destroyed_history));
@@ -224,7 +227,11 @@ async fn repeat(
     let deletions = Vec::from_iter(lost.extract_if(.., is_deletion));
     let mut changes = Vec::new();
     for one in &lost {
-        let mut revoked = storage.revocation_apply(one, Cause::Consequence).await?;
+        let mut revoked = if superseded.contains(&one.subject) {
+            storage.revocation_merge(one, Cause::Consequence).await?
+        } else {
+            storage.revocation_apply(one, Cause::Consequence).await?
+        };
         revoked.retain(|one| !matches!(one, Revoked::Host(host) if erasures.is_due(host)));
         for change in &revoked {
             if let Revoked::Node(owner, node)

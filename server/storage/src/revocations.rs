@@ -408,7 +408,7 @@ pub trait Revocations: Sql {
         revocation: &Revocation,
         _cause: Cause,
     ) -> Result<Vec<Revoked>, Error> {
-        let Some(mut plan) = Plan::of(self, revocation).await? else {
+        let Some(mut plan) = Plan::of(self, revocation, Age::Newest).await? else {
             return Ok(Vec::new());
         };
         plan.add(set_time(revocation));
@@ -416,9 +416,25 @@ pub trait Revocations: Sql {
         Ok(plan.revoked)
     }
 
+    /// Like [`Revocations::revocation_apply`], for a subject that has changed since, without knowing this revocation. The
+    /// restrictions of both stay, and the result is recorded as a new revocation.
+    async fn revocation_merge(
+        &self,
+        revocation: &Revocation,
+        _cause: Cause,
+    ) -> Result<Vec<Revoked>, Error> {
+        let Some(mut plan) = Plan::of(self, revocation, Age::Superseded).await? else {
+            return Ok(Vec::new());
+        };
+        let text = record(self.dialect(), "SELECT CAST($1 AS text) AS subject");
+        plan.add(statement!(text, revocation.subject));
+        self.transact(Transaction::of(plan.statements)).await?;
+        Ok(plan.revoked)
+    }
+
     /// What [`Revocations::revocation_apply`] would take away. It changes nothing.
     async fn revocation_effects(&self, revocation: &Revocation) -> Result<Vec<Revoked>, Error> {
-        let plan = Plan::of(self, revocation).await?;
+        let plan = Plan::of(self, revocation, Age::Newest).await?;
         Ok(plan.unwrap_or_default().revoked)
     }
 
@@ -553,9 +569,21 @@ struct Plan {
     revoked: Vec<Revoked>,
 }
 
+/// How a revocation relates to the stored state. That matters only for lists which are otherwise replaced.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Age {
+    Newest,
+    /// The stored state has a later change.
+    Superseded,
+}
+
 impl Plan {
     /// `None` if the revocation does not concern this database.
-    async fn of<S: Sql + ?Sized>(sql: &S, revocation: &Revocation) -> Result<Option<Plan>, Error> {
+    async fn of<S: Sql + ?Sized>(
+        sql: &S,
+        revocation: &Revocation,
+        age: Age,
+    ) -> Result<Option<Plan>, Error> {
         let mut plan = Plan::default();
         match (Subject::parse(&revocation.subject), &revocation.access) {
             (Some(Subject::Account(account)), Access::Account(access)) => {
@@ -579,7 +607,7 @@ impl Plan {
                 list.reduce(sql, (kept, revocation.at), &mut plan).await?;
             }
             (Some(Subject::Hosts), Access::Hosts(newest)) => {
-                hosts::reduce_hosts(sql, newest, &mut plan).await?;
+                hosts::reduce_hosts(sql, newest, age, &mut plan).await?;
             }
             (Some(Subject::Link(id)), Access::ExtraUses(left)) => {
                 lists::reduce_uses(sql, id, *left, &mut plan).await?;
@@ -594,7 +622,7 @@ impl Plan {
                 nodes::reduce_affiliate(sql, (node, member), access, &mut plan).await?;
             }
             (Some(Subject::Blocks(account)), Access::Blocks(lists)) => {
-                contacts::restore_blocks(sql, account, lists, &mut plan).await?;
+                contacts::restore_blocks(sql, account, lists, age, &mut plan).await?;
             }
             (Some(Subject::Contacts(account)), Access::Contacts(former)) => {
                 contacts::reduce_contacts(sql, account, former, &mut plan).await?;

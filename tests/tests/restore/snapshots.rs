@@ -5,6 +5,7 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::load::scram::Hash;
 use eider_tests::scripts::client::{Client, Transport};
 
+use super::contacts::pubsub;
 use super::{CONFIG, PASSWORD, file};
 use crate::backups::shell;
 use crate::commands::run;
@@ -125,5 +126,93 @@ async fn a_server_that_has_missed_nothing_keeps_running_and_sends_its_own() -> R
     let login = scram(&server, Hash::Sha256, "third-password").await?;
     assert_eq!(login, "success");
     ensure!(!server.log_of_run().contains("restarting"));
+    Ok(())
+}
+
+async fn anna(server: &Server) -> Result<Client> {
+    Client::log_in(Transport::Direct, server, ("anna", PASSWORD), "desk").await
+}
+
+async fn ask(client: &mut Client, kind: &str, payload: &str) -> Result<String> {
+    let answer = client.ask(kind, "q", payload).await?;
+    ensure!(answer.attr("type") == Some("result"), "{answer}");
+    Ok(answer.to_string())
+}
+
+/// Has Anna and her host shut out the domain `NAME.test`, and replaces the content of her node with the item `NAME`.
+async fn restrict(server: &Server, name: &str) -> Result<()> {
+    let mut anna = anna(server).await?;
+    for payload in [
+        format!("<block xmlns='urn:xmpp:blocking'><item jid='{name}.test'/></block>"),
+        format!(
+            "<query xmlns='jabber:iq:privacy'><list name='{name}'><item action='deny' order='1'/></list></query>"
+        ),
+        format!(
+            "<prefs xmlns='urn:xmpp:mam:2' default='always'><always/><never><jid>doctor@{name}.test</jid></never></prefs>"
+        ),
+    ] {
+        ask(&mut anna, "set", &payload).await?;
+    }
+    pubsub(&mut anna, "set", "#owner", "<purge node='news'/>").await?;
+    let item = format!("<item id='{name}'><note xmlns='urn:example'/></item>");
+    let publish = format!("<publish node='news'>{item}</publish>");
+    pubsub(&mut anna, "set", "", &publish).await?;
+    let setting = format!("host set shop.test blocklist={name}.test");
+    run(server, &setting, "").await.map(drop)
+}
+
+/// Waits until the destination has the newest revocations of [`restrict`].
+async fn until_restrictions_are_sent(server: &Server) -> Result<()> {
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    for kind in ["blocks %", "purged %", "list hosts%"] {
+        let sql = "SELECT subject, at FROM revocation WHERE subject LIKE ?1";
+        let (subject, at): (String, i64) = database.query_row(sql, [kind], |row| row.try_into())?;
+        let entry = format!(r#""subject":"{subject}","at":{at},"#);
+        let is_sent = async || {
+            let sent = shell(server, None, "cat destination/*/revocations")?;
+            Ok(sent.contains(&entry))
+        };
+        until(&entry, is_sent).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_was_restricted_or_published_meanwhile_stays() -> Result<()> {
+    let server = with_snapshot().await?;
+    server.run()?;
+    run(&server, "host add shop.test --no-dns", "").await?;
+    pubsub(
+        &mut anna(&server).await?,
+        "set",
+        "",
+        "<create node='news'/>",
+    )
+    .await?;
+    server.terminate()?;
+    shell(&server, None, "rm -r snapshot; cp -a data snapshot")?;
+
+    server.run()?;
+    restrict(&server, "missed").await?;
+    until_restrictions_are_sent(&server).await?;
+    server.terminate()?;
+    shell(&server, None, ROLLING_BACK)?;
+    start_behind(&server).await?;
+    restrict(&server, "meanwhile").await?;
+    shell(&server, None, "mv away destination")?;
+    until_logged(&server, "ready_ms", 2).await?;
+
+    let mut anna = anna(&server).await?;
+    for answer in [
+        ask(&mut anna, "get", "<blocklist xmlns='urn:xmpp:blocking'/>").await?,
+        ask(&mut anna, "get", "<query xmlns='jabber:iq:privacy'/>").await?,
+        ask(&mut anna, "get", "<prefs xmlns='urn:xmpp:mam:2'/>").await?,
+        run(&server, "--json host show shop.test", "").await?,
+    ] {
+        let has_both = answer.contains("missed") && answer.contains("meanwhile");
+        ensure!(has_both, "{answer}");
+    }
+    let items = pubsub(&mut anna, "get", "", "<items node='news'/>").await?;
+    ensure!(items.contains("meanwhile"), "{items}");
     Ok(())
 }

@@ -3,12 +3,11 @@
 //! Usually the newest revocation of a subject stands for all earlier ones. That does not hold for one that such a server has
 //! recorded meanwhile: if it has logged out a device, its revocation of the account still allows the replaced password.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
-use eider_base::clock;
 use eider_config::Config;
-use eider_storage::{Storage, Timestamp, identity};
+use eider_storage::{Access, Revocation, Storage, Timestamp, identity};
 
 use super::{
     BeforeCommand, Entries, Error, apply_entries, can_be_given_back, log_applied, with_file,
@@ -32,6 +31,15 @@ pub(crate) async fn newest_known(
     Ok(newest.unwrap_or_default())
 }
 
+/// Whether any later revocation of the subject includes this one, as a later purge of a node does. A room's does not, because it
+/// may be a change of settings.
+fn is_covered_by_later(revocation: &Revocation) -> bool {
+    match revocation.access {
+        Access::Destroyed => revocation.destroyed_history().is_none(),
+        _ => !can_be_given_back(&revocation.access),
+    }
+}
+
 /// Applies the revocations in the directory `fetched`, and returns whether the server has missed any. It knew none after
 /// `known_until`.
 pub(crate) async fn apply(
@@ -50,18 +58,16 @@ pub(crate) async fn apply(
         return Ok(false);
     }
 
-    for entry in entries.all.values_mut() {
-        let missed = &mut entry.revocation;
-        if let Some(own) = times.get(&missed.subject)
-            && *own > missed.at
-            && can_be_given_back(&missed.access)
-        {
-            missed.at = clock::timestamp().max(Timestamp(own.0 + 1));
+    let mut superseded = HashSet::new();
+    for entry in entries.all.values() {
+        let missed = &entry.revocation;
+        if times.get(&missed.subject) > Some(&missed.at) && !is_covered_by_later(missed) {
+            superseded.insert(missed.subject.clone());
         }
     }
 
     let before = BeforeCommand::read(storage).await;
-    log_applied(apply_entries(storage, config, entries, None).await)?;
+    log_applied(apply_entries(storage, config, entries, None, &superseded).await)?;
     // The file is sent to the destination next, and must then have the result of both revocations.
     before
         .copy_later_ones(storage, &config.data_directory)

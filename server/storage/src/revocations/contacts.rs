@@ -6,11 +6,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
-use super::{Access, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
-use crate::Error;
+use super::{Access, Age, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
+use crate::codec::{decode_strings, encode_archive_preferences, encode_strings};
 use crate::roster::REMOVALS_MAX;
 use crate::sql::{Sql, statement};
+use crate::{ArchiveDefault, ArchivePreferences, Error};
 
 /// Limits the size of a revocation, which a user can cause as often as she likes.
 const LISTS_BYTES_MAX: usize = 256 << 10;
@@ -69,6 +71,7 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
     sql: &S,
     account: Stamp,
     encrypted: &str,
+    age: Age,
     plan: &mut Plan,
 ) -> Result<(), Error> {
     let secret = meta(sql, SECRET_SALT_KEY).await?;
@@ -78,6 +81,12 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
     };
     let stored = read_lists(sql, account).await?.unwrap_or_default();
     newest.3 &= stored.3;
+    if age == Age::Superseded {
+        let blocked = union(decode_strings(&stored.0)?, decode_strings(&newest.0)?);
+        newest.0 = encode_strings(&blocked);
+        newest.1 = join(&stored.1, newest.1, join_privacy_lists);
+        newest.2 = join(&stored.2, newest.2, join_preferences);
+    }
     if stored != newest {
         let (blocked, privacy_lists, preferences, is_listed) = newest;
         let text = "UPDATE account SET blocked = $2, privacy_lists = $3, archive_preferences = $4,
@@ -96,6 +105,51 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
         plan.revoked.push(Revoked::Blocks(address));
     }
     Ok(())
+}
+
+fn union(mut all: Vec<String>, more: Vec<String>) -> Vec<String> {
+    all.extend(more);
+    all.sort_unstable();
+    all.dedup();
+    all
+}
+
+/// Joins a stored column with its earlier form. The stored one stays if either cannot be parsed.
+fn join(
+    stored: &Option<String>,
+    earlier: Option<String>,
+    both: fn(&str, &str) -> Option<String>,
+) -> Option<String> {
+    match (stored, earlier) {
+        (Some(stored), Some(earlier)) => both(stored, &earlier).or_else(|| Some(stored.clone())),
+        (stored, earlier) => stored.clone().or(earlier),
+    }
+}
+
+/// Adds the lists that only `earlier` has. The rules of two lists with one name cannot be joined, because their order matters.
+fn join_privacy_lists(stored: &str, earlier: &str) -> Option<String> {
+    let mut all: Value = serde_json::from_str(stored).ok()?;
+    let earlier: Value = serde_json::from_str(earlier).ok()?;
+    let lists = all.get_mut("lists")?.as_object_mut()?;
+    for (name, items) in earlier["lists"].as_object()? {
+        lists.entry(name.as_str()).or_insert_with(|| items.clone());
+    }
+    if all["default"].is_null() {
+        all["default"] = earlier["default"].clone();
+    }
+    Some(all.to_string())
+}
+
+/// Keeps the stricter default, and every address that either never archives.
+fn join_preferences(stored: &str, earlier: &str) -> Option<String> {
+    let mut all: ArchivePreferences = serde_json::from_str(stored).ok()?;
+    let earlier: ArchivePreferences = serde_json::from_str(earlier).ok()?;
+    if all.default == ArchiveDefault::Always || earlier.default == ArchiveDefault::Never {
+        all.default = earlier.default;
+    }
+    all.never = union(all.never, earlier.never);
+    all.always.retain(|jid| !all.never.contains(jid));
+    Some(encode_archive_preferences(&all))
 }
 
 fn contact_digest(account: Stamp, jid: &str) -> i64 {

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::contacts::{decrypt, encrypt};
 use super::rooms::days_kept;
-use super::{Plan, Revocation, Revoked, SECRET_SALT_KEY, digest_of, meta, record};
+use super::{Age, Plan, Revocation, Revoked, SECRET_SALT_KEY, digest_of, meta, record};
 use crate::codec::random_hex;
 use crate::sql::{Dialect, Sql, Statement, statement};
 use crate::{Error, HOSTS_VERSION_KEY, StoredHostState};
@@ -42,7 +42,10 @@ const CHOICES: [(&str, &[&str], usize); 5] = [
     ("archive_force", &["off", "none", "on"], 1),
 ];
 /// Lists that restrict nothing if they are empty.
-const RESTRICTING: [&str; 4] = ["blocklist", "allowlist", "features_off", "rooms.ban_lists"];
+const RESTRICTING: [&str; 4] = ["blocklist", ALLOWLIST, "features_off", "rooms.ban_lists"];
+const ALLOWLIST: &str = "allowlist";
+/// The most entries that the configuration accepts in such a list.
+const LIST_MAX: usize = 1_000;
 const RETENTION: &str = "archive_retention_days";
 const ADMINS: &str = "admins";
 const ANONYMOUS_DOMAINS: &str = "anonymous_domains";
@@ -156,12 +159,16 @@ impl HostsAccess {
     }
 
     /// Gives options their newest values if those are stricter, and returns their keys. A restricting list is replaced, because
-    /// two lists that were joined could exceed their limit, and two without a common entry would allow everything.
-    fn restrict(&self, host: &str, secret: &[u8], options: &mut Options) -> Vec<String> {
+    /// two lists that were joined could exceed their limit, and two without a common entry would allow everything. Only a list
+    /// that may have changed since is joined.
+    fn restrict(&self, host: &str, secret: &[u8], age: Age, options: &mut Options) -> Vec<String> {
         let lists = self.lists.get(host);
         let mut stricter: Options = lists
             .and_then(|lists| decrypt(secret, lists))
             .unwrap_or_default();
+        if age == Age::Superseded {
+            join_lists(&mut stricter, options);
+        }
         stricter.retain(|key, list| options.get(key) != Some(&*list));
         let days = |options: &Options| options.get(RETENTION).map_or(i64::MAX, days_kept);
         if days(&stricter) >= days(options) {
@@ -194,9 +201,32 @@ impl HostsAccess {
     }
 }
 
+/// Adds the restrictions of the stored lists to the `earlier` ones. The stored entries have priority if there are too many,
+/// or if two allowlists have none in common.
+fn join_lists(earlier: &mut Options, stored: &Options) {
+    for key in RESTRICTING {
+        let list = earlier.get_mut(key).and_then(Value::as_array_mut);
+        let own = stored.get(key).and_then(Value::as_array);
+        let Some((list, own)) = list.zip(own.filter(|own| !own.is_empty())) else {
+            continue;
+        };
+        if key == ALLOWLIST {
+            list.retain(|entry| own.contains(entry));
+        } else {
+            list.retain(|entry| !own.contains(entry));
+            list.splice(..0, own.iter().cloned());
+            list.truncate(LIST_MAX.max(own.len()));
+        }
+        if list.is_empty() {
+            list.clone_from(own);
+        }
+    }
+}
+
 pub(super) async fn reduce_hosts<S: Sql + ?Sized>(
     sql: &S,
     newest: &HostsAccess,
+    age: Age,
     plan: &mut Plan,
 ) -> Result<(), Error> {
     let secret = meta(sql, SECRET_SALT_KEY).await?.unwrap_or_default();
@@ -219,7 +249,7 @@ pub(super) async fn reduce_hosts<S: Sql + ?Sized>(
             let (account, host) = (admin.as_str().unwrap_or_default().to_owned(), host.clone());
             plan.revoked.push(Revoked::Admin { account, host });
         }
-        let keys = newest.restrict(&host, &secret, &mut options);
+        let keys = newest.restrict(&host, &secret, age, &mut options);
         if !keys.is_empty() {
             plan.revoked.push(Revoked::HostOptions(host.clone(), keys));
         }
