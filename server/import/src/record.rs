@@ -220,6 +220,9 @@ pub struct Node {
     /// In a pubsub service, these replace `subscribers`: the subscriptions of each JID.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub subscriptions: BTreeMap<String, Vec<Subscription>>,
+    /// In a pubsub service, the bare JIDs of up to 100 publishers of its items. The staging area adds them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub posters: Vec<String>,
 }
 
 /// The field of [`Node::config`] with the parent of a pubsub service's node (XEP-0248). The parent's record comes first.

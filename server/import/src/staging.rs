@@ -42,6 +42,7 @@ const COUNTS_MAX: usize = 200_000;
 ///
 /// `record.key` and `record.digest` are fingerprints of [`Record::key`] and of the whole record. `at` orders messages, items and
 /// uploads, and `size` is that of an uploaded file. `member` has the members of shared groups, by the `key` of their group.
+/// `poster` has the publishers of the items in each node of a pubsub service.
 ///
 /// `unread` lists the kinds of data that could not be read completely; an empty host or name stands for all. `present` lists the
 /// kinds of which each source has records for each owner, and `covered` the kinds that each source covers. A row of `covered`
@@ -60,6 +61,7 @@ const SCHEMA: &str = "
         file INTEGER, line INTEGER, json TEXT);
     CREATE TABLE member (
         owner INTEGER, key INTEGER, name TEXT, is_rejected INTEGER DEFAULT 0, PRIMARY KEY (owner, key, name)) WITHOUT ROWID;
+    CREATE TABLE poster (owner INTEGER, node TEXT, jid TEXT, PRIMARY KEY (owner, node, jid)) WITHOUT ROWID;
     CREATE TABLE unread (host TEXT, name TEXT, kind INTEGER, PRIMARY KEY (host, name, kind)) WITHOUT ROWID;
     CREATE TABLE present (owner INTEGER, source INTEGER, kind INTEGER, PRIMARY KEY (owner, source, kind)) WITHOUT ROWID;
     CREATE TABLE covered (host TEXT, name TEXT, source INTEGER, kind INTEGER, PRIMARY KEY (host, name, source, kind)) WITHOUT ROWID;
@@ -364,6 +366,12 @@ impl Sink for Staging {
                     params![id, key, member],
                 )?;
             }
+        }
+        if let (Record::Item(item), true) = (&record, owner.name.is_empty()) {
+            let publisher = item.publisher.as_deref().unwrap_or_default();
+            let bare = publisher.split('/').next();
+            let sql = "INSERT OR IGNORE INTO poster VALUES (?, ?, ?)";
+            self.run(sql, params![id, item.node, bare])?;
         }
         let is_head = matches!(kind, Kind::Account | Kind::Room);
         if is_head && let Some(problem) = self.merge_head(id, &owner.name, &mut record)? {

@@ -245,3 +245,27 @@ async fn an_erased_host_leaves_no_names_and_can_be_imported_again() -> Result<()
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_nodes_that_an_erasure_deletes_do_not_come_back() -> Result<()> {
+    let (old, mut anna) = old_server().await?;
+    create(&mut anna, "wall", &[("publish_model", "open")]).await?;
+    publish(&mut anna, "wall", "hers").await?;
+    publish(&mut log_in(&old, "bert", "desk").await?, "wall", "his").await?;
+    let directory = export(&old, "export").await?;
+    let new = Server::start(Kind::Eider, "")?;
+    new.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    run(&new, "user erase anna@localhost", "").await?;
+
+    for _ in 0..2 {
+        let report = import_path(&new, &directory, &[])?;
+        for node in [DIARY, "friends", "tree"] {
+            let answer = items(&new, "bert", node).await?;
+            ensure!(answer.contains("item-not-found"), "{answer}");
+        }
+        ensure!(report.has("skipped", "its owner was erased"), "{report:?}");
+        let wall = items(&new, "bert", "wall").await?;
+        ensure!(wall.contains("text-hers") && wall.contains("text-his"));
+    }
+    Ok(())
+}

@@ -90,6 +90,9 @@ impl Staging {
             if let Record::Group { name, members, .. } = &mut record {
                 *members = self.members(cursor.owner, key, name, (file, line))?;
             }
+            if let Record::Node(node) = &mut record {
+                node.posters = self.posters(cursor.owner, &node.node)?;
+            }
             if let Record::Room(room) = &mut record {
                 let last = self.last_private_message(cursor.owner)?;
                 room.past.private_until = room.past.private_until.max(last);
@@ -108,6 +111,13 @@ impl Staging {
         }
         cursor.is_done = true;
         Ok((records, origins))
+    }
+
+    fn posters(&self, host: i64, node: &str) -> Result<Vec<String>, Error> {
+        let sql = "SELECT jid FROM poster WHERE owner = ? AND node = ? LIMIT 100";
+        let mut query = self.db.prepare_cached(sql)?;
+        let jids = query.query_map(params![host, node], |row| row.get(0))?;
+        Ok(jids.collect::<Result<_, _>>()?)
     }
 
     /// The time of the last message in a room's private past. A later time could also hide what has been written on Eider.
