@@ -99,7 +99,7 @@ impl Database {
         }
 
         let mut lock = PgConnection::connect(&self.dsn).await?;
-        let locking = sqlx::raw_sql("BEGIN; LOCK TABLE accounts");
+        let locking = sqlx::raw_sql("BEGIN; LOCK TABLE account");
         locking.execute(&mut lock).await?;
         for client in &mut crowd {
             begin_login(client).await?;
