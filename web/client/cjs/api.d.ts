@@ -318,7 +318,7 @@ export interface Conversation {
         options?: SendOptions & { mayBeUnencrypted?: boolean },
     ): Promise<string>;
     /**
-     * Whether the message may be from before `setPublic` opened its group. It cannot be edited then, and a reply sends neither its
+     * Whether the message may be from before its group became public. It cannot be edited then, and a reply sends neither its
      * text nor its author.
      */
     isPrivate(message: Message): boolean;
@@ -620,7 +620,7 @@ export interface GroupRights {
     isForEverybody?: boolean;
     /** Whether it is public and shows addresses only to admins. Others may then get only the admins from `members`. */
     isAnonymous?: boolean;
-    /** The random nickname that the user has got in a group that has become public, until she chooses one with `join`. */
+    /** The random nickname that the user has in an anonymous public group, until she chooses one with `join`. */
     neutralNickname?: string;
     /** False for a muted user, and for the readers of a channel. */
     mayWrite?: boolean;

@@ -25,7 +25,7 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_RXK5LFO7 = require("./chunk-RXK5LFO7.js");
+var import_chunk_HZ6Q5LTE = require("./chunk-HZ6Q5LTE.js");
 var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_RXK5LFO7.createChat)(
+      chat = (0, import_chunk_HZ6Q5LTE.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

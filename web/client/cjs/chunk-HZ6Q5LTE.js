@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_RXK5LFO7_exports = {};
-__export(chunk_RXK5LFO7_exports, {
+var chunk_HZ6Q5LTE_exports = {};
+__export(chunk_HZ6Q5LTE_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_RXK5LFO7_exports);
+module.exports = __toCommonJS(chunk_HZ6Q5LTE_exports);
 var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
@@ -937,6 +937,8 @@ var Timeline = class {
   /** @param {Connection} connection */
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
+    if (group?.isGone && group.membership === "removed")
+      throw new import_chunk_WYRSUOJD.ChatError("gone", "The group has been deleted.");
     if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return new import_chunk_NCM4EILU.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
@@ -1539,7 +1541,6 @@ var Conversation = class {
     return id;
   }
 };
-var RESERVATIONS_AT_ONCE = 100;
 var neutralNickname = () => `anon-${(0, import_chunk_RFGHASBJ.randomId)().slice(-6)}`;
 var isNeutral = (nickname = "") => /^anon-[\da-f]{6}$/.test(nickname);
 async function reservedNickname(connection, group) {
@@ -1551,25 +1552,6 @@ function reserveNickname(connection, group, nickname) {
   const fields = (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.MUC}#register`, "muc#register_roomnick": nickname });
   const query = (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, fields);
   return connection.request("set", query, group);
-}
-async function reserveNeutralNicknames(connection, group) {
-  const request = (type, items) => connection.request(type, (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MUC_ADMIN }, items), group);
-  const taken = /* @__PURE__ */ new Set();
-  for (const affiliation of ["owner", "admin", "member"]) {
-    const list = await request("get", [(0, import_chunk_RFGHASBJ.export_xml)("item", { affiliation })]);
-    const items = [];
-    for (const item of list?.getChildren("item") ?? []) {
-      const { jid } = item.attrs;
-      if (!jid?.includes("@")) continue;
-      let nick;
-      do
-        nick = neutralNickname();
-      while (taken.has(nick));
-      taken.add(nick);
-      items.push((0, import_chunk_RFGHASBJ.export_xml)("item", { jid, affiliation, nick }, item.getChild("reason")));
-    }
-    while (items.length > 0) await request("set", items.splice(0, RESERVATIONS_AT_ONCE));
-  }
 }
 var isAdmin = (role) => role === "owner" || role === "admin";
 var roleIn = (members, account) => members.find(({ address }) => address === account)?.role ?? "none";
@@ -1585,7 +1567,7 @@ function rightsIn(group, members, account) {
     isChannel,
     isForEverybody,
     isAnonymous: group.isAnonymousAndPublic,
-    ...group.hidesNames && isNeutral(group.nickname) && { neutralNickname: group.nickname },
+    ...group.isAnonymousAndPublic && isNeutral(group.nickname) && { neutralNickname: group.nickname },
     mayWrite: isChannel ? hasVoice : !isMuted,
     mayInvite: isAdmin(role) || isOpenToInvitations && group.takesPart && !isMuted,
     mayEdit: isOwner,
@@ -1625,6 +1607,7 @@ var SHOWN_MEMBERS = {
 var OWN_SETTINGS = [
   "announcemembers",
   "hidehistory",
+  "hidemembers",
   "onlyadminswrite",
   "openhistory",
   "reservednick"
@@ -1678,7 +1661,7 @@ var GroupActions = class {
     );
     groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(import_chunk_WYRSUOJD.logUnexpected));
   }
-  /** Writing to a group accepts its invitation, for all devices and later starts. @param {Group} group */
+  /** Keeps an answer by writing, or a random nickname, for all devices and later starts. @param {Group} group */
   async #keepAnswer(group) {
     const { connection } = this.#session;
     if (!connection || !group.needsBookmark) return;
@@ -1786,20 +1769,18 @@ var GroupActions = class {
     const change = (settings) => connection.request("set", configuration(settings), to);
     if (isPublic) {
       const needsMark = isSet("whois", ["anyone"]) && isSet("announcemembers", ["0"]);
-      const hidden = { ...HIDDEN_MEMBERS, ...needsMark && { announcemembers: "1" } };
+      const opened = { membersonly: "0", ...needsMark && { announcemembers: "1" } };
       if (!isSet("membersonly")) {
-        await change({ ...hidden, membersonly: "0" });
+        await change({ ...opened, ...HIDDEN_MEMBERS });
         return;
       }
-      if (!isSet("reservednick", ["0", "1"])) {
+      if (!isSet("openhistory", ["0", "1"])) {
         throw new import_chunk_WYRSUOJD.ChatError(
           "unsupported",
           "The group's server would show its earlier messages and its members' names to strangers."
         );
       }
-      await change(hidden);
-      await reserveNeutralNicknames(connection, to);
-      await change({ membersonly: "0", reservednick: "1" });
+      await change({ ...opened, hidemembers: "1" });
       return;
     }
     await change({ membersonly: "1" });
@@ -1941,9 +1922,10 @@ var GroupActions = class {
   /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
   async #bookmark(connection, group, autojoin, password) {
     const secret = password ?? group.bookmark?.getChildText("password");
-    const nickname = isNeutral(group.nickname) ? void 0 : group.nickname;
-    const extensions = (group.bookmark?.getChild("extensions")?.getChildElements() ?? []).filter((child) => child !== group.privateMark);
-    if (group.info && !group.isPublic || isNeutral(group.nickname))
+    const isHidden = group.hidesNames && isNeutral(group.nickname);
+    const nickname = isHidden ? void 0 : group.nickname;
+    const extensions = (group.bookmark?.getChild("extensions")?.getChildElements() ?? []).filter((child) => child !== group.privateMark && !child.is("gone", import_chunk_WYRSUOJD.EIDER_CLIENT));
+    if (group.info && !group.isPublic || isHidden && !group.isVisitor)
       extensions.push((0, import_chunk_RFGHASBJ.export_xml)("private", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }));
     const bookmark = (0, import_chunk_RFGHASBJ.export_xml)(
       "conference",
@@ -1960,14 +1942,19 @@ var GroupActions = class {
     this.#groups.setBookmark(group.address, bookmark);
   }
 };
+var isMarkedGone = (bookmark) => !(0, import_chunk_RFGHASBJ.isTrue)(bookmark?.attrs.autojoin) && Boolean(bookmark?.getChild("extensions")?.getChild("gone", import_chunk_WYRSUOJD.EIDER_CLIENT));
+var bookmarkOf = ({ bookmark, details }) => details && isMarkedGone(bookmark) ? void 0 : bookmark;
 function membershipOf(facts) {
-  const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
+  const { isSubscribed, listing, isAdded, isRemoved } = facts;
+  const bookmark = bookmarkOf(facts);
   if (isRemoved) return "removed";
   if ((0, import_chunk_RFGHASBJ.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
   if (isSubscribed) return "subscriber";
+  if (isMarkedGone(bookmark) && !listing) return "removed";
   if (bookmark || listing === "left") return "left";
   if (listing !== "member" && !isAdded) return "none";
-  return facts.isInviterTrusted || facts.hasWritten ? "occupant" : "invited";
+  const isInviterKnown = !facts.bookmark || facts.details?.isAddedByOperator;
+  return facts.isInviterTrusted && isInviterKnown || facts.hasWritten ? "occupant" : "invited";
 }
 var SELF_PING_MS = 6e4;
 var MEMBERS_BURST_MS = 1e3;
@@ -2016,7 +2003,7 @@ var Group = class {
     return this.membership === "occupant" || this.membership === "subscriber";
   }
   get bookmark() {
-    return this.#facts.bookmark;
+    return bookmarkOf(this.#facts);
   }
   get isSubscribed() {
     return Boolean(this.#facts.isSubscribed);
@@ -2038,9 +2025,11 @@ var Group = class {
   get isInviterTrusted() {
     return Boolean(this.#facts.isInviterTrusted);
   }
-  /** Whether the user has answered by writing, and no bookmark records that yet. */
+  /** Whether the user has answered by writing, or has got a random nickname, and nothing records that yet. */
   get needsBookmark() {
-    return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
+    const { bookmark, nickname, hidesNames } = this;
+    const isUnrecorded = bookmark ? isNeutral(nickname) && !hidesNames && !bookmark.getChildText("nick") : this.#facts.hasWritten;
+    return Boolean(isUnrecorded) && this.wantsJoin;
   }
   get isLocal() {
     return (0, import_chunk_RFGHASBJ.domainOf)(this.address) === this.#session.services?.rooms;
@@ -2069,15 +2058,17 @@ var Group = class {
   get privateMark() {
     return this.bookmark?.getChild("extensions")?.getChild("private", import_chunk_WYRSUOJD.EIDER_CLIENT);
   }
+  /** Whether the user is in the group without having been a member of it while it was private. */
+  get isVisitor() {
+    return this.occupants.get(this.nickname ?? "")?.affiliation === "none" && !this.privateMark;
+  }
   /**
    * Whether a message may be from before the group became public. The group does not say when that was.
    * @param {{nickname?: string, time?: number}} message
    */
   mayBePrivate({ nickname, time = 0 }) {
-    const own = this.occupants.get(this.nickname ?? "");
-    const isVisitor = own?.affiliation === "none" && !this.privateMark;
     const isRecent = this.#joined && time >= this.#followedSince;
-    return this.hidesNames && !isVisitor && !isRecent && !isNeutral(nickname);
+    return this.hidesNames && !this.isVisitor && !isRecent && !isNeutral(nickname);
   }
   /** Mentions there name a nickname, by which the server finds an absent member only if it is reserved or in her bookmark. */
   get #needsReservation() {
@@ -2095,8 +2086,12 @@ var Group = class {
   /** Joins or leaves if the membership changes. @param {Facts} changes */
   learn(changes) {
     const { membership, wantsJoin, isListed, isAddedByUser, isAddedByOperator } = this;
-    this.#facts = { ...this.#facts, ...changes };
+    const isDeleted = isMarkedGone(changes.bookmark) && !isMarkedGone(this.#facts.bookmark);
+    const forgotten = isDeleted && { hasWritten: false, isRemoved: false };
+    this.#facts = { ...this.#facts, ...changes, ...forgotten };
+    this.isGone ||= isDeleted;
     if (this.wantsJoin !== wantsJoin) this.update();
+    if (isDeleted && !this.isSubscribed) this.nickname = void 0;
     const hasNewOrigin = this.isAddedByUser !== isAddedByUser || this.isAddedByOperator !== isAddedByOperator;
     if (this.membership !== membership) this.members.forget();
     if (this.membership !== membership || hasNewOrigin) this.#groups.changed.emit(this.address);
@@ -2194,7 +2189,7 @@ var Group = class {
    * @param {Connection} connection
    * @param {JoinOptions} options
    */
-  async #reservation(connection, { nickname, isAutomatic }) {
+  async #reservation(connection, { nickname }) {
     if (!this.hidesNames && !this.#needsReservation) return void 0;
     const reserved = await reservedNickname(connection, this.address);
     if (!this.hidesNames) return reserved;
@@ -2205,8 +2200,8 @@ var Group = class {
       });
       return nickname;
     }
-    const hasChosenGroup = !isAutomatic || this.bookmark && !this.privateMark;
-    if (reserved || hasChosenGroup) return reserved;
+    const hasChosenName = nickname || this.bookmark?.getChildText("nick") && !this.privateMark;
+    if (reserved || hasChosenName) return reserved;
     const neutral = neutralNickname();
     await reserveNickname(connection, this.address, neutral).catch(import_chunk_WYRSUOJD.ignoreRefusal);
     return neutral;
@@ -2217,7 +2212,7 @@ var Group = class {
     const reserved = await this.#reservation(connection, options);
     const chosen = nickname || reserved || this.bookmark?.getChildText("nick") || this.nickname;
     const user = (0, import_chunk_RFGHASBJ.userOf)(connection.account);
-    const wanted = chosen || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
+    const wanted = chosen || this.isAnonymousAndPublic && neutralNickname() || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
     this.occupants.clear();
     for (let attempt = 1; ; attempt++) {
@@ -2241,7 +2236,7 @@ var Group = class {
       );
       if (!answer.attrs.type) break;
       const error = (0, import_chunk_WYRSUOJD.errorOf)(answer.getChild("error"));
-      const isUnusableName = !chosen && wanted !== user && INVALID_NICKNAME.includes(error.code);
+      const isUnusableName = !chosen && !this.isPublic && wanted !== user && INVALID_NICKNAME.includes(error.code);
       if (isUnusableName) return this.#join(connection, { nickname: user, password });
       if (error.code !== "conflict" || attempt === NICKNAME_ATTEMPTS) throw error;
     }
@@ -2283,6 +2278,7 @@ var Group = class {
     if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical))
       return this.#stay.schedule(1e3);
     this.isGone = Boolean(presence.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("destroy"));
+    if (this.isGone) this.#groups.noteGone(this).catch(import_chunk_WYRSUOJD.logUnexpected);
     const isExpelled = affiliation === "none" || affiliation === "outcast";
     this.learn({ isRemoved: true, ...isExpelled && { details: void 0 } });
     this.#groups.outdated.emit(this.address);
@@ -2344,10 +2340,13 @@ var Group = class {
     try {
       await this.describe(connection).catch(import_chunk_WYRSUOJD.expectReturn);
       if (!this.wantsJoin) return;
-      await this.join(connection, { isAutomatic: true }).catch(import_chunk_WYRSUOJD.expectReturn);
+      await this.join(connection).catch(import_chunk_WYRSUOJD.expectReturn);
       if (!this.wantsJoin) this.#leave();
     } catch (error) {
-      this.isGone ||= (0, import_chunk_WYRSUOJD.reasonOf)(error).code === "gone";
+      if ((0, import_chunk_WYRSUOJD.reasonOf)(error).code === "gone") {
+        this.isGone = true;
+        this.#groups.noteGone(this).catch(import_chunk_WYRSUOJD.logUnexpected);
+      }
       if ((0, import_chunk_WYRSUOJD.isPermanent)(error)) this.learn({ isRemoved: true });
       throw error;
     }
@@ -2459,6 +2458,25 @@ var Groups = class {
     this.removeInvitation(address).catch(import_chunk_WYRSUOJD.logUnexpected);
     this.changed.emit(address);
     this.outdated.emit(address);
+  }
+  /**
+   * Keeps the bookmark of a deleted group from joining a stranger's group at the same address. The server does that for its own
+   * groups. After a failure, the next connection finds the group gone again.
+   * @param {Group} group
+   */
+  async noteGone({ address, bookmark, isLocal, wantsJoin }) {
+    const { connection } = this.#session;
+    if (!connection || isLocal || !bookmark || !wantsJoin) return;
+    const extensions = bookmark.getChild("extensions");
+    const others = extensions?.getChildElements().filter((one) => !one.is("gone", import_chunk_WYRSUOJD.EIDER_CLIENT));
+    const marked = (0, import_chunk_RFGHASBJ.export_xml)(
+      "conference",
+      { ...bookmark.attrs, autojoin: false },
+      bookmark.getChildElements().filter((child) => child !== extensions),
+      (0, import_chunk_RFGHASBJ.export_xml)("extensions", {}, others, (0, import_chunk_RFGHASBJ.export_xml)("gone", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }))
+    );
+    await (0, import_chunk_JGKO7X5Y.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: address }, marked));
+    this.setBookmark(address, marked);
   }
   /**
    * Without a list, the subscriptions (MUC/Sub) and the invitations say in which groups the user takes part.
@@ -3439,6 +3457,7 @@ function jpegWithoutMetadata(bytes) {
     at = end;
   }
 }
+var PHOTO_HEADER_BYTES = 12;
 var PHOTO_BRAND = /^.{4}ftyp(avi[fs]|crx |hei[cmsx]|hev[cx]|mif1|msf1)/s;
 var TIFF = /II\*\0|MM\0\*/g;
 var GPS_TAG = 34853;
@@ -3501,14 +3520,15 @@ function webpWithoutMetadata(original) {
   }
   return bytes;
 }
-function photoWithoutLocation(bytes) {
-  const header = (0, import_chunk_RFGHASBJ.binary)(bytes.subarray(0, 12));
-  if (header.startsWith("PNG")) return pngWithoutMetadata(bytes);
-  if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata(bytes);
-  if (header.startsWith("ÿØÿ"))
-    return jpegWithoutMetadata(bytes) ?? withBlankLocation(bytes);
-  if (PHOTO_BRAND.test(header) || header.search(TIFF) === 0) return withBlankLocation(bytes);
+var jpegWithoutLocation = (bytes) => jpegWithoutMetadata(bytes) ?? withBlankLocation(bytes);
+function removerFor(bytes) {
+  const header = (0, import_chunk_RFGHASBJ.binary)(bytes.subarray(0, PHOTO_HEADER_BYTES));
+  if (header.startsWith("PNG")) return pngWithoutMetadata;
+  if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata;
+  if (header.startsWith("ÿØÿ")) return jpegWithoutLocation;
+  if (PHOTO_BRAND.test(header) || header.search(TIFF) === 0) return withBlankLocation;
 }
+var photoWithoutLocation = (bytes) => removerFor(bytes)?.(bytes);
 var PICTURE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
 var NAME_CHARACTERS = 255;
 var CACHE_MS = 3e5;
@@ -3973,7 +3993,7 @@ var List = class {
     for (const address of /* @__PURE__ */ new Set([...affected, ...this.#provisional, ...unsent, ...recent])) {
       const group = groups.find(address);
       const isProvisional = unsent.has(address) || recent.has(address) || entries.arrived(address).length > 0;
-      const isListed = isProvisional || isShown(this.#entry(address), group) || group?.bookmark && group.wantsJoin;
+      const isListed = isProvisional || isShown(this.#entry(address), group) || group?.bookmark && group.wantsJoin || isMarkedGone(group?.bookmark);
       const summary = saved.find((one) => one.address === address) ?? (isListed ? this.#summarise(address, unsent.has(address)) : void 0);
       if (isProvisional || summary && !this.#entry(address)) this.#provisional.add(address);
       else this.#provisional.delete(address);
@@ -5157,11 +5177,14 @@ var GPS_TEXT = /GPSLatitude|ISO6709|CMT4II\*|freeGPS |[+-]\d\d\.\d{3,}[+-]\d{3}\
 var PHOTO = /^image\/|\.(arw|avif|cr[23]|dng|hei[cf]|jfif|jpe?g|jxl|nef|orf|png|raf|rw2|tiff?|webp)$/i;
 var namesLocation = (text) => GPS_POINTER.test(text) || GPS_TEXT.test(text);
 var isPhoto = (file) => PHOTO.test(file?.type ?? "") || PHOTO.test(file?.name ?? "");
+var bytesOf = async (blob) => new Uint8Array(await new Response(blob).arrayBuffer());
 var cannotRemove = (kind) => new import_chunk_WYRSUOJD.ChatError(
   "cannot-remove-location",
   `This ${kind} may reveal where it was recorded, and that cannot be removed.`
 );
 async function withoutLocation(body, file) {
+  if ("size" in body && removerFor(await bytesOf(body.slice(0, PHOTO_HEADER_BYTES))))
+    body = await bytesOf(body);
   const photo = !("size" in body) && photoWithoutLocation(body);
   if (photo) return photo;
   if (!("size" in body) && isPhoto(file) && namesLocation((0, import_chunk_RFGHASBJ.binary)(body)))
@@ -5310,7 +5333,7 @@ async function copyOf(session, connection, { uri = "", isEncrypted, file: info }
   if (needsCopy && !file)
     throw new import_chunk_WYRSUOJD.ChatError("download-failed", "The file cannot be downloaded.");
   if (file && (0, import_chunk_RFGHASBJ.isEncryptedUrl)(uri)) return session.cipher?.decryptFile(uri, file);
-  return file && isPhoto(info) ? new Uint8Array(await new Response(file).arrayBuffer()) : file;
+  return file && isPhoto(info) ? bytesOf(file) : file;
 }
 function isOnOwnServer({ options, services, account }, uri) {
   const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
