@@ -558,6 +558,9 @@ export const ENGLISH = {
     deleteBackupHint:
         'Your recovery code stops working. Messages that none of your browsers can read now are lost for good.',
     logOutKeys: 'This browser’s encryption keys are deleted.',
+    logOutAnyway: 'Log out anyway',
+    logOutOffline:
+        'The server does not answer. If you log out now, encrypted messages that people send you may be unreadable for good.',
     reportText: 'Include the decrypted message',
     reportTextHint: 'Without it, your administrators cannot read this message or open its file.',
     reportUnreadable: 'The message is encrypted, so they cannot read it.',
