@@ -430,6 +430,25 @@ await step(
     await third.page.close();
   },
 );
+await step("a logout without a connection stops, because the keys stay published", async () => {
+  await bert.page.evaluate(() => {
+    window.workingSend = WebSocket.prototype.send;
+    WebSocket.prototype.send = function () {
+      this.close();
+    };
+  });
+  await bert.press("Menu", "Log out");
+  await bert.sees("p", "never read your earlier encrypted messages again");
+  await bert.press("Log out");
+  await bert.sees("p", "The server does not answer");
+  await bert.control("Log out anyway");
+  await bert.inspect("encryption-logout-offline");
+  await bert.press("Cancel");
+  await bert.lacks("p", "The server does not answer");
+  await bert.press("Cancel");
+  assert.match(await storedData(bert.page), /token/);
+  await bert.page.evaluate(() => (WebSocket.prototype.send = window.workingSend));
+});
 await step("a logout warns, and removes the browser's keys from the server", async () => {
   await bert.press("Menu", "Log out");
   await bert.sees("p", "never read your earlier encrypted messages again");

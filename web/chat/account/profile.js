@@ -12,7 +12,7 @@ import { client, session, summaryOf } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { fill, texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
-import { showDialog } from '../ui/dialog.js';
+import { confirmAction, showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
@@ -41,12 +41,25 @@ export async function confirmLogout() {
     showDialog(
         texts.logOut,
         (close) => html`
-            <${Form} action=${texts.logOut} isDanger onCancel=${close} onSubmit=${logOut}>
+            <${Form} action=${texts.logOut} isDanger onCancel=${close} onSubmit=${logOutIfConnected}>
                 <p>${consequences.filter(Boolean).join(' ')}</p>
                 ${loaded && mayLoseMessages() && html`<${loaded.SaveHistory} />`}
             <//>
         `,
     );
+}
+
+/** Keys that stay on the server make contacts send messages that nobody can read. */
+async function logOutIfConnected() {
+    if (!hasKeys() || (await isServerAnswering())) await logOut();
+    else confirmAction(texts.logOutAnyway, texts.logOutOffline, logOut);
+}
+
+async function isServerAnswering() {
+    if (!navigator.onLine) return false;
+    client().reconnect();
+    const [{ status }] = await Promise.allSettled([client().ping()]);
+    return status === 'fulfilled';
 }
 
 /** Another tab has logged out, and could not warn of what this one has yet to send. @param {Event} event */
