@@ -172,9 +172,9 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
     let mut services = s.host_services(HOST, 9).await.unwrap();
     services.sort();
     assert_eq!(services, ["conference.example.org", "pubsub.example.org"]);
-    // The five rows are the invitation, the report, the reserved room name, the record of its owner, and the notification of the
-    // pubsub service. The subdomain has no rooms, so its three other rows must still be there afterwards.
-    assert_eq!(s.host_erase_step(HOST, 9, Cause::Request).await.unwrap(), 5);
+    // The six rows are the invitation, the report, the reserved room name, the records of its owner and of its destruction, and
+    // the notification of the pubsub service. The subdomain has no rooms, so its three other rows must still be there afterwards.
+    assert_eq!(s.host_erase_step(HOST, 9, Cause::Request).await.unwrap(), 6);
     assert_eq!(s.host_erase_step(HOST, 9, Cause::Request).await.unwrap(), 0);
     assert_eq!(
         s.host_erase_step("sub.example.org", 9, Cause::Request)
