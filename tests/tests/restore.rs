@@ -7,6 +7,7 @@ mod hosts;
 mod items;
 mod policies;
 mod removals;
+mod roster_groups;
 mod settings;
 mod snapshots;
 

@@ -2,8 +2,8 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared`, `viewers` and `trust`, and those of deleted files, details and
-//! pubsub content.
+//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared`, `viewers` and `trust`, those of deleted files,
+//! details and pubsub content, and changes of roster groups.
 //!
 //! | Subject | Stands for |
 //! |---|---|
@@ -14,7 +14,7 @@
 //! | `host DIGEST` | The erasure of a host |
 //! | `groups ACCOUNT` | An account's shared groups |
 //! | `viewers HOST ID` | Who sees a shared group |
-//! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's block list and other privacy choices, and its former contacts |
+//! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's privacy choices with its roster groups, and its former contacts |
 //! | `room ROOM` | A persistent room and its settings |
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
 //! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
@@ -41,6 +41,7 @@ mod nodes;
 mod policies;
 mod replaced;
 mod rooms;
+mod roster_groups;
 mod viewers;
 
 use std::collections::BTreeMap;
@@ -65,6 +66,7 @@ pub(crate) use self::policies::record_trust;
 pub use self::replaced::{Replaced, read_replaced};
 use self::rooms::Member;
 pub use self::rooms::VOID_PASSWORD_PREFIX;
+pub(crate) use self::roster_groups::record_roster_groups;
 use self::viewers::Shown;
 pub(crate) use self::viewers::record_viewers;
 use crate::postgres::NOW_US;
@@ -402,7 +404,7 @@ pub trait Revocations: Sql {
     }
 
     /// Takes away the access that the subject has beyond that of a newer revocation, and records the revocation's time. It
-    /// grants nothing but the end of a block, and does nothing for a local account that does not exist.
+    /// grants nothing but the end of a block and a roster group, and does nothing for a local account that does not exist.
     async fn revocation_apply(
         &self,
         revocation: &Revocation,

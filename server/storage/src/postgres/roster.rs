@@ -5,9 +5,12 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::pool::PooledConnection;
+use super::sql::bind;
 use super::{NOW_US, Postgres, flag, get, scalar};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
+use crate::revocations::record_roster_groups;
 use crate::roster::{REMOVALS_MAX, changes_after, check_expectation, decode_shared, encode_shared};
+use crate::sql::Dialect;
 use crate::{
     AccountId, Error, Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot,
     Timestamp,
@@ -257,9 +260,13 @@ async fn put(
         .bind(encode_shared(item));
     pooled.execute(statement).await?;
     let sql = "DELETE FROM roster_removed WHERE account = $1 AND jid = $2";
-    pooled
-        .execute(sqlx::query(sql).bind(account.0).bind(&item.jid))
-        .await?;
+    let statement = sqlx::query(sql).bind(account.0).bind(&item.jid);
+    let was_removed = pooled.execute(statement).await? > 0;
+    let before = current.as_ref();
+    let record = record_roster_groups(Dialect::Postgres, account, before, item, was_removed);
+    if let Some(record) = record {
+        pooled.execute(bind(record)).await?;
+    }
     Ok(version)
 }
 

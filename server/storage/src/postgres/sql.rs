@@ -12,7 +12,7 @@ use crate::Error;
 use crate::sql::{Dialect, Row, Rows, Sql, Statement, Transaction, Value, Workload};
 use crate::tables::Cell;
 
-fn bind(statement: Statement) -> pool::Statement<'static> {
+pub(super) fn bind(statement: Statement) -> pool::Statement<'static> {
     let mut query: pool::Statement<'static> = sqlx::query(AssertSqlSafe(statement.text));
     for value in statement.values {
         query = match value {

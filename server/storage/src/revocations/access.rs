@@ -43,7 +43,7 @@ pub enum Access {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_muted: bool,
     },
-    /// The block list, the privacy lists, the archive preferences and the listing in the user search, encrypted.
+    /// The block list, privacy lists, roster groups, archive preferences and the listing in the user search, encrypted.
     Blocks(String),
     Contacts(FormerContacts),
     Policy(Policy),

@@ -4,10 +4,11 @@ use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::roster_groups::{self, RosterGroups};
 use super::{Access, Age, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
 use crate::codec::{decode_strings, encode_archive_preferences, encode_strings};
 use crate::roster::REMOVALS_MAX;
@@ -17,8 +18,22 @@ use crate::{ArchiveDefault, ArchivePreferences, Error};
 /// Limits the size of a revocation, which a user can cause as often as she likes.
 const LISTS_BYTES_MAX: usize = 256 << 10;
 
-/// The columns `blocked`, `privacy_lists` and `archive_preferences` of an account, and whether the user search lists it.
-type Lists = (String, Option<String>, Option<String>, bool);
+/// Precedes changes of a roster. A client whose version is below the floor gets the whole roster.
+pub(super) const RESET_ROSTER_VERSION: &str = "UPDATE account SET roster_version = roster_version + 1,
+    roster_floor = roster_version + 1 WHERE id = $1";
+
+/// An account's privacy choices. The first three fields are its columns.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Lists {
+    blocked: String,
+    privacy_lists: Option<String>,
+    archive_preferences: Option<String>,
+    /// Whether the user search lists it.
+    is_listed: bool,
+    /// The contacts who are in any group. `None` if they were not read, or are too many.
+    #[serde(default)]
+    roster_groups: Option<RosterGroups>,
+}
 
 async fn read_lists<S: Sql + ?Sized>(sql: &S, account: Stamp) -> Result<Option<Lists>, Error> {
     let text = "SELECT blocked, privacy_lists, archive_preferences,
@@ -26,7 +41,15 @@ async fn read_lists<S: Sql + ?Sized>(sql: &S, account: Stamp) -> Result<Option<L
                 FROM account WHERE id = $1 AND created_at = $2";
     let query = statement!(text, account.id, account.created_at);
     let rows = sql.select(query).await?;
-    rows.first(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?, row.get(3)?)))
+    rows.first(|row| {
+        Ok(Lists {
+            blocked: row.get(0)?,
+            privacy_lists: row.get(1)?,
+            archive_preferences: row.get(2)?,
+            is_listed: row.get(3)?,
+            roster_groups: None,
+        })
+    })
 }
 
 /// A block must be added again, so a digest would not do. The lists are encrypted instead, with a secret of the database.
@@ -57,11 +80,21 @@ pub(super) async fn read_blocks<S: Sql + ?Sized>(
     sql: &S,
     account: Stamp,
 ) -> Result<Option<Access>, Error> {
-    let Some(lists) = read_lists(sql, account).await? else {
+    let Some(mut lists) = read_lists(sql, account).await? else {
         return Ok(Some(Access::Nothing));
     };
-    let secret = meta(sql, SECRET_SALT_KEY).await?;
-    let encrypted = secret.and_then(|secret| encrypt(&secret, &lists));
+    let Some(secret) = meta(sql, SECRET_SALT_KEY).await? else {
+        return Ok(None);
+    };
+    let mut groups = roster_groups::read(sql, account.id).await?;
+    groups.retain(|_, groups| !groups.is_empty());
+    lists.roster_groups = Some(groups);
+
+    let encrypted = encrypt(&secret, &lists).or_else(|| {
+        // A large roster must not keep the blocks from being recorded.
+        lists.roster_groups = None;
+        encrypt(&secret, &lists)
+    });
     Ok(encrypted.map(Access::Blocks))
 }
 
@@ -80,34 +113,50 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
         return Ok(());
     };
     let stored = read_lists(sql, account).await?.unwrap_or_default();
-    newest.3 &= stored.3;
+    let groups = newest.roster_groups.take();
+    newest.is_listed &= stored.is_listed;
     if age == Age::Superseded {
-        let blocked = union(decode_strings(&stored.0)?, decode_strings(&newest.0)?);
-        newest.0 = encode_strings(&blocked);
-        newest.1 = join(&stored.1, newest.1, join_privacy_lists);
-        newest.2 = join(&stored.2, newest.2, join_preferences);
+        let blocked = decode_strings(&stored.blocked)?;
+        newest.blocked = encode_strings(&union(blocked, decode_strings(&newest.blocked)?));
+        newest.privacy_lists = join(
+            &stored.privacy_lists,
+            newest.privacy_lists,
+            join_privacy_lists,
+        );
+        newest.archive_preferences = join(
+            &stored.archive_preferences,
+            newest.archive_preferences,
+            join_preferences,
+        );
     }
-    if stored != newest {
-        let (blocked, privacy_lists, preferences, is_listed) = newest;
+
+    let mut has_changed = stored != newest;
+    if has_changed {
         let text = "UPDATE account SET blocked = $2, privacy_lists = $3, archive_preferences = $4,
                     blocked_version = blocked_version + 1 WHERE id = $1";
         plan.add(statement!(
             text,
             account.id,
-            blocked,
-            privacy_lists,
-            preferences
+            newest.blocked,
+            newest.privacy_lists,
+            newest.archive_preferences
         ));
-        if !is_listed {
+        if !newest.is_listed {
             let text = "UPDATE search_entry SET is_listed = 0 WHERE account = $1";
             plan.add(statement!(text, account.id));
         }
+    }
+    if let Some(groups) = groups {
+        let rules = newest.privacy_lists.as_deref();
+        has_changed |= roster_groups::restore(sql, account.id, groups, rules, age, plan).await?;
+    }
+    if has_changed {
         plan.revoked.push(Revoked::Blocks(address));
     }
     Ok(())
 }
 
-fn union(mut all: Vec<String>, more: Vec<String>) -> Vec<String> {
+pub(super) fn union(mut all: Vec<String>, more: Vec<String>) -> Vec<String> {
     all.extend(more);
     all.sort_unstable();
     all.dedup();
@@ -224,9 +273,7 @@ pub(super) async fn reduce_contacts<S: Sql + ?Sized>(
     }
 
     if !changes.is_empty() {
-        // A client whose version is below the floor gets the whole roster.
-        let text = "UPDATE account SET roster_version = roster_version + 1, roster_floor = roster_version + 1 WHERE id = $1";
-        plan.add(statement!(text, account.id));
+        plan.add(statement!(RESET_ROSTER_VERSION, account.id));
         plan.statements.extend(changes);
         plan.revoked.push(Revoked::Contacts(address));
     }

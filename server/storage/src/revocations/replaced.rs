@@ -23,7 +23,8 @@ const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM accoun
                         UNION ALL SELECT 'groups ' || id || ' ' || created_at FROM account
                             WHERE id IN (SELECT account FROM group_member)
                         UNION ALL SELECT 'blocks ' || id || ' ' || created_at FROM account
-                            WHERE id IN (SELECT account FROM search_entry WHERE is_listed = 1)
+                            WHERE id IN (SELECT account FROM search_entry WHERE is_listed = 1
+                                UNION SELECT account FROM roster WHERE contact_groups <> '[]')
                         UNION ALL SELECT 'room ' || id || ' ' || created_at FROM room WHERE persistent = 1";
 /// The subjects that are found in the newer database: revoked JWTs, disabled accounts of sources, the links that may have been
 /// used, blocks and contacts.

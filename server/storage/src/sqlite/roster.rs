@@ -3,9 +3,12 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};
 
+use super::sql::change;
 use super::{Sqlite, all, blob, execute, optional};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
+use crate::revocations::record_roster_groups;
 use crate::roster::{REMOVALS_MAX, changes_after, check_expectation, decode_shared, encode_shared};
+use crate::sql::Dialect;
 use crate::{
     AccountId, Error, Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot,
     Timestamp,
@@ -136,7 +139,12 @@ impl Roster for Sqlite {
                     return Err(Error::Conflict(crate::ROSTER_FULL));
                 }
             }
-            put(connection, account, &item, version)?;
+            let was_removed = put(connection, account, &item, version)?;
+            let before = current.as_ref();
+            let record = record_roster_groups(Dialect::Sqlite, account, before, &item, was_removed);
+            if let Some(record) = record {
+                change(connection, record)?;
+            }
             Ok(version)
         })
         .await
@@ -244,12 +252,13 @@ impl Roster for Sqlite {
     }
 }
 
+/// Returns whether the contact had been removed before.
 fn put(
     connection: &Connection,
     account: AccountId,
     item: &RosterItem,
     version: i64,
-) -> Result<(), Error> {
+) -> Result<bool, Error> {
     execute(
         connection,
         "INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, version, shared)
@@ -270,12 +279,8 @@ fn put(
             encode_shared(item),
         ],
     )?;
-    execute(
-        connection,
-        "DELETE FROM roster_removed WHERE account = ?1 AND jid = ?2",
-        params![account.0, item.jid],
-    )?;
-    Ok(())
+    let sql = "DELETE FROM roster_removed WHERE account = ?1 AND jid = ?2";
+    Ok(execute(connection, sql, params![account.0, item.jid])? > 0)
 }
 
 /// Keeps only the newest removals. A client with a version before a dropped one needs the whole roster.

@@ -47,7 +47,7 @@ pub(crate) fn fetch(connection: &Connection, statement: Statement) -> Result<Row
 }
 
 /// Returns the number of changed rows.
-fn change(connection: &Connection, statement: Statement) -> Result<u64, Error> {
+pub(super) fn change(connection: &Connection, statement: Statement) -> Result<u64, Error> {
     let sql = numbered(&statement.text);
     Ok(execute(connection, &sql, parameters(statement.values))? as u64)
 }

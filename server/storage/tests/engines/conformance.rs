@@ -211,6 +211,8 @@ macro_rules! conformance {
             imports::imported_history_precedes_live_rows, imports::import_marks_are_removed_with_their_owner,
             idempotency::a_key_belongs_to_its_first_attempt, idempotency::old_idempotency_keys_are_deleted,
             roster::roster_life, roster::roster_versions, roster::roster_expectations, roster::pending_requests,
+            roster::only_a_change_of_groups_or_a_return_is_recorded, roster::merged_groups_keep_the_restrictions_of_both,
+            roster::blocks_are_recorded_without_groups_that_are_too_large,
             preferences::blocking, preferences::privacy_lists, preferences::private_and_vcard, preferences::archive_preferences,
             archive::positions_are_dense, archive::positions_survive, archive::time_is_monotone, archive::a_clock_that_was_ahead, archive::pages, archive::pages_of_bytes,
             search::filters, search::full_text, search::full_text_follows_deletions, archive::own_bytes_and_tombstones,
