@@ -43,7 +43,7 @@ impl Session {
         }
         if woken != before && self.pending_resume.is_none() {
             self.wake_reasons = Some(woken);
-            self.parts.presence.push.wake_silently(&self.handle);
+            self.parts.presence.push.wake_silently(&self.handle.full);
         }
     }
 

@@ -311,7 +311,8 @@ impl Presence {
         )
     }
 
-    /// At `deadline`, sends unavailable presence for those of these sessions that have not come back.
+    /// At `deadline`, sends unavailable presence for those of these sessions that have not come back, and wakes the devices that
+    /// have thereby left a remote room.
     pub fn announce_lost_sessions(
         &self,
         leftover: Vec<SessionRecord>,
@@ -354,10 +355,26 @@ impl Presence {
                         self.send_unavailable_if_gone(&jid, to, is_contact);
                     }
                 }
+                if is_same_account {
+                    self.wake_to_rejoin(&jid, &record);
+                }
                 // This removes the record, or updates it if the client has come back.
                 self.records.change(jid, record.account);
             }
         })
+    }
+
+    /// Wakes the device of a lost session that was in a remote room. Only its app can join again, and a sleeping one does not
+    /// know that it must.
+    fn wake_to_rejoin(&self, session: &Jid, record: &SessionRecord) {
+        let mut directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
+        // An occupant's address has a resource, which is its nickname.
+        let was_in_room =
+            directed.any(|to| to.resource().is_some() && self.remote_domains.has(&to));
+        let returned = session.to_full().and_then(|full| self.sessions.find(&full));
+        if was_in_room && returned.is_none() && self.is_served(session) {
+            self.push.wake_silently(session);
+        }
     }
 
     /// Waits while the database is unavailable. Returns `None` after a permanent error.

@@ -26,7 +26,7 @@ impl Push {
         // The service has shut down (332) or failed (333). One notification serves for all rooms.
         if !is_available && (has_status("332") || has_status("333")) && session.push.note_removal()
         {
-            self.wake_silently(session);
+            self.wake_silently(&session.full);
         }
 
         // The room has assigned another nickname, as gateways do. The user's own messages will come from that one.

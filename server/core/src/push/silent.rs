@@ -20,7 +20,6 @@ use super::queue::DeviceKey;
 use super::select::Wake;
 use super::summary::{MessageDetails, Silent, Summary};
 use crate::account::cache::CachedAccount;
-use crate::sessions::SessionHandle;
 
 /// The most notifications that one member remembers.
 const SHOWN_MAX: usize = 200_000;
@@ -192,10 +191,10 @@ impl Wake {
 }
 
 impl Push {
-    /// Asks the device of a disconnected session to resume it, unless that device would alert its user. The work is done in the
-    /// background. Each call can cause another notification, so the caller must limit how often it calls.
-    pub fn wake_silently(self: &Arc<Self>, session: &SessionHandle) {
-        let (this, full) = (self.clone(), session.full.clone());
+    /// Asks the device of a disconnected or lost session to connect, unless that device would alert its user. The work is done in
+    /// the background. Each call can cause another notification, so the caller must limit how often it calls.
+    pub fn wake_silently(self: &Arc<Self>, session: &Jid) {
+        let (this, full) = (self.clone(), session.clone());
         let waking = async move {
             let account = full.bare();
             let Ok(known) = retry::while_transient(|| this.accounts.load(&account)).await else {
