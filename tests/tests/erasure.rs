@@ -208,7 +208,7 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
             xml: format!(
                 "<message xmlns='jabber:client' from='{ROOM}/{nick}'><body>{text}</body></message>"
             ),
-            is_anonymous: false,
+            ..Message::default()
         })
     };
     let [nick, resource, text] = TRACES;
@@ -247,6 +247,7 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
             at: 1_600_000_000_000_000,
             peer: Some(sender.to_owned()),
             is_anonymous: true,
+            hidden_sender: None,
             xml: format!("<message xmlns='jabber:client' from='{ROOM}/x'>{payload}</message>"),
         })
     };

@@ -80,7 +80,7 @@ fn message(id: &str, from: &str, seconds: i64) -> Message {
         xml: format!(
             "<message xmlns='jabber:client' type='chat' from='{from}'><body>text of {id}</body></message>"
         ),
-        is_anonymous: false,
+        ..Message::default()
     }
 }
 

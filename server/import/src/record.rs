@@ -309,6 +309,10 @@ pub struct Message {
     /// Whether its room hid the sender even from moderators. `peer` then only serves to leave out erased accounts, and is not stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_anonymous: bool,
+    /// Replaces `peer` if the room was anonymous at the time, and shows addresses now. Only Eider's own export has it. It is a
+    /// field of its own, because a cluster member of 0.6.0 would show a `peer` to everybody.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hidden_sender: Option<String>,
     /// The `message`. In a room's archive, its `from` is the occupant's address in the room.
     pub xml: String,
 }
@@ -317,6 +321,11 @@ impl Message {
     /// Whether the old server has recorded the time. If it has not, `at` is 0.
     pub fn is_dated(&self) -> bool {
         self.at != 0
+    }
+
+    /// The real JID behind a room's message, whoever may see it.
+    pub fn sender(&self) -> Option<&str> {
+        self.hidden_sender.as_deref().or(self.peer.as_deref())
     }
 }
 

@@ -159,6 +159,20 @@ pub fn with_past(settings: &RoomSettings, past: PrivatePast) -> RoomSettings {
     stored(&config, settings)
 }
 
+/// The archive position up to which a room's settings hide the senders from ordinary occupants.
+pub fn anonymous_up_to(settings: &RoomSettings) -> i64 {
+    config_of(settings).anonymous_up_to
+}
+
+/// The settings of a room that was anonymous up to this archive position.
+pub fn with_anonymous_time(settings: &RoomSettings, up_to: i64) -> RoomSettings {
+    let mut config = config_of(settings);
+    config.anonymous_up_to = up_to;
+    // Only a room whose `whois` has changed withholds earlier pseudonyms.
+    config.anonymity_changes = config.anonymity_changes.max(1);
+    stored(&config, settings)
+}
+
 /// The settings of a room that has this vCard.
 pub fn with_card(settings: &RoomSettings, card: Option<&str>) -> RoomSettings {
     let card = card.and_then(|xml| Element::parse_stored(xml).ok());
@@ -229,7 +243,8 @@ impl ImportedOccupantIds {
     }
 
     /// Returns a message as this room would have archived it (without real JIDs), and its sender. If the real sender is
-    /// unknown, the occupant JID is returned instead, and the message keeps its old occupant id.
+    /// unknown, the occupant JID is returned instead, and the message keeps its old occupant id. It also keeps that if the sender
+    /// `is_hidden`, because the room shows her new id beside her address.
     ///
     /// # Errors
     /// If the message is not from this room, or was not for all of its occupants.
@@ -237,6 +252,7 @@ impl ImportedOccupantIds {
         &self,
         message: &Stanza,
         sender: Option<Jid>,
+        is_hidden: bool,
     ) -> Result<(Stanza, Jid), String> {
         let room = self.room.as_str();
         let from = message.from().filter(|from| from.bare_str() == room);
@@ -245,9 +261,13 @@ impl ImportedOccupantIds {
             return Err("it is a private message, which all occupants could then read".to_owned());
         }
         let sender = sender.filter(|sender| sender.bare_str() != room);
-        let id = sender
-            .as_ref()
-            .map(|sender| occupant_id(&self.key, self.id, self.anonymity_changes, &sender.bare()));
+        let id = match &sender {
+            Some(sender) if !is_hidden => {
+                let changes = self.anonymity_changes;
+                Some(occupant_id(&self.key, self.id, changes, &sender.bare()))
+            }
+            _ => None,
+        };
         let is_stripped = |child: &Child<'_>| {
             if child.is("occupant-id", ns::OCCUPANT_ID) {
                 id.is_some()

@@ -35,7 +35,7 @@ impl Reader<'_> {
             at,
             peer: non_empty(peer),
             xml: standalone(&stanza),
-            is_anonymous: false,
+            ..Message::default()
         };
         self.emit(&owner, Record::Archived(message))
     }
@@ -64,7 +64,7 @@ impl Reader<'_> {
             at: at.ok_or("it has no delay element with its time")?,
             peer: stanza.attr("from").map(str::to_owned),
             xml: standalone(&stanza),
-            is_anonymous: false,
+            ..Message::default()
         };
         self.emit(&owner, Record::Offline(message))
     }

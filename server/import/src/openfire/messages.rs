@@ -19,7 +19,7 @@ impl Reader<'_> {
             at: sent_at(row, "creationdate")?,
             peer: stanza.attr("from").map(str::to_owned),
             xml: standalone(&stanza),
-            is_anonymous: false,
+            ..Message::default()
         };
         self.emit(&owner, Record::Offline(message))
     }
@@ -58,7 +58,7 @@ impl Reader<'_> {
                 at: sent_at(row, "sentdate")?,
                 peer: Some(peer),
                 xml: standalone(&stanza),
-                is_anonymous: false,
+                ..Message::default()
             };
             self.emit(&owner, Record::Archived(message))?;
         }
@@ -197,7 +197,7 @@ fn room_message(mut stanza: Element, room: &Owner, nick: &str, at: i64) -> Messa
         at,
         peer: None,
         xml: standalone(&stanza),
-        is_anonymous: false,
+        ..Message::default()
     }
 }
 

@@ -14,7 +14,7 @@ impl Reader<'_> {
             at: entry.at,
             peer: entry.with,
             xml: stanzas::xml(&entry.element),
-            is_anonymous: false,
+            ..Message::default()
         };
         (self.sink).record(at.place, &at.account(), Record::Archived(message))
     }
@@ -31,7 +31,7 @@ impl Reader<'_> {
             at: entry.at,
             peer: entry.element.attr("from").map(str::to_owned),
             xml: stanzas::xml(&entry.element),
-            is_anonymous: false,
+            ..Message::default()
         };
         (self.sink).record(at.place, &at.account(), Record::Offline(message))
     }

@@ -116,6 +116,6 @@ fn message(entry: &Value, from: &Value, peer: &Value) -> Result<Record, String> 
         at: time(entry.get("timestamp")).ok_or("it has no time")?,
         peer: string(peer),
         xml: stanzas::xml(&message),
-        is_anonymous: false,
+        ..Message::default()
     }))
 }

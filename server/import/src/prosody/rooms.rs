@@ -134,7 +134,7 @@ impl Reader<'_> {
             at: entry.at,
             peer: (self.senders.get(&owner)).and_then(|senders| senders.of(&entry.element)),
             xml: stanzas::xml(&entry.element),
-            is_anonymous: false,
+            ..Message::default()
         };
         (self.sink).record(at.place, &owner, Record::Archived(message))
     }

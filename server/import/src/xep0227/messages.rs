@@ -77,6 +77,7 @@ fn archived(result: &Element, owner: &Owner, is_anonymous: bool) -> Result<Recor
         peer,
         xml: xml(&message),
         is_anonymous,
+        hidden_sender: optional(result, "hidden-sender"),
     }))
 }
 
@@ -102,7 +103,7 @@ fn offline(message: Element, owner: &Owner) -> Result<Message, String> {
         at: time(delay.as_ref().and_then(|delay| delay.attr("stamp"))).unwrap_or_default(),
         peer: optional(&message, "from"),
         xml: xml(&message),
-        is_anonymous: false,
+        ..Message::default()
     })
 }
 

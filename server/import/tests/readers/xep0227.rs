@@ -165,7 +165,7 @@ fn stanzas_get_their_namespace_and_offline_messages_their_time() {
         at: 2_000_000,
         peer: Some("b@x".into()),
         xml: "<message xmlns='jabber:client' from='b@x' xml:lang='de'><body>a&amp;&lt;</body></message>".into(),
-is_anonymous: false,
+        ..Message::default()
     };
     assert_eq!(messages(&found, ANNA, Kind::Offline), [&expected]);
 }

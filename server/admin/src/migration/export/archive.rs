@@ -142,8 +142,8 @@ impl Export {
         Ok(())
     }
 
-    /// Writes the archive of an account or a room. For a room, messages after the position `senders_after` include their real
-    /// sender.
+    /// Writes the archive of an account or a room. A room's messages include their real sender. Up to the position
+    /// `senders_after`, it has a different attribute, which a server that would show it does not know.
     pub(super) async fn archive(
         &mut self,
         out: &mut Output,
@@ -169,8 +169,8 @@ impl Export {
             for row in &page.rows {
                 let is_hidden = deletions.as_ref().is_some_and(|all| all.hides(row));
                 if !is_hidden && let Some(message) = self.message(owner, jid, row) {
-                    let is_named = senders_after.is_some_and(|after| row.pos > after);
-                    result(out, &message, is_named.then(|| sender(row, jid)).flatten());
+                    let sender = senders_after.and_then(|after| sender(row, jid, after));
+                    result(out, &message, sender);
                 }
             }
             out.drain().await?;
@@ -210,18 +210,24 @@ impl Export {
     }
 }
 
-/// The real sender of a room message. It is unknown for an imported row that has only the occupant's address.
-fn sender(row: &ArchivedRow, room: &str) -> Option<String> {
-    match &row.peer_resource {
-        _ if row.peer == room => None,
-        Some(resource) => Some(format!("{}/{resource}", row.peer)),
-        None => Some(row.peer.clone()),
-    }
+/// The attribute with the real sender of a room message. An imported row may have only the occupant's address.
+fn sender(row: &ArchivedRow, room: &str, shown_after: Position) -> Option<(&'static str, String)> {
+    let jid = match &row.peer_resource {
+        _ if row.peer == room => return None,
+        Some(resource) => format!("{}/{resource}", row.peer),
+        None => row.peer.clone(),
+    };
+    let name = if row.pos > shown_after {
+        "sender"
+    } else {
+        "hidden-sender"
+    };
+    Some((name, jid))
 }
 
-fn result(out: &mut Output, message: &Message, sender: Option<String>) {
+fn result(out: &mut Output, message: &Message, sender: Option<(&'static str, String)>) {
     let mut attributes = vec![("xmlns", ns::MAM), ("id", message.id.as_str())];
-    attributes.extend(sender.as_deref().map(|sender| ("sender", sender)));
+    attributes.extend(sender.as_ref().map(|(name, jid)| (*name, jid.as_str())));
     out.open("result", &attributes);
     let delay = Delay {
         unix_micros: message.at,

@@ -52,10 +52,8 @@ impl Export {
             out.element(&vcard, ns::EIDER_EXPORT);
         }
         self.settings(out, jid, room.id, settings::OF_ROOM).await?;
-        // Only messages after the position `hidden` are exported with their sender's real JID. If the room shows JIDs now, that
-        // is the end of its anonymous period, because the importing server would reveal the earlier senders. If the room is
-        // anonymous, `hidden` is 0 and all senders are exported, because the imported room is anonymous too and hides them
-        // itself.
+        // If the room shows JIDs now, the senders of its anonymous time are marked as hidden. An anonymous room needs no marks,
+        // because the imported room is anonymous too and hides all senders itself.
         let hidden = Position(i64::from(config.shows_jids) * config.anonymous_up_to);
         self.archive(out, room.id, jid, Some(hidden)).await?;
         out.close("room");

@@ -42,7 +42,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(15);
 pub(super) struct OldMessage<'a> {
     /// The index of its record in the batch.
     index: u32,
-    message: &'a Message,
+    pub message: &'a Message,
     is_offline: bool,
     /// The deduplication key: the old stanza-id, or else U+0001 and a digest. U+0002 before that tells an offline message from
     /// its archived copy. XML forbids both characters, so no stanza-id can collide with such a key.
@@ -119,11 +119,12 @@ fn add(
     let stanza = convert::stanza(&message.xml, Kind::Message, &owner.config.limits)?;
     let (stanza, peer, outgoing) = match occupant_ids {
         Some(occupant_ids) => {
-            let sender = match &message.peer {
-                Some(peer) if !message.is_anonymous => address(peer).ok(),
+            let sender = match message.sender() {
+                Some(sender) if !message.is_anonymous => address(sender).ok(),
                 _ => None,
             };
-            let (stanza, sender) = occupant_ids.reflected(&stanza, sender)?;
+            let is_hidden = message.hidden_sender.is_some();
+            let (stanza, sender) = occupant_ids.reflected(&stanza, sender, is_hidden)?;
             (stanza, sender, false)
         }
         None => address_account_message(owner, old, stanza)?,
@@ -221,6 +222,7 @@ pub(super) async fn store(
     owner.is_changed = true;
     let newest = messages.iter().map(|old| old.message.at).max();
     super::starts::hold_if_opened(owner, convert::time(newest)).await?;
+    super::starts::hold_anonymous_time(owner, &messages).await?;
     if owner.accounts.sessions.is_empty() {
         return store_new(owner, &messages, outcome).await;
     }

@@ -47,7 +47,7 @@ impl Retraction {
     fn of(owner: &Owner<'_>, room: &RoomValues, message: &Message) -> Option<Retraction> {
         let stanza = convert::stanza(&message.xml, Kind::Message, &owner.config.limits).ok()?;
         let target = retraction::target(&stanza).or_else(|| older_target(&stanza))?;
-        let sender = message.peer.as_deref().and_then(|peer| address(peer).ok());
+        let sender = message.sender().and_then(|peer| address(peer).ok());
         let sender = sender.map(|sender| sender.bare_str().to_owned());
         // The room's own address, with or without a nickname, does not identify the real sender.
         let sender = sender.filter(|sender| sender != owner.jid.as_str());

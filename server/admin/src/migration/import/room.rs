@@ -211,6 +211,12 @@ impl RoomValues {
         }
     }
 
+    /// Buffers the end of the time in which the room was anonymous.
+    pub fn set_anonymous_up_to(&mut self, position: i64) {
+        self.settings = importing::with_anonymous_time(&self.settings, position);
+        self.has_new_settings = true;
+    }
+
     /// The archive position at which each address has begun to take part.
     pub fn starts(&self) -> impl Iterator<Item = (&str, Position)> {
         let rows = self.affiliations.values();

@@ -1,4 +1,4 @@
-//! Restores from an export where each member's history starts, and where a room's private past ends.
+//! Restores from an export where each member's history starts, and where a room's private past and its anonymous time end.
 //!
 //! An export gives each such boundary as the time of the last message before it, because archive positions change. The messages
 //! arrive after the room and its affiliations, so a boundary is first *held*: it gets a placeholder above all real positions, which
@@ -13,11 +13,13 @@ use std::collections::HashMap;
 use eider_import::record::{Record, Room};
 use eider_muc::importing;
 use eider_storage::{
-    AccountId, ArchiveFilter, Error, ImportMark, NO_OWNER, Position, Storage, Timestamp,
+    AccountId, ArchiveFilter, Error, ImportMark, ImportPlace, NO_OWNER, Position, Storage,
+    Timestamp, UNTIL_NEXT_MESSAGE,
 };
 
 use super::convert::{self, address};
 use super::merge::{Key, decode};
+use super::messages::OldMessage;
 use super::owner::{Owner, Values};
 use super::room::RoomValues;
 use crate::migration::export::boundaries::{Boundaries, last_row};
@@ -88,6 +90,20 @@ async fn note_opening(
     Ok(())
 }
 
+/// A boundary that also covers the messages up to the time `newest`, which are about to be stored at `place`.
+fn extended(boundary: i64, newest: Timestamp, place: &ImportPlace) -> i64 {
+    let newest = newest.max(place.not_before);
+    let is_appended = place
+        .not_after
+        .is_some_and(|first_live| newest > first_live);
+    // All imported history lies below a live row.
+    let is_live = (1..HELD).contains(&boundary) && !Position(boundary).is_imported();
+    if is_live && !is_appended {
+        return boundary;
+    }
+    boundary.max(HELD + newest.0.clamp(0, HELD))
+}
+
 /// Holds the private past of a room that was opened on Eider beyond new messages up to the time `newest`, before they are stored.
 pub(super) async fn hold_if_opened(owner: &mut Owner<'_>, newest: Timestamp) -> Result<(), Error> {
     let Values::Room(room) = &mut owner.values else {
@@ -104,22 +120,39 @@ pub(super) async fn hold_if_opened(owner: &mut Owner<'_>, newest: Timestamp) -> 
     room.refresh(storage).await?;
 
     let place = storage.import_place(id).await?;
-    let newest = newest.max(place.not_before);
-    let is_appended = place
-        .not_after
-        .is_some_and(|first_live| newest > first_live);
     let mut past = importing::past_of(&room.settings);
     let boundaries = [&mut past.private_up_to, &mut past.unlogged_up_to];
     for (boundary, flag) in boundaries.into_iter().zip(mark.digest) {
-        let position = Position(boundary.unwrap_or_default());
-        // All imported history lies below a live row.
-        let is_live = (1..HELD).contains(&position.0) && !position.is_imported();
-        if flag != 0 && (is_appended || !is_live) {
-            *boundary = (*boundary).max(Some(HELD + newest.0.clamp(0, HELD)));
+        if flag != 0 {
+            *boundary = Some(extended(boundary.unwrap_or_default(), newest, &place));
         }
     }
     room.set_past(past);
     room.flush(storage).await
+}
+
+/// Holds the end of a room's anonymous time beyond the new messages with a hidden sender, before they are stored. The boundary
+/// comes from the messages themselves, so that no such sender is ever stored without it.
+pub(super) async fn hold_anonymous_time(
+    owner: &mut Owner<'_>,
+    messages: &[OldMessage<'_>],
+) -> Result<(), Error> {
+    let hidden = messages
+        .iter()
+        .filter(|old| old.message.hidden_sender.is_some());
+    let newest = hidden.map(|old| old.message.at).max();
+    let (Values::Room(room), Some(_)) = (&mut owner.values, newest) else {
+        return Ok(());
+    };
+    room.refresh(owner.storage).await?;
+
+    let place = owner.storage.import_place(owner.id).await?;
+    let boundary = importing::anonymous_up_to(&room.settings);
+    room.set_anonymous_up_to(extended(boundary, convert::time(newest), &place));
+    room.flush(owner.storage).await?;
+    // A loaded room would show the senders until the end of the batch.
+    owner.invalidate().await;
+    Ok(())
 }
 
 /// Holds the boundaries that these records name. It must run before the batch's messages are stored.
@@ -194,6 +227,11 @@ pub(super) async fn resolve(owner: &mut Owner<'_>) -> Result<(), Error> {
         *position = resolved(storage, id, *position).await?;
     }
     room.set_past(past);
+
+    let anonymous_up_to = importing::anonymous_up_to(&room.settings);
+    if (HELD..UNTIL_NEXT_MESSAGE).contains(&anonymous_up_to) {
+        room.set_anonymous_up_to(resolved(storage, id, anonymous_up_to).await?);
+    }
 
     let mut members = HashMap::<i64, Vec<String>>::new();
     for (jid, start) in room.starts().filter(|(_, start)| start.0 >= HELD) {

@@ -111,7 +111,7 @@ impl<'a> ImportExclusions<'a> {
         if own.is_some_and(|(ids, id)| ids.decode(owner.id, id).is_some()) {
             return Some("it was exported from this very archive");
         }
-        let sender = message.peer.as_deref().filter(|_| owner.is_room())?;
+        let sender = message.sender().filter(|_| owner.is_room())?;
         let sender = address(sender).ok()?;
         let is_erased = self
             .erased

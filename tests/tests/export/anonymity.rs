@@ -1,0 +1,131 @@
+//! After a move, a room shows nobody's address beside what she wrote anonymously.
+
+use anyhow::{Context as _, Result};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, Transport};
+use eider_tests::scripts::run::PASSWORD;
+
+use super::run;
+
+const ROOM: &str = "lounge@conference.localhost";
+
+async fn log_in(server: &Server, user: &str) -> Result<Client> {
+    Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk").await
+}
+
+/// Asks for a nickname, and returns the one that the room gives.
+async fn join(client: &mut Client, nick: &str) -> Result<String> {
+    let join = format!(
+        "<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    client.send(join.as_bytes()).await?;
+    let own = client
+        .until(|node| node.to_string().contains("code='110'"))
+        .await?;
+    client
+        .until(|node| node.to_string().contains("<subject"))
+        .await?;
+    let from = own.attr("from").and_then(|from| from.split_once('/'));
+    Ok(from.context("no nickname")?.1.to_owned())
+}
+
+async fn leave(mut client: Client) -> Result<()> {
+    let leave = format!("<presence to='{ROOM}' type='unavailable'/>");
+    client.send(leave.as_bytes()).await?;
+    client
+        .until(|node| node.attr("type") == Some("unavailable"))
+        .await?;
+    client.close().await
+}
+
+/// Writes a message, and returns the nickname that the room has given instead of `nick`.
+async fn say(server: &Server, user: &str, nick: &str, text: &str) -> Result<String> {
+    let mut client = log_in(server, user).await?;
+    let given = join(&mut client, nick).await?;
+    let message =
+        format!("<message type='groupchat' id='{text}' to='{ROOM}'><body>{text}</body></message>");
+    client.send(message.as_bytes()).await?;
+    client.until(|node| node.attr("id") == Some(text)).await?;
+    leave(client).await?;
+    Ok(given)
+}
+
+/// The results of a user's query of the archive, oldest first.
+async fn archive(server: &Server, user: &str) -> Result<Vec<String>> {
+    let mut client = log_in(server, user).await?;
+    join(&mut client, user).await?;
+    let query = format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    client.send(query.as_bytes()).await?;
+
+    let mut results = Vec::new();
+    loop {
+        let stanza = client.until(|_| true).await?;
+        if stanza.attr("id") == Some("q") {
+            break;
+        }
+        let result = stanza.child("result", "urn:xmpp:mam:2");
+        results.extend(result.map(ToString::to_string));
+    }
+    leave(client).await?;
+    Ok(results)
+}
+
+/// For each message in the archive, whether the user sees Bert's address on it.
+async fn names_bert(server: &Server, user: &str) -> Result<Vec<bool>> {
+    let results = archive(server, user).await?;
+    let is_named = |result: &String| result.contains("jid='bert@localhost");
+    Ok(results.iter().map(is_named).collect())
+}
+
+fn occupant_id(result: &str) -> Option<&str> {
+    let (_, rest) = result.split_once("<occupant-id ")?;
+    Some(rest.split_once("/>")?.0)
+}
+
+/// Exports `from` to a new directory, and imports that into `to`.
+async fn transfer(from: &Server, to: &Server, name: &str) -> Result<()> {
+    let directory = from.directory.join(name).display().to_string();
+    run(from, &["export", &directory]).await?;
+    run(to, &["import", &directory]).await?;
+    Ok(())
+}
+
+async fn set_whois(server: &Server, whois: &str) -> Result<String> {
+    run(server, &["room", "set", ROOM, &format!("whois={whois}")]).await
+}
+
+#[tokio::test]
+async fn a_room_that_was_anonymous_still_hides_its_earlier_authors() -> Result<()> {
+    let old = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    old.add_accounts(&users, PASSWORD).await?;
+    let create =
+        format!("room create {ROOM} membersonly=0 whois=moderators --owner anna@localhost");
+    run(&old, &Vec::from_iter(create.split(' '))).await?;
+    assert_eq!(say(&old, "bert", "Owl", "alpha").await?, "Owl");
+    set_whois(&old, "anyone").await?;
+    assert_eq!(say(&old, "bert", "bert", "beta").await?, "bert");
+
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&old, &new, "first").await?;
+    assert_eq!(say(&new, "bert", "Owl", "gamma").await?, "bert@localhost");
+    assert_eq!(names_bert(&new, "cleo").await?, [false, true, true]);
+    assert_eq!(names_bert(&new, "anna").await?, [true, true, true]);
+    let results = archive(&new, "cleo").await?;
+    let ids = Vec::from_iter(results.iter().map(|result| occupant_id(result)));
+    assert!(ids[0] != ids[1] && ids[1] == ids[2], "{ids:?}");
+
+    // An importer that knows only `sender` learns nothing about the anonymous message.
+    let file = old.directory.join("first/conference.localhost/lounge.xml");
+    let exported = std::fs::read_to_string(file)?;
+    assert_eq!(exported.matches(" sender='bert@").count(), 1, "{exported}");
+
+    // The configuration is the same in the second pass, which appends this message to those of the new server.
+    set_whois(&old, "moderators").await?;
+    say(&old, "bert", "Lark", "delta").await?;
+    set_whois(&old, "anyone").await?;
+    transfer(&old, &new, "second").await?;
+    assert_eq!(say(&new, "bert", "Lark", "omega").await?, "bert@localhost");
+    assert_eq!(names_bert(&new, "cleo").await?[3..], [false, true]);
+    Ok(())
+}
