@@ -16,6 +16,7 @@ use self::roles::{PrivateSenders, Roles};
 use crate::channel::ADMINS_WRITE;
 use crate::hats::Hat;
 use crate::private_past::PrivatePast;
+use crate::retired_nicks::RetiredNicks;
 use crate::slow_mode;
 
 /// Maximum length of a field's value.
@@ -89,6 +90,9 @@ pub struct RoomConfig {
     /// Not a setting: [`RoomConfig::keep_past_private`] derives it from the changes of the settings.
     #[serde(skip_serializing_if = "PrivatePast::is_empty")]
     pub past: PrivatePast,
+    /// Not a setting either: only an import adds to it.
+    #[serde(skip_serializing_if = "RetiredNicks::is_empty")]
+    pub retired_nicks: RetiredNicks,
     /// MUC/Sub: whether users may subscribe, if the host allows it. `Clone::clone` omits the field when it is true.
     #[serde(skip_serializing_if = "Clone::clone")]
     pub open_subscriptions: bool,
@@ -152,6 +156,7 @@ impl Default for RoomConfig {
             hides_history: false,
             open_history: false,
             past: PrivatePast::default(),
+            retired_nicks: RetiredNicks::default(),
             open_subscriptions: true,
             open_queries: true,
             retention_days: 0,

@@ -167,8 +167,11 @@ impl Room {
         new_keys
     }
 
-    /// The nickname that the sender gets instead of `wanted`, if that is one of her earlier pseudonyms.
+    /// The nickname that the sender gets instead of `wanted`, if that is one of her earlier pseudonyms, or may be.
     pub(crate) fn instead_of_pseudonym(&self, input: &Incoming, wanted: &str) -> Option<String> {
+        if let Some(other) = self.instead_of_retired_nick(input, wanted) {
+            return Some(other);
+        }
         let earlier = self.earlier_pseudonyms.as_ref()?;
         if earlier.session != input.from.key || !earlier.keys.contains(&nick::key(wanted)?) {
             return None;

@@ -25,6 +25,7 @@ use crate::creating::initial_config;
 use crate::moderation::tombstone;
 use crate::presence::is_reserved_element;
 use crate::private_past::PrivatePast;
+use crate::retired_nicks::RetiredNicks;
 use crate::room::occupant_id;
 use crate::service::Rooms;
 use crate::task::{Job, Work};
@@ -49,6 +50,7 @@ fn comparable(config: RoomConfig) -> String {
         anonymous_up_to: 0,
         anonymity_changes: 0,
         past: PrivatePast::default(),
+        retired_nicks: RetiredNicks::default(),
         hats: Vec::new(),
         avatars: Vec::new(),
         data: String::new(),
@@ -123,6 +125,7 @@ pub fn configured(settings: &RoomSettings, configuration: &str, last: Position) 
     let mut config = RoomConfig {
         anonymous_up_to: before.anonymous_up_to,
         anonymity_changes: before.anonymity_changes,
+        retired_nicks: before.retired_nicks.clone(),
         hats: before.hats.clone(),
         avatars: before.avatars.clone(),
         data: before.data.clone(),
@@ -170,6 +173,13 @@ pub fn with_anonymous_time(settings: &RoomSettings, up_to: i64) -> RoomSettings 
     config.anonymous_up_to = up_to;
     // Only a room whose `whois` has changed withholds earlier pseudonyms.
     config.anonymity_changes = config.anonymity_changes.max(1);
+    stored(&config, settings)
+}
+
+/// The settings of a room that withholds these nicknames too.
+pub fn with_retired_nicks(settings: &RoomSettings, nicks: RetiredNicks) -> RoomSettings {
+    let mut config = config_of(settings);
+    config.retired_nicks.merge(nicks);
     stored(&config, settings)
 }
 

@@ -69,6 +69,7 @@ mod read_position;
 mod rejoin;
 mod reports;
 mod requests;
+mod retired_nicks;
 mod role;
 mod room;
 mod routing;
@@ -101,6 +102,7 @@ pub use operator_commands::change_stored;
 pub use operator_queries::{OccupantSummary, fields_of, open_with_members};
 pub use private_past::{PrivatePast, with_private_past};
 pub use queueing::Queued;
+pub use retired_nicks::RetiredNicks;
 pub use service::{Rooms, RoomsParts, name_of};
 pub use subscriptions::sessions::Follow;
 

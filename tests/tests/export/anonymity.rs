@@ -129,3 +129,71 @@ async fn a_room_that_was_anonymous_still_hides_its_earlier_authors() -> Result<(
     assert_eq!(names_bert(&new, "cleo").await?[3..], [false, true]);
     Ok(())
 }
+
+/// A fully anonymous room from Tigase, in which Bert has reserved the nickname "Owl" and written under it.
+fn tigase_export(name: &str) -> String {
+    let user = |name| format!("<user name='{name}' password='{PASSWORD}'/>");
+    let users = ["anna", "bert", "cleo"].map(user).concat();
+    format!(
+        "<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'>{users}<muc xmlns='tigase:xep-0227:muc:0'><room jid='{ROOM}'>\
+         <config><x xmlns='jabber:x:data' type='form'><field var='muc#roomconfig_roomname'><value>{name}</value></field>\
+         <field var='muc#roomconfig_anonymity'><value>fullanonymous</value></field></x></config>\
+         <affiliations><affiliation jid='anna@localhost' affiliation='owner'/>\
+         <affiliation jid='bert@localhost' affiliation='member' nick='Owl'/></affiliations>\
+         <archive xmlns='urn:xmpp:pie:0#mam'><result xmlns='urn:xmpp:mam:2' id='one' sender='bert@localhost/desk'>\
+         <forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2024-05-02T09:00:00Z'/>\
+         <message xmlns='jabber:client' type='groupchat' from='{ROOM}/Owl'><body>alpha</body></message>\
+         </forwarded></result></archive></room></muc></host></server-data>"
+    )
+}
+
+async fn ask_room(server: &Server, user: &str, kind: &str, payload: &str) -> Result<String> {
+    let mut client = log_in(server, user).await?;
+    let request = format!("<iq type='{kind}' id='r' to='{ROOM}'>{payload}</iq>");
+    client.send(request.as_bytes()).await?;
+    let answer = client.until(|node| node.attr("id") == Some("r")).await?;
+    assert_eq!(answer.attr("type"), Some("result"), "{answer}");
+    client.close().await?;
+    Ok(answer.to_string())
+}
+
+#[tokio::test]
+async fn nobody_gets_a_nickname_from_a_fully_anonymous_room() -> Result<()> {
+    let admin = |item: &str| {
+        format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query>")
+    };
+    let server = Server::start(Kind::Eider, "")?;
+    let file = server.directory.join("tigase.xml");
+    // The second pass changes the configuration.
+    for name in ["Lounge", "Lobby"] {
+        std::fs::write(&file, tigase_export(name))?;
+        run(&server, &["import", &file.to_string_lossy()]).await?;
+    }
+
+    let given = say(&server, "bert", "Owl", "beta").await?;
+    assert!(given.starts_with("User "), "{given}");
+    assert_eq!(say(&server, "bert", "owl", "gamma").await?, given);
+    assert_eq!(say(&server, "bert", "Lark", "delta").await?, "Lark");
+    let other = say(&server, "cleo", "Owl", "omega").await?;
+    assert!(other.starts_with("User "), "{other}");
+
+    let members = admin("affiliation='member'");
+    let listed = ask_room(&server, "anna", "get", &members).await?;
+    assert!(
+        listed.contains("bert@") && !listed.contains("Owl"),
+        "{listed}"
+    );
+    let register = "<query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>\
+        <field var='muc#register_roomnick'><value>Owl</value></field></x></query>";
+    ask_room(&server, "bert", "set", register).await?;
+    let listed = ask_room(&server, "anna", "get", &members).await?;
+    assert!(listed.contains(&format!("nick='{given}'")), "{listed}");
+
+    let next = Server::start(Kind::Eider, "")?;
+    transfer(&server, &next, "export").await?;
+    assert_eq!(say(&next, "bert", "Owl", "beta").await?, given);
+    let reserve = admin("affiliation='member' jid='bert@localhost' nick='Owl'");
+    ask_room(&next, "anna", "set", &reserve).await?;
+    assert_eq!(say(&next, "bert", "Owl", "gamma").await?, "Owl");
+    Ok(())
+}

@@ -33,8 +33,9 @@ impl Reader<'_> {
             },
             ..Room::default()
         };
-        let mut has_named_senders = false;
+        let mut has_named_nicks = false;
         while let Some(child) = document.child()? {
+            let is_anonymous = is_fully_anonymous(&room.config);
             match child.name() {
                 "config" => {
                     let config = self.read_element(document, child, &owner, Kind::Other)?;
@@ -44,14 +45,16 @@ impl Reader<'_> {
                     let element = self.read_element(document, child, &owner, Kind::Other)?;
                     room.subject = element.as_ref().and_then(subject);
                 }
-                "affiliations" => self.affiliations(document, &owner)?,
+                "affiliations" => {
+                    has_named_nicks |= !is_anonymous;
+                    self.affiliations(document, &owner, is_anonymous)?;
+                }
                 "vCard" => self.convert(document, child, &owner, Kind::VCard, &user::vcard)?,
                 "setting" => {
                     self.convert(document, child, &owner, Kind::Setting, &user::setting)?
                 }
                 "archive" => {
-                    let is_anonymous = is_fully_anonymous(&room.config);
-                    has_named_senders |= !is_anonymous;
+                    has_named_nicks |= !is_anonymous;
                     self.archive(document, &owner, is_anonymous)?;
                 }
                 _ => self.skip_unknown(document, service, &child)?,
@@ -63,8 +66,8 @@ impl Reader<'_> {
             // The defaults might open a private room.
             return (self.sink).skip(place, service, Kind::Room, "it has no configuration");
         }
-        if has_named_senders && is_fully_anonymous(&room.config) {
-            let reason = "it is fully anonymous, but its archive precedes its configuration";
+        if has_named_nicks && is_fully_anonymous(&room.config) {
+            let reason = "it is fully anonymous, but its configuration does not come first";
             return (self.sink).skip(place, service, Kind::Room, reason);
         }
         for change in keep_restrictions(&mut room.config) {
@@ -73,12 +76,23 @@ impl Reader<'_> {
         self.sink.record(place, &owner, Record::Room(room))
     }
 
-    fn affiliations(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
+    /// The nicknames of a fully anonymous room are left out, because its admins would see them beside the addresses.
+    fn affiliations(
+        &mut self,
+        document: &mut Document,
+        owner: &Owner,
+        is_anonymous: bool,
+    ) -> Result<(), Error> {
         self.each(document, owner, Kind::Affiliation, &|entry| {
+            let nick = if is_anonymous {
+                None
+            } else {
+                optional(&entry, "nick")
+            };
             Ok(Record::Affiliation(Affiliation {
                 jid: required(&entry, "jid")?,
                 affiliation: required(&entry, "affiliation")?,
-                nick: optional(&entry, "nick"),
+                nick,
                 reason: optional(&entry, "reason"),
                 nodes: entry.attr("nodes").map(str::to_owned),
                 hidden_until: boundary(&entry, "hidden-until"),
@@ -115,7 +129,7 @@ fn keep_restrictions(config: &mut Fields) -> Vec<&'static str> {
     let whois = if shows_jids { "anyone" } else { "moderators" };
     config.insert(WHOIS.to_owned(), vec![whois.to_owned()]);
     if was_fully_anonymous {
-        changes.push("moderators now see the addresses of occupants, but not who wrote the imported messages");
+        changes.push("moderators now see the addresses of occupants, so nobody gets a nickname of the imported messages");
     }
     let moderators = vec!["moderator".to_owned()];
     if filters_presence {

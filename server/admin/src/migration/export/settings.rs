@@ -6,7 +6,7 @@ use eider_core::account::clients::DEVICE_PASSWORDS_MAX;
 use eider_core::account::{assigned_names, profile, user_search};
 use eider_core::added_by::AddedBy;
 use eider_import::record::GROUP_ROOMS;
-use eider_muc::RoomConfig;
+use eider_muc::{RoomConfig, importing};
 use eider_net::stream::PausedPasswords;
 use eider_storage::{
     AccountId, AccountSource, CREDIT_ENTRIES_MAX, ContactPolicy, Credit, DevicePassword, Error,
@@ -37,6 +37,7 @@ const QUOTAS: &str = "quotas";
 const CREDIT: &str = "credit";
 const HATS: &str = "hats";
 const DATA: &str = "data";
+const RETIRED_NICKS: &str = "retired-nicks";
 
 pub const OF_ACCOUNT: &[&str] = &[
     // It precedes the profile, whose import makes the server apply the account's groups.
@@ -52,11 +53,11 @@ pub const OF_ACCOUNT: &[&str] = &[
     QUOTAS,
     CREDIT,
 ];
-pub const OF_ROOM: &[&str] = &[HATS, DATA];
+pub const OF_ROOM: &[&str] = &[HATS, DATA, RETIRED_NICKS];
 
 /// Whether a setting lists revocations. An import adds them to those that were made on Eider, and never removes any.
 pub fn is_revocation(name: &str) -> bool {
-    matches!(name, LOGOUTS | TOKENS_REVOKED)
+    matches!(name, LOGOUTS | TOKENS_REVOKED | RETIRED_NICKS)
 }
 
 const INVALID: Error = Error::Impossible("the setting's value is invalid");
@@ -117,6 +118,10 @@ pub async fn get(
     if name == DATA {
         let (_, config, _) = room(storage, owner).await?;
         return Ok(Some(config.data).filter(|data| !data.is_empty()));
+    }
+    if name == RETIRED_NICKS {
+        let (_, config, _) = room(storage, owner).await?;
+        return Ok(encode(config.retired_nicks));
     }
     if name == PROFILE {
         // Photos come only from sources, which supply them again.
@@ -208,6 +213,11 @@ pub async fn put(
         CREDIT => return put_credit(storage, id, decode(text)?).await,
         HATS => return put_hats(storage, owner.as_str(), id, text).await,
         DATA => return put_data(storage, owner.as_str(), id, text).await,
+        RETIRED_NICKS => {
+            let (before, ..) = room(storage, owner.as_str()).await?;
+            let settings = importing::with_retired_nicks(&before, decode(text)?);
+            return storage.room_change(id, Some(&settings), &[], &[]).await;
+        }
         _ => return Err(INVALID),
     };
     for update in &updates {

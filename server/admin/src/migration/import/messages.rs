@@ -13,6 +13,7 @@ use eider_core::messages::message::kind;
 use eider_core::sessions::ledger::Holders;
 use eider_import::record::Message;
 use eider_maintenance::pace;
+use eider_muc::RetiredNicks;
 use eider_muc::importing::ImportedOccupantIds;
 use eider_storage::{
     Commit, CommitError, Error, ImportMark, ImportPlace, NewMessage, OwnerRow, Position, RowFlags,
@@ -175,6 +176,26 @@ fn add(
     Ok(())
 }
 
+/// Makes a room withhold the nicknames of the messages whose senders it has hidden even from moderators.
+async fn retire_nicks(owner: &mut Owner<'_>, messages: &[OldMessage<'_>]) -> Result<(), Error> {
+    let mut nicks = RetiredNicks::default();
+    for old in messages.iter().filter(|old| old.message.is_anonymous) {
+        if let Ok(stanza) = convert::stanza(&old.message.xml, Kind::Message, &owner.config.limits)
+            && let Some(nick) = stanza.from().and_then(Jid::resource)
+        {
+            nicks.insert(nick);
+        }
+    }
+    let (Values::Room(room), false) = (&mut owner.values, nicks.is_empty()) else {
+        return Ok(());
+    };
+
+    room.refresh(owner.storage).await?;
+    room.retire_nicks(nicks);
+    owner.is_changed |= room.has_changes();
+    room.flush(owner.storage).await
+}
+
 /// Stores the messages that have not been imported before. `pass` identifies this run of `eider import`.
 pub(super) async fn store(
     owner: &mut Owner<'_>,
@@ -185,6 +206,7 @@ pub(super) async fn store(
     if messages.is_empty() {
         return Ok(());
     }
+    retire_nicks(owner, &messages).await?;
     let storage = owner.storage;
     // Each offline message gets a mark, which records that this pass has found it. If a later pass does not find the message on
     // the old server, `removals.rs` cancels its delivery. The marks are written first, so that a crash leaves no message without

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use eider_base::clock;
-use eider_muc::{PrivatePast, importing};
+use eider_muc::{PrivatePast, RetiredNicks, importing};
 use eider_storage::{
     AccountId, Error, Position, RoomAffiliation, RoomFound, RoomRecord, RoomSettings,
     RoomSubscription, Storage, Timestamp,
@@ -215,6 +215,13 @@ impl RoomValues {
     pub fn set_anonymous_up_to(&mut self, position: i64) {
         self.settings = importing::with_anonymous_time(&self.settings, position);
         self.has_new_settings = true;
+    }
+
+    /// Buffers more nicknames for the room to withhold, if any is new.
+    pub fn retire_nicks(&mut self, nicks: RetiredNicks) {
+        let settings = importing::with_retired_nicks(&self.settings, nicks);
+        self.has_new_settings |= settings.config != self.settings.config;
+        self.settings = settings;
     }
 
     /// The archive position at which each address has begun to take part.
