@@ -1,6 +1,7 @@
 //! `eider export` and the download on the account page. `tests/move/out.py` moves a whole service out, and back in.
 
 mod anonymity;
+mod subscriptions;
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

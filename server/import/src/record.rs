@@ -217,7 +217,8 @@ pub struct Node {
     pub affiliations: Vec<(String, String)>,
     /// The JIDs with an explicit subscription.
     pub subscribers: Vec<String>,
-    /// In a pubsub service, these replace `subscribers`: the subscriptions of each JID.
+    /// The subscriptions of each JID. In a pubsub service, they replace `subscribers`. In PEP, they are only those that are
+    /// pending or have options or an expiry.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub subscriptions: BTreeMap<String, Vec<Subscription>>,
     /// In a pubsub service, the bare JIDs of up to 100 publishers of its items. The staging area adds them.
@@ -230,7 +231,7 @@ pub const NODE_PARENT: &str = "pubsub#collection";
 /// The field with the owner whose roster gives access to a pubsub service's node.
 pub const NODE_ROSTER: &str = "{urn:eider:export:0}roster-of";
 
-/// A subscription to a node of a pubsub service.
+/// A subscription to a node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Subscription {
     pub subid: String,

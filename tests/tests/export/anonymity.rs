@@ -9,7 +9,7 @@ use super::run;
 
 const ROOM: &str = "lounge@conference.localhost";
 
-async fn log_in(server: &Server, user: &str) -> Result<Client> {
+pub(super) async fn log_in(server: &Server, user: &str) -> Result<Client> {
     Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk").await
 }
 
@@ -83,7 +83,7 @@ fn occupant_id(result: &str) -> Option<&str> {
 }
 
 /// Exports `from` to a new directory, and imports that into `to`.
-async fn transfer(from: &Server, to: &Server, name: &str) -> Result<()> {
+pub(super) async fn transfer(from: &Server, to: &Server, name: &str) -> Result<()> {
     let directory = from.directory.join(name).display().to_string();
     run(from, &["export", &directory]).await?;
     run(to, &["import", &directory]).await?;

@@ -52,7 +52,9 @@ impl Reader<'_> {
                 let node = current.as_mut().filter(|node| node.node == name);
                 let node = node.ok_or_else(|| format!("the node {name} has no configuration"))?;
                 if part.name() == "subscriptions" {
-                    return add_subscriptions(node, &part);
+                    return part
+                        .children()
+                        .try_for_each(|entry| add_subscription(node, entry));
                 }
                 add(node, &part, owner)
             });
@@ -138,24 +140,37 @@ fn add(node: &mut Node, part: &Element, owner: &Owner) -> Result<(), String> {
             node.subscribers = subscribed
                 .filter_map(|entry| optional(entry, "jid"))
                 .collect();
+
+            node.subscriptions.clear();
+            for entry in part.children().filter(has_details) {
+                add_subscription(node, entry)?;
+            }
         }
         other => return Err(format!("the element {other:?} is unknown")),
     }
     Ok(())
 }
 
-fn add_subscriptions(node: &mut Node, list: &Element) -> Result<(), String> {
-    for entry in list.children() {
-        let options = namespaced(entry, "options", ns::EIDER_EXPORT);
-        let subscription = Subscription {
-            subid: optional(entry, "subid").unwrap_or_default(),
-            state: required(entry, "subscription")?,
-            options: options.unwrap_or_default().to_owned(),
-            ends_at: time(namespaced(entry, "expires", ns::EIDER_EXPORT)),
-        };
-        let of_jid = node.subscriptions.entry(required(entry, "jid")?);
-        of_jid.or_default().push(subscription);
+/// Whether `Node::subscribers` cannot express this subscription to a PEP node.
+fn has_details(entry: &&Element) -> bool {
+    let has = |name: &str| namespaced(entry, name, ns::EIDER_EXPORT).is_some();
+    match entry.attr("subscription") {
+        Some("pending") => true,
+        Some("subscribed") => has("options") || has("expires"),
+        _ => false,
     }
+}
+
+fn add_subscription(node: &mut Node, entry: &Element) -> Result<(), String> {
+    let options = namespaced(entry, "options", ns::EIDER_EXPORT);
+    let subscription = Subscription {
+        subid: optional(entry, "subid").unwrap_or_default(),
+        state: required(entry, "subscription")?,
+        options: options.unwrap_or_default().to_owned(),
+        ends_at: time(namespaced(entry, "expires", ns::EIDER_EXPORT)),
+    };
+    let of_jid = node.subscriptions.entry(required(entry, "jid")?);
+    of_jid.or_default().push(subscription);
     Ok(())
 }
 

@@ -157,10 +157,6 @@ fn relations(kind: &'static str, all: Vec<PubsubRelation>) -> Vec<Element> {
         let mut element = Element::new(kind, ns::PUBSUB_OWNER)
             .with_attr("jid", relation.jid)
             .with_attr(kind, relation.state);
-        // Only the subscriptions of a pubsub service have ids.
-        if relation.subid.is_empty() {
-            return element;
-        }
         if !relation.options.is_empty() {
             let options = String::from_utf8_lossy(&relation.options).into_owned();
             element.push_attr_ns("options", ns::EIDER_EXPORT, options);
@@ -168,7 +164,8 @@ fn relations(kind: &'static str, all: Vec<PubsubRelation>) -> Vec<Element> {
         if let Some(end) = relation.ends_at {
             element.push_attr_ns("expires", ns::EIDER_EXPORT, datetime::format(end.0));
         }
-        element.with_attr("subid", relation.subid)
+        // Only the subscriptions of a pubsub service have ids.
+        element.with_attr_opt("subid", Some(relation.subid).filter(|id| !id.is_empty()))
     };
     all.into_iter().map(element).collect()
 }

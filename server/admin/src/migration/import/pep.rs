@@ -6,13 +6,16 @@
 //! since the last import.
 //!
 //! Values are compared as text. A node's text is its configuration as JSON, and an item's is its publisher, a newline and its
-//! payload. An affiliation's or a subscriber's is the name of its state. Storing `None` removes a value.
+//! payload. An affiliation's or a subscriber's is the name of its state, but a subscription with options or an expiry is JSON.
+//! Storing `None` removes a value.
 //!
 //! `service` is the account's bare JID, which is the address of its PEP service.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use eider_config::Limits;
-use eider_import::record::{Item, Node};
+use eider_import::record::{Item, Node, Subscription};
 use eider_pubsub::{AccessModel, Amount, KEY_BACKUP_NODES, NodeConfig, pep_items_max};
 use eider_storage::{
     Cause, Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode, PubsubRelation,
@@ -21,11 +24,12 @@ use eider_storage::{
 use eider_xmpp::jid::BareJid;
 
 use super::convert::{Converted, address, check_xml_text, element};
-use super::merge::{Key, encode};
+use super::merge::{Key, decode, encode};
 use super::{Problem, exceeds_limit};
 
 const ACCESS_MODEL: &str = "pubsub#access_model";
 const SUBSCRIBED: &str = "subscribed";
+const PENDING: &str = "pending";
 
 /// Checks a node's name or an item's id.
 pub(super) fn name(text: &str) -> Result<String, String> {
@@ -83,16 +87,49 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
             )),
         }
     }
-    for jid in &node.subscribers {
+    for (jid, text) in subscribers(node) {
         match address(jid) {
             Ok(jid) => {
                 let key = Key::NodeSubscriber(name.clone(), jid.as_str().to_owned());
-                values.push((key, Some(SUBSCRIBED.to_owned())));
+                values.push((key, Some(text)));
             }
             Err(reason) => notes.push(format!("a subscriber was left out: {reason}")),
         }
     }
     Ok(values)
+}
+
+/// The text of each subscriber. In PEP, a JID has only one subscription, so an approved one wins over a pending one.
+fn subscribers(node: &Node) -> BTreeMap<&str, String> {
+    let mut texts = BTreeMap::new();
+    for jid in &node.subscribers {
+        texts.insert(jid.as_str(), SUBSCRIBED.to_owned());
+    }
+    for (jid, all) in &node.subscriptions {
+        for one in all {
+            let is_first = !texts.contains_key(jid.as_str());
+            if one.state == SUBSCRIBED || (one.state == PENDING && is_first) {
+                texts.insert(jid.as_str(), subscription_text(one));
+            }
+        }
+    }
+    texts
+}
+
+fn subscription_text(one: &Subscription) -> String {
+    if one.options.is_empty() && one.ends_at.is_none() {
+        return one.state.clone();
+    }
+    encode(&(&one.state, &one.options, one.ends_at))
+}
+
+pub(super) fn subscription_of(row: PubsubRelation) -> Subscription {
+    Subscription {
+        subid: row.subid,
+        state: row.state,
+        options: String::from_utf8_lossy(&row.options).into_owned(),
+        ends_at: row.ends_at.map(|end| end.0),
+    }
 }
 
 /// Converts an item. If its publisher is missing or invalid, `owner` counts as the publisher.
@@ -130,7 +167,6 @@ pub(super) async fn get(
     service: &str,
     key: &Key,
 ) -> Result<Option<String>, Error> {
-    let state = |found: Vec<PubsubRelation>| found.into_iter().next().map(|one| one.state);
     Ok(match key {
         Key::Node(node) => {
             let found = storage.pubsub_node(service, node).await?;
@@ -147,16 +183,15 @@ pub(super) async fn get(
             };
             found.await?.pop().map(text)
         }
-        Key::NodeAffiliation(node, jid) => state(
-            storage
-                .pubsub_affiliations(service, Some(node), Some(jid))
-                .await?,
-        ),
-        Key::NodeSubscriber(node, jid) => state(
-            storage
-                .pubsub_subscriptions(service, Some(node), Some(jid))
-                .await?,
-        ),
+        Key::NodeAffiliation(node, jid) => {
+            let found = storage.pubsub_affiliations(service, Some(node), Some(jid));
+            found.await?.pop().map(|row| row.state)
+        }
+        Key::NodeSubscriber(node, jid) => {
+            let found = storage.pubsub_subscriptions(service, Some(node), Some(jid));
+            let found = found.await?.pop().map(subscription_of);
+            found.as_ref().map(subscription_text)
+        }
         _ => None,
     })
 }
@@ -242,7 +277,7 @@ async fn put_node(
     };
     let node = find_or_create_node(storage, limits, service, name, text).await?;
     if node.config != text.as_bytes() {
-        let keep = retention(name, &super::merge::decode(text)?, limits);
+        let keep = retention(name, &decode(text)?, limits);
         let none = PubsubExtraChanges::default();
         storage
             .pubsub_configure(service, node.id, text.as_bytes(), node.version, keep, none)
@@ -286,6 +321,32 @@ async fn publish(
     Ok(())
 }
 
+/// Adds or changes a subscription. `row.state` is a result of [`subscription_text`].
+async fn subscribe(
+    storage: &dyn Storage,
+    limits: &Limits,
+    service: &str,
+    node: i64,
+    mut row: PubsubRelation,
+) -> Result<(), Error> {
+    if row.state.starts_with('[') {
+        let (state, options, ends_at): (String, String, Option<i64>) = decode(&row.state)?;
+        (row.state, row.options, row.ends_at) = (state, options.into(), ends_at.map(Timestamp));
+    }
+
+    let found = storage.pubsub_subscriptions(service, Some(&row.node), Some(&row.jid));
+    let Some(old) = found.await?.pop() else {
+        let max = limits.pep_subscriptions;
+        return storage.pubsub_subscribe(service, node, &row, max).await;
+    };
+    let changed = storage.pubsub_resubscribe(service, node, &row, &old.state);
+    if changed.await? {
+        Ok(())
+    } else {
+        Err(Error::Conflict("the subscription has changed"))
+    }
+}
+
 /// Stores the text for a key, or removes the value if `text` is `None`. `at` is an item's time of publication.
 pub(super) async fn put(
     storage: &dyn Storage,
@@ -327,9 +388,7 @@ pub(super) async fn put(
             storage.pubsub_affiliate(service, node, &[relation]).await?
         }
         (Key::NodeSubscriber(..), Some(_)) => {
-            storage
-                .pubsub_subscribe(service, node, &relation, limits.pep_subscriptions)
-                .await?;
+            subscribe(storage, limits, service, node, relation).await?
         }
         (Key::NodeSubscriber(..), None) => {
             _ = storage

@@ -334,13 +334,8 @@ impl<'a> Service<'a> {
         let stored = self
             .storage
             .pubsub_subscriptions(self.domain, Some(name), Some(jid));
-        let convert = |row: PubsubRelation| Subscription {
-            subid: row.subid,
-            state: row.state,
-            options: String::from_utf8_lossy(&row.options).into_owned(),
-            ends_at: row.ends_at.map(|end| end.0),
-        };
-        Ok(stored.await?.into_iter().map(convert).collect())
+        let rows = stored.await?.into_iter();
+        Ok(rows.map(pep::subscription_of).collect())
     }
 
     async fn put_subscriptions(
