@@ -118,7 +118,7 @@ async fn a_room_that_was_anonymous_still_hides_its_earlier_authors() -> Result<(
     // An importer that knows only `sender` learns nothing about the anonymous message.
     let file = old.directory.join("first/conference.localhost/lounge.xml");
     let exported = std::fs::read_to_string(file)?;
-    assert_eq!(exported.matches(" sender='bert@").count(), 1, "{exported}");
+    assert_eq!(exported.matches(" sender=").count(), 1, "{exported}");
 
     // The configuration is the same in the second pass, which appends this message to those of the new server.
     set_whois(&old, "moderators").await?;

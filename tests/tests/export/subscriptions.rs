@@ -55,7 +55,7 @@ async fn subscriptions(server: &Server) -> Result<Vec<String>> {
     for user in ["bert", "cleo", "dora"] {
         let mut both = String::new();
         for query in [
-            "<subscriptions/>",
+            "<subscriptions node='diary'/>",
             &format!("<options node='diary' jid='{user}@localhost'/>"),
         ] {
             let request = format!("<pubsub xmlns='{PUBSUB}'>{query}</pubsub>");
