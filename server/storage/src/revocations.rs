@@ -39,6 +39,7 @@ mod lists;
 mod messages;
 mod nodes;
 mod policies;
+mod privacy_lists;
 mod replaced;
 mod rooms;
 mod roster_groups;

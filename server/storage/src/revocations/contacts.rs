@@ -6,8 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
+use super::privacy_lists;
 use super::roster_groups::{self, RosterGroups};
 use super::{Access, Age, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
 use crate::codec::{decode_strings, encode_archive_preferences, encode_strings};
@@ -19,7 +19,8 @@ use crate::{ArchiveDefault, ArchivePreferences, Error};
 const LISTS_BYTES_MAX: usize = 256 << 10;
 
 /// Precedes changes of a roster. A client whose version is below the floor gets the whole roster.
-pub(super) const RESET_ROSTER_VERSION: &str = "UPDATE account SET roster_version = roster_version + 1,
+pub(super) const RESET_ROSTER_VERSION: &str =
+    "UPDATE account SET roster_version = roster_version + 1,
     roster_floor = roster_version + 1 WHERE id = $1";
 
 /// An account's privacy choices. The first three fields are its columns.
@@ -121,7 +122,7 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
         newest.privacy_lists = join(
             &stored.privacy_lists,
             newest.privacy_lists,
-            join_privacy_lists,
+            privacy_lists::join,
         );
         newest.archive_preferences = join(
             &stored.archive_preferences,
@@ -173,20 +174,6 @@ fn join(
         (Some(stored), Some(earlier)) => both(stored, &earlier).or_else(|| Some(stored.clone())),
         (stored, earlier) => stored.clone().or(earlier),
     }
-}
-
-/// Adds the lists that only `earlier` has. The rules of two lists with one name cannot be joined, because their order matters.
-fn join_privacy_lists(stored: &str, earlier: &str) -> Option<String> {
-    let mut all: Value = serde_json::from_str(stored).ok()?;
-    let earlier: Value = serde_json::from_str(earlier).ok()?;
-    let lists = all.get_mut("lists")?.as_object_mut()?;
-    for (name, items) in earlier["lists"].as_object()? {
-        lists.entry(name.as_str()).or_insert_with(|| items.clone());
-    }
-    if all["default"].is_null() {
-        all["default"] = earlier["default"].clone();
-    }
-    Some(all.to_string())
 }
 
 /// Keeps the stricter default, and every address that either never archives.
