@@ -130,6 +130,32 @@ async fn a_room_that_was_anonymous_still_hides_its_earlier_authors() -> Result<(
     Ok(())
 }
 
+#[tokio::test]
+async fn a_room_stops_being_anonymous_between_two_passes() -> Result<()> {
+    let old = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    old.add_accounts(&users, PASSWORD).await?;
+    let create =
+        format!("room create {ROOM} membersonly=0 whois=moderators --owner anna@localhost");
+    run(&old, &Vec::from_iter(create.split(' '))).await?;
+    say(&old, "bert", "Owl", "alpha").await?;
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&old, &new, "first").await?;
+
+    say(&old, "bert", "Owl", "beta").await?;
+    set_whois(&old, "anyone").await?;
+    transfer(&old, &new, "second").await?;
+    say(&new, "bert", "bert", "gamma").await?;
+    assert_eq!(names_bert(&new, "cleo").await?, [false, false, true]);
+
+    let directory = old.directory.join("prosody").display().to_string();
+    run(&old, &["export", "--for", "prosody", &directory]).await?;
+    let exported = std::fs::read_to_string(format!("{directory}/conference.localhost/lounge.xml"))?;
+    assert!(exported.contains("alpha"), "{exported}");
+    assert!(!exported.contains("sender="), "{exported}");
+    Ok(())
+}
+
 /// A fully anonymous room from Tigase, in which Bert has reserved the nickname "Owl" and written under it.
 fn tigase_export(name: &str) -> String {
     let user = |name| format!("<user name='{name}' password='{PASSWORD}'/>");

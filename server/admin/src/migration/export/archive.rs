@@ -13,7 +13,7 @@ use eider_xmpp::payload::{forwarding, stanza_id};
 use eider_xmpp::stanza::{Child, Stanza};
 
 use super::output::Output;
-use super::{Error, Export, PAGE_ROWS};
+use super::{Error, Export, PAGE_ROWS, Reader};
 
 /// The bytes of stanzas that one query reads, beyond the first stanza.
 const PAGE_BYTES: u64 = 256 * 1024;
@@ -169,7 +169,11 @@ impl Export {
             for row in &page.rows {
                 let is_hidden = deletions.as_ref().is_some_and(|all| all.hides(row));
                 if !is_hidden && let Some(message) = self.message(owner, jid, row) {
-                    let sender = senders_after.and_then(|after| sender(row, jid, after));
+                    // Prosody has no use for a hidden sender.
+                    let is_needed =
+                        |after: &Position| row.pos > *after || self.reader == Reader::Server;
+                    let after = senders_after.filter(is_needed);
+                    let sender = after.and_then(|after| sender(row, jid, after));
                     result(out, &message, sender);
                 }
             }

@@ -10,6 +10,7 @@
 
 use std::collections::HashMap;
 
+use eider_base::clock;
 use eider_import::record::{Record, Room};
 use eider_muc::importing;
 use eider_storage::{
@@ -147,7 +148,11 @@ pub(super) async fn hold_anonymous_time(
     room.refresh(owner.storage).await?;
 
     let place = owner.storage.import_place(owner.id).await?;
-    let boundary = importing::anonymous_up_to(&room.settings);
+    let boundary = match importing::anonymous_up_to(&room.settings) {
+        // A message that is written meanwhile would put the boundary before the rest of this batch.
+        UNTIL_NEXT_MESSAGE => HELD + clock::timestamp().0,
+        boundary => boundary,
+    };
     room.set_anonymous_up_to(extended(boundary, convert::time(newest), &place));
     room.flush(owner.storage).await?;
     // A loaded room would show the senders until the end of the batch.
