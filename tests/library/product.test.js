@@ -67,6 +67,7 @@ describe("a product", { concurrency: 3 }, () => {
         () => [laptop.texts(group), laptop.summary(group).latest.text, laptop.chat.unread.get()],
         [[text], text, 1],
       );
+      await equals(() => phone.summary(group)?.latest?.text, text);
       await phone.with(group).delete();
       await equals(() => laptop.summary(group), undefined);
     }
