@@ -32,12 +32,22 @@ function listenBeforeOpening(one) {
   one.open = (options) => Promise.race([new Promise((done) => one.once("open", done)), open(options)]);
 }
 
+/** The same can happen to an error that answers a request. Nothing waits for it yet, so Node.js would end the process. */
+function allowEarlyErrors({ iqCaller: { handlers } }) {
+  const set = handlers.set.bind(handlers);
+  handlers.set = (id, answer) => {
+    answer.promise.catch(() => {});
+    return set(id, answer);
+  };
+}
+
 export function make(jid, resource, service = `xmpp://127.0.0.1:${env.EIDER_PORT}`, options = {}) {
   const [username, domain] = jid.split("@");
   // By default, xmpp.js gives each step of a login only two seconds.
   const defaults = { password: env.EIDER_PASSWORD, timeout: PATIENCE_MS };
   const made = client({ service, domain, username, resource, ...defaults, ...options });
   listenBeforeOpening(made);
+  allowEarlyErrors(made);
   made.seen = [];
   made.waiting = [];
   made.on("stanza", (stanza) => {
