@@ -304,11 +304,15 @@ describe("a product", { concurrency: 3 }, () => {
 });
 
 test("ordinary messages and their marks cause no request for an entry", async (t) => {
-  const [anna, bert] = await people(t, server, "anna", "bert");
-  const group = await order([anna]);
+  const [phone, bert] = await people(t, server, "anna", "bert");
+  const group = await order([phone]);
   await backend.say(shop, group, "First");
-  await bert.with(anna).send({ text: "First" });
-  await backend.say(shop, anna.address, "First");
+  await bert.with(phone).send({ text: "First" });
+  await backend.say(shop, phone.address, "First");
+  await equals(() => phone.chat.unread.get(), 3);
+  // A device that is told of a new group compares its whole list soon afterwards.
+  await phone.chat.close();
+  const anna = await freshDevice(t, phone);
   /** Whatever is stale is read together with this entry, or before it. */
   async function settle(pinned) {
     const earlier = anna.sent.length;
