@@ -41,13 +41,13 @@ impl Engine {
             Some(form) => form::submission(form, ns::PUBSUB_NODE_CONFIG)?.unwrap_or_default(),
             None => Vec::new(),
         };
-        // `submit` returns a copy of a configuration with the form's values applied.
-        let config = call.authority.defaults.submit(&form::submitted(&fields))?;
-        let config = with_roster_owner(call, config);
         let (name, instant) = match name {
             Some(name) => (name, false),
             None => ((call.token)(), true),
         };
+        let defaults = call.authority.defaults_of(&name);
+        // `submit` returns a copy of a configuration with the form's values applied.
+        let config = with_roster_owner(call, defaults.submit(&form::submitted(&fields))?);
         checked_name(&name)?;
         self.create_node(call, &name, &config).await?;
         self.place_new_node(call, &name, &fields).await?;

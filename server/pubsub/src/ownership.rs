@@ -2,8 +2,9 @@
 //! a standalone pubsub service.
 
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
 
-use crate::config::{Limits, NodeConfig};
+use crate::config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
 
 /// The rights and limits that apply to one request.
 #[derive(Debug, Clone)]
@@ -32,6 +33,26 @@ impl Authority {
             manages: None,
             defaults: NodeConfig::default(),
             limits,
+        }
+    }
+
+    /// The configuration of a new node with this name. Bookmarks and read positions are private, and have an item for each chat,
+    /// even if the app that creates their node forgets to ask for that.
+    pub(crate) fn defaults_of(&self, node: &str) -> NodeConfig {
+        let defaults = self.defaults.clone();
+        match node {
+            _ if self.is_standalone() => defaults,
+            ns::BOOKMARKS | ns::DISPLAYED => NodeConfig {
+                access_model: AccessModel::Whitelist,
+                max_items: Amount::Max,
+                send_last_published_item: SendLast::Never,
+                ..defaults
+            },
+            ns::BOOKMARKS_OLD => NodeConfig {
+                access_model: AccessModel::Whitelist,
+                ..defaults
+            },
+            _ => defaults,
         }
     }
 

@@ -161,7 +161,7 @@ impl Engine {
             return Ok(None);
         }
         let Ok(config) = authority
-            .defaults
+            .defaults_of(name)
             .created_with(&form::submitted(preconditions))
         else {
             return Ok(None);
@@ -219,7 +219,7 @@ impl Engine {
             if !call.authority.may_create {
                 return Err(Problem::NotFound);
             }
-            let defaults = &call.authority.defaults;
+            let defaults = call.authority.defaults_of(name);
             let config = defaults.created_with(&fields).map_err(precondition)?;
             match self
                 .create_node(call, name, &with_roster_owner(call, config))
