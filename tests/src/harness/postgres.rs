@@ -212,6 +212,8 @@ impl Postgres {
             }
             std::thread::sleep(POLL_INTERVAL);
         }
+        // Commits wait only once the checkpointer has read the new setting too.
+        self.sql("postgres", "CHECKPOINT")?;
         Ok(standby)
     }
 
@@ -372,6 +374,10 @@ impl Postgres {
     }
 
     fn signal(&self, signal: Signal) {
+        // A running postmaster could start a child after they have been listed.
+        if let Some(postmaster) = self.postmaster() {
+            let _gone = kill_process(postmaster, Signal::STOP);
+        }
         for process in self.processes() {
             // A child may have ended since it was listed.
             let _gone = kill_process(process, signal);
@@ -427,6 +433,13 @@ impl Postgres {
             ),
             false => format!("CREATE DATABASE {name} TEMPLATE template0"),
         };
+        self.sql("postgres", &sql)?;
+        Ok(self.url(name))
+    }
+
+    /// Copies a database that has no connections, and returns the copy's URL.
+    pub fn copy_database(&self, original: &str, name: &str) -> io::Result<String> {
+        let sql = format!("CREATE DATABASE {name} TEMPLATE {original}");
         self.sql("postgres", &sql)?;
         Ok(self.url(name))
     }

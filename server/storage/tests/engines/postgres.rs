@@ -10,6 +10,7 @@ use crate::waiting::OtherClient;
 use eider_storage::{
     Cause, Config, PostgresConfig, PublishConditions, PubsubRelation, PubsubRetention, Storage,
 };
+use tokio::sync::OnceCell;
 
 /// Takes the schema back to version 5. The loop drops every newer table, but newer columns and functions must be listed.
 pub const VERSION_5: &str = "DO $$ DECLARE newer text; BEGIN
@@ -44,9 +45,23 @@ fn shared() -> &'static Postgres {
 
 pub async fn start() -> (Bench, ()) {
     static NEXT: AtomicU32 = AtomicU32::new(0);
+    static MIGRATED: OnceCell<()> = OnceCell::const_new();
+    // A copy costs a fraction of the migrations.
+    let migrate = || async {
+        let url = shared().database("migrated");
+        let config = PostgresConfig::new(url.expect("a database can be made"));
+        let storage = eider_storage::open(&Config::Postgres(config)).await;
+        storage.expect("PostgreSQL opens").close().await;
+        let disconnect = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = 'migrated'";
+        shared()
+            .sql("postgres", disconnect)
+            .expect("its connections end");
+    };
+    MIGRATED.get_or_init(migrate).await;
+
     let name = format!("bench{}", NEXT.fetch_add(1, Ordering::Relaxed));
-    let url = shared().database(&name).expect("a database can be made");
-    let config = Config::Postgres(PostgresConfig::new(url));
+    let url = shared().copy_database("migrated", &name);
+    let config = Config::Postgres(PostgresConfig::new(url.expect("a database can be copied")));
     let storage = eider_storage::open(&config)
         .await
         .expect("PostgreSQL opens");
