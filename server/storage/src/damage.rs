@@ -46,7 +46,7 @@ pub(crate) fn finding(reason: &str, repair: &str) -> Finding {
 
 /// Fails if fewer rows were `read` from a table than the engine has counted in it. `counted` is in the order of [`TABLES`].
 pub(crate) fn check_all_read(read: &[TableCount], counted: &[u64]) -> Result<(), Error> {
-    debug_assert_eq!(counted.len(), TABLES.len());
+    assert_eq!(counted.len(), TABLES.len());
     for (read, counted) in read.iter().zip(counted) {
         if read.rows < *counted {
             return Err(Error::Corrupt(format!(

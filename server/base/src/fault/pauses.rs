@@ -55,6 +55,9 @@ pub enum Pause {
 }
 
 impl Pause {
+    /// False in release builds.
+    pub const ARE_COMPILED: bool = cfg!(debug_assertions);
+
     /// On which share of its visits the point acts, and its longest sleep in milliseconds. Points on the path of every message
     /// stay well below the second for which a session waits for its mirror, because a later crash could otherwise end sessions.
     fn strength(self) -> (f64, f64) {
@@ -115,7 +118,7 @@ impl Pause {
 
 fn seed() -> Option<u64> {
     static SEED: OnceLock<Option<u64>> = OnceLock::new();
-    if !cfg!(debug_assertions) {
+    if !Pause::ARE_COMPILED {
         return None;
     }
     *SEED.get_or_init(|| std::env::var("EIDER_PAUSE_SEED").ok()?.parse().ok())

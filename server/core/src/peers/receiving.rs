@@ -369,7 +369,7 @@ impl Shared {
             receipt,
         };
         let mut work = handler.take(arrival);
-        if cfg!(debug_assertions) && lane.is_some() {
+        if Pause::ARE_COMPILED && lane.is_some() {
             work = Box::pin(Pause::LaneStart.sleep().then(|()| work));
         }
         self.lanes.run(lane, work);
