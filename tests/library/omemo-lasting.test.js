@@ -21,6 +21,11 @@ const emptyMessages = (tab, { address }) =>
     (frame) =>
       frame.includes(`to="${address}"`) && frame.includes("<header") && !frame.includes("<payload"),
   );
+/** The people for whom a browser has postponed an empty message. */
+const waitingIn = ({ browser, address }) =>
+  JSON.parse(Buffer.from(browser.values.get(`${address}/omemo/waiting`) ?? "[]"))
+    .map(({ person }) => person)
+    .sort();
 const fileAt = (url) => fetch(`http://127.0.0.1:${server.port}${new URL(url).pathname}`);
 
 /** Its members are subscribed, so they need not join. */
@@ -127,18 +132,63 @@ describe("lasting encryption", { concurrency: 3 }, () => {
     await equals(() => [writer, stranger].map((one) => emptyMessages(laptop, one).length), [2, 0]);
   });
 
-  test("a message that reuses a counter starts a repair", async (t) => {
+  test("a message that reuses a counter starts a repair, which for a stranger waits", async (t) => {
     const [anna] = await people(t, "anna");
-    const puppet = (await new Puppet(server, await addUser("puppet"), 7).publish()).meet(anna);
-    const backup = puppet.session;
-    await puppet.say(anna.address, "before");
-    await anna.sees(puppet, "before");
-    puppet.session = backup;
-    await puppet.say(anna.address, "after");
-    await equals(
-      () => [shown(anna, puppet), emptyMessages(anna, puppet).length],
-      [["before", "failed"], 1],
+    const puppets = [];
+    for (const name of ["known", "added", "answered"]) {
+      const puppet = (await new Puppet(server, await addUser(name), 7).publish()).meet(anna);
+      const backup = puppet.session;
+      await puppet.say(anna.address, "before");
+      await anna.sees(puppet, "before");
+      if (name === "known") await anna.with(puppet).send({ text: "Hi" }, { waitUntilStored: true });
+      puppet.session = backup;
+      await puppet.say(anna.address, "after");
+      await equals(() => shown(anna, puppet).at(-1), "failed");
+      puppets.push(puppet);
+    }
+    const [, added, answered] = puppets;
+    const repairs = () => puppets.map((puppet) => emptyMessages(anna, puppet).length);
+    await equals(() => waitingIn(anna), [added.address, answered.address]);
+    await equals(repairs, [1, 0, 0]);
+
+    await reload(anna);
+    await anna.chat.people.add(added.address);
+    await equals(() => [repairs(), waitingIn(anna)], [[1, 1, 0], [answered.address]]);
+
+    // Her first message is itself the repair, so he can read it.
+    await anna.with(answered).send({ text: "Who is it?" }, { waitUntilStored: true });
+    assert.match(
+      anna.sent.findLast((frame) => frame.includes("<payload")),
+      /prekey=/,
     );
+    await equals(() => [repairs(), waitingIn(anna)], [[1, 1, 0], []]);
+  });
+
+  test("a long run of messages is answered once the user has written, on any device", async (t) => {
+    const [anna] = await people(t, "anna");
+    const puppetFor = async (name) =>
+      (await new Puppet(server, await addUser(name), 7).publish()).meet(anna);
+    const writeTo = ({ address }) =>
+      sendAs(
+        server,
+        anna.address,
+        `<message to='${address}' type='chat'><body>Hi</body></message>`,
+      );
+    const [known, stranger] = [await puppetFor("known"), await puppetFor("stranger")];
+    const answers = () => [known, stranger].map((puppet) => emptyMessages(anna, puppet).length);
+    // Only the archive has this message, behind the run.
+    await anna.chat.close();
+    await writeTo(known);
+    for (const puppet of [known, stranger]) {
+      const messages = [];
+      while (messages.length < 53) messages.push(await puppet.encrypt(`${messages.length}`));
+      await puppet.send(anna.address, ...messages);
+    }
+    anna.start();
+    await equals(() => [answers(), waitingIn(anna)], [[1, 0], [stranger.address]]);
+
+    await writeTo(stranger);
+    await equals(() => [answers(), waitingIn(anna)], [[1, 1], []]);
   });
 
   test("a browser that is restored from a backup starts new sessions", async (t) => {

@@ -311,7 +311,8 @@ const apps = [];
 for (const address of members.slice(2)) apps.push(await addApp(address));
 for (const app of apps) await say(app, group);
 await check();
-// The browser answers a long run of messages with an empty one.
+// The browser answers a long run of messages with an empty one, unless they are a stranger's.
+await say(steady, apps[5].address);
 for (let count = 0; count < 55; count++) await say(apps[5], steady.address);
 await check();
 await passCounters(steady, apps[6]);

@@ -35,7 +35,7 @@ import { openVault } from './vault.js';
  * @property {(error: unknown) => void} report Tells the app why this device cannot encrypt, or with nothing that it can again.
  * @property {() => void} assertLoaded
  *
- * @typedef {Pick<Parts, 'session' | 'groups' | 'entries' | 'contacts'> & Resources} Base
+ * @typedef {Pick<Parts, 'session' | 'groups' | 'entries' | 'contacts' | 'feed'> & Resources} Base
  * @typedef {{people: People, own: OwnDevice, conversations: Conversations, history: History}} Shared
  */
 
@@ -55,7 +55,7 @@ async function features(own) {
  * @param {Required<OmemoOptions>} options
  * @returns {Promise<Base & {problem: Value<Reason | undefined>}>}
  */
-async function openBase({ session, groups, entries, contacts }, tools, options) {
+async function openBase({ session, groups, entries, contacts, feed }, tools, options) {
     if (!globalThis.WebAssembly || !crypto.subtle) {
         throw new tools.ChatError(
             'unsupported',
@@ -105,7 +105,7 @@ async function openBase({ session, groups, entries, contacts }, tools, options) 
         report,
         assertLoaded,
     };
-    return { session, groups, entries, contacts, problem, ...resources };
+    return { session, groups, entries, contacts, feed, problem, ...resources };
 }
 
 /** Shows messages again after an import, also in the other tabs. @param {Parts} parts @param {Base} base */

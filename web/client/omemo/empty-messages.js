@@ -5,6 +5,7 @@ import { domainOf, resourceOf } from '../src/protocol/address.js';
 import * as ns from '../src/protocol/ns.js';
 import { isTrue } from '../src/protocol/xml.js';
 import { xml } from '../vendor/xmpp.js';
+import { Acceptance } from './acceptance.js';
 import { audienceOf } from './audience.js';
 import { toBase64 } from './bytes.js';
 import { emptyContent, nameOf, writeEnvelope } from './envelope.js';
@@ -38,14 +39,20 @@ const REPAIR_INTERVAL_MS = {
     'left-out': 86_400_000,
 };
 const REQUESTS_MAX = 1000;
+/** Each takes a query on every connection. */
+const WAITING_MAX = 100;
 /** In a larger group, this device introduces itself only to those who leave it out. */
 const INTRODUCED_MAX = 200;
+
+/** @param {Request} request */
+const keyOf = ({ reason, person, device }) => `${reason} ${person} ${device}`;
 
 export class EmptyMessages {
     #base;
     #people;
     #own;
     #conversations;
+    #acceptance;
     /** A request that is lost returns with the device's next message. @type {Map<string, Request>} */
     #requests = new Map();
     /** The conversations whose people may not know this device. @type {Set<string>} */
@@ -61,11 +68,12 @@ export class EmptyMessages {
         this.#people = people;
         this.#own = own;
         this.#conversations = conversations;
+        this.#acceptance = new Acceptance(base, conversations);
         if (base.isOff) return;
 
-        const { session, tools, groups } = base;
+        const { session, tools, vault } = base;
         const repairs = new tools.Job(session, async (connection) => {
-            if (this.#requests.size === 0) return;
+            if (this.#requests.size === 0 && vault.waiting.get().length === 0) return;
             // A later message may show that the session works.
             await receiver.catchUp.attempted(connection);
             await this.#answerAll(connection);
@@ -73,11 +81,13 @@ export class EmptyMessages {
         const introductions = new tools.Job(session, (connection) =>
             this.#introduceAll(connection),
         );
-        session.online.on(() => repairs.schedule());
-        for (const { on } of [session.online, groups.changed]) on(() => introductions.schedule());
+        for (const { on } of [session.online, this.#acceptance.changed]) {
+            on(() => repairs.schedule());
+            on(() => introductions.schedule());
+        }
 
         receiver.needsEmptyMessage.on((request) => {
-            const name = `${request.reason} ${request.person} ${request.device}`;
+            const name = keyOf(request);
             const isOutdated = Number(this.#requests.get(name)?.time) > request.time;
             if (isOutdated || this.#requests.size >= REQUESTS_MAX) return;
             this.#requests.set(name, request);
@@ -143,14 +153,18 @@ export class EmptyMessages {
 
     /** @param {Connection} connection */
     async #answerAll(connection) {
+        const { tools, vault } = this.#base;
         for (const [name, request] of this.#requests) {
-            await this.#answer(connection, request).catch(this.#base.tools.skipFailure(connection));
+            await this.#answer(connection, request).catch(tools.skipFailure(connection));
             if (this.#requests.get(name) === request) this.#requests.delete(name);
         }
+        for (const request of vault.waiting.get())
+            await this.#resume(connection, request).catch(tools.skipFailure(connection));
     }
 
     /** @param {Connection} connection @param {Request} request */
-    async #answer(connection, { reason, person, device: id, conversation, time }) {
+    async #answer(connection, request) {
+        const { reason, person, device: id, time } = request;
         const { clock } = this.#base.session;
         /** @param {KnownDevice | undefined} device */
         const isDue = (device) => {
@@ -160,7 +174,7 @@ export class EmptyMessages {
             return time >= (current?.time ?? 0) && isRested;
         };
         if (resourceOf(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
-        if (reason === 'left-out' && !(await this.#isAccepted(connection, conversation))) return;
+        if (!(await this.#mayAnswer(connection, request))) return this.#postpone(request);
 
         await this.send(connection, person, {
             isDue: (device) => device.id === id && isDue(device),
@@ -168,23 +182,67 @@ export class EmptyMessages {
         });
     }
 
+    /** @param {Connection} connection @param {Request} request */
+    async #mayAnswer(connection, { person, conversation }) {
+        return (
+            person === connection.account ||
+            (await this.#acceptance.has(connection, conversation)) ||
+            this.#acceptance.has(connection, person)
+        );
+    }
+
+    /** Stores a stranger's request until the user accepts him. @param {Request} request */
+    async #postpone(request) {
+        const { vault } = this.#base;
+        const { reason, person: address, device: id, time } = request;
+        const known = vault.waiting.get().find((one) => keyOf(one) === keyOf(request));
+        if (known && known.time >= time) return;
+
+        await vault.locked(async () => {
+            const person = await this.#people.get(address);
+            const device = deviceOf(person, id);
+            // Her first message precedes the repair, and he could not read it in one of these sessions.
+            if (reason === 'broken' && device) {
+                for (const session of device.sessions) session.brokenAt = time;
+                await vault.people.set(address, person);
+            }
+            await vault.waiting.update((all) =>
+                [...all.filter((one) => keyOf(one) !== keyOf(request)), request].slice(
+                    -WAITING_MAX,
+                ),
+            );
+        });
+    }
+
+    /** @param {Connection} connection @param {Request} request One that was postponed. */
+    async #resume(connection, request) {
+        const { vault } = this.#base;
+        if (!(await this.#mayAnswer(connection, request))) return;
+        await this.#answer(connection, request);
+        await vault.locked(() =>
+            vault.waiting.update((all) => all.filter((one) => keyOf(one) !== keyOf(request))),
+        );
+    }
+
     /**
      * Apps keep the first device list of somebody who is not a contact, until a device that it lacks writes to them.
      * @param {Connection} connection
      */
     async #introduceAll(connection) {
-        const { tools, groups } = this.#base;
+        const { tools } = this.#base;
         for (const address of this.#unintroduced) {
-            // It waits until the user has accepted the invitation.
-            if (groups.find(address)?.takesPart === false) continue;
-            await this.#introduce(connection, address).catch(tools.skipFailure(connection));
-            this.#unintroduced.delete(address);
+            const outcome = await this.#introduce(connection, address).catch(
+                tools.skipFailure(connection),
+            );
+            if (outcome !== 'waits') this.#unintroduced.delete(address);
         }
     }
 
-    /** @param {Connection} connection @param {string} address */
+    /** @param {Connection} connection @param {string} address @returns {Promise<'waits' | void>} */
     async #introduce(connection, address) {
-        const isAccepted = await this.#isAccepted(connection, address);
+        const isAccepted = await this.#acceptance.has(connection, address);
+        if (!isAccepted && this.#base.groups.find(address)) return 'waits';
+
         const audience = isAccepted
             ? await audienceOf(this.#base, connection, address)
             : [connection.account];
@@ -212,25 +270,6 @@ export class EmptyMessages {
         return (
             contacts.seesPresence(person) ||
             Boolean(isLocal && isTrue(group.bookmark?.attrs.autojoin))
-        );
-    }
-
-    /**
-     * An empty message shows that the user is online, which neither a stranger nor a stranger's group may learn.
-     * @param {Connection} connection
-     * @param {string} address
-     */
-    async #isAccepted(connection, address) {
-        const { groups, contacts, tools } = this.#base;
-        const group = groups.find(address);
-        if (group) return group.takesPart;
-        if (address === connection.account || contacts.seesPresence(address)) return true;
-
-        const { rows } = await new tools.Archive(connection, groups, address).rawPage({
-            before: '',
-        });
-        return rows.some(
-            ({ record }) => record?.kind === 'message' && record.sender === connection.account,
         );
     }
 }

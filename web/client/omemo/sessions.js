@@ -14,6 +14,7 @@ import { randomBelow, toBase64 } from './bytes.js';
  * @property {string} state
  * @property {string} [baseKey] It recognises the key exchange with which the other device has started the session.
  * @property {boolean} [hasSharedPreKey] An earlier session has used its prekey, so it is only for receiving (XEP-0384 0.3 §7).
+ * @property {number} [brokenAt] The time of a message that it could not decrypt, and whose repair waits.
  * @property {number} [startedAt] Version 0.5 does not store it.
  * @property {number} time Of its newest incoming message, or else of its start.
  * @property {number} [unanswered] The incoming messages since the last outgoing one. It is missing before the first.
@@ -76,6 +77,7 @@ export function sendingSession({ restoredAt = 0 }, { identity, sessions }, now) 
     const session = sessions.find((one) => one.identity === identity);
     if (!session || session.hasSharedPreKey || (session.startedAt ?? 0) < restoredAt)
         return undefined;
+    if (Number(session.brokenAt) >= session.time) return undefined;
     return session.unanswered !== undefined || now - session.time < UNCONFIRMED_MS
         ? session
         : undefined;

@@ -29,7 +29,7 @@ import { sha256 } from '../vendor/hashes.js';
  * @property {boolean} [isUntrusted] The device from which it was imported did not trust that identity.
  * @property {boolean} [isImported] This device's own ratchet has not seen the message.
  *
- * @typedef {EncryptedConversation & {offAt?: number, isIntroduced?: boolean}} StoredConversation
+ * @typedef {EncryptedConversation & {offAt?: number, isIntroduced?: boolean, hasWritten?: boolean}} StoredConversation
  */
 
 const MESSAGE_KEYS_PER_PART = 4000;
@@ -150,7 +150,7 @@ export async function openVault(session, { ChatError }, onFailure) {
             return value;
         }
     }
-    const [keys, conversations, notices, revision, choices, backup] = await Promise.all([
+    const [keys, conversations, notices, revision, choices, backup, waiting] = await Promise.all([
         follow('omemo/keys', /** @type {OwnKeys | null} */ (null), { isReplaceable: false }),
         follow('omemo/conversations', /** @type {StoredConversation[]} */ ([]), {
             isReplaceable: true,
@@ -161,6 +161,10 @@ export async function openVault(session, { ChatError }, onFailure) {
         // It changes with each of the user's choices about a device.
         follow('omemo/choices', 0, { isReplaceable: true }),
         follow('omemo/backup', /** @type {import('./backup.js').StoredBackup | null} */ (null), {
+            isReplaceable: true,
+        }),
+        // The empty messages for people whom the user has not accepted.
+        follow('omemo/waiting', /** @type {import('./empty-messages.js').Request[]} */ ([]), {
             isReplaceable: true,
         }),
     ]);
@@ -208,7 +212,7 @@ export async function openVault(session, { ChatError }, onFailure) {
     keys.subscribe((own) => (hasHadKeys ||= Boolean(own)));
 
     async function clearSessions() {
-        await Promise.all([people.clear(), erase(positions)]);
+        await Promise.all([people.clear(), erase(positions), erase(waiting)]);
     }
 
     async function clearBackup() {
@@ -237,6 +241,7 @@ export async function openVault(session, { ChatError }, onFailure) {
         revision,
         choices,
         transfers,
+        waiting,
         people,
         messageKeys,
         backup,
