@@ -13,6 +13,8 @@ use tokio::task::block_in_place;
 
 const PASSWORD: &str = "first-password";
 const ANNA: &str = "anna@localhost";
+const MENTION: &str =
+    "<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:anna@localhost'/>";
 const REGISTER: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
     <field var='service'><value>webhook</value></field><field var='device_id'><value>phone</value></field></x></enable>";
 
@@ -125,6 +127,18 @@ async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
     Ok(())
 }
 
+/// Creates Bert's rooms, each with its value of `membersonly`, and with Anna as a member.
+async fn create_rooms(server: &Server, rooms: &[(&str, u8)]) -> Result<()> {
+    for (room, is_private) in rooms {
+        let line = format!(
+            "room create {room} membersonly={is_private} --owner bert@localhost --member {ANNA}"
+        );
+        let words = Vec::from_iter(line.split(' ').map(str::to_owned));
+        server.command(&words, "").await?;
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_retraction_replaces_a_notification_from_before_a_restart() -> Result<()> {
     let mut service = Webhook::start().await?;
@@ -140,13 +154,8 @@ async fn a_retraction_replaces_a_notification_from_before_a_restart() -> Result<
         token: server.token("app --scope messages:write").await?,
     };
     let (team, square) = ("team@conference.localhost", "square@conference.localhost");
-    for (room, is_private) in [(team, 1), (square, 0)] {
-        let line = format!(
-            "room create {room} membersonly={is_private} --owner bert@localhost --member {ANNA}"
-        );
-        let words = Vec::from_iter(line.split(' ').map(str::to_owned));
-        server.command(&words, "").await?;
-    }
+    let market = "market@conference.localhost";
+    create_rooms(&server, &[(team, 1), (square, 0), (market, 0)]).await?;
     let post = async |room: &str, mut message: Value| {
         message["from"] = json!("bert@localhost");
         message["to"] = json!(room);
@@ -155,14 +164,19 @@ async fn a_retraction_replaces_a_notification_from_before_a_restart() -> Result<
     let mut phone = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "phone").await?;
     phone.ask("set", "e", REGISTER).await?;
 
-    // The phone shows two notifications. Anna has muted Carl, and the public room notifies her only of mentions.
+    // The phone shows three notifications. Anna has muted Carl, and the public rooms notify her only of mentions.
     backend.set("carl", json!({ "muted": true })).await?;
     backend.send("carl", "muted", json!({})).await?;
     post(square, json!({ "id": "public", "body": "public" })).await?;
+    post(
+        market,
+        json!({ "id": "you", "body": "you", "xml": MENTION }),
+    )
+    .await?;
     post(team, json!({ "id": "group", "body": "group" })).await?;
     backend.send("bert", "chat", json!({})).await?;
     let mut shown = BTreeSet::new();
-    while shown.len() < 2 {
+    while shown.len() < 3 {
         shown.insert(accept(&mut service).await?["chat"].to_string());
     }
     // Emil's notification follows when those are finished, so only his can be sent again after the restart.
@@ -181,6 +195,7 @@ async fn a_retraction_replaces_a_notification_from_before_a_restart() -> Result<
         backend.send(sender, "r", json!({ "retract": id })).await?;
     }
     post(square, json!({ "body": "", "retract": "public" })).await?;
+    post(market, json!({ "body": "", "retract": "you" })).await?;
     post(team, json!({ "body": "", "retract": "group" })).await?;
     backend
         .send("bert", "r", json!({ "retract": "chat" }))

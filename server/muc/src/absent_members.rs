@@ -63,7 +63,7 @@ impl Task {
     ) -> Effects {
         // The push notifications for an archived message are started by its commit instead.
         if position.is_none() {
-            let wakes = self.wakes(message).await;
+            let wakes = self.wakes(message, None).await;
             if let Some(push) = self.shared.post.delivery.push() {
                 // A *wake* is a push notification for one account. `false` says that no commit has recorded it as pending, so the
                 // push code has to store that itself.

@@ -96,6 +96,8 @@ fn unretracted(versions: Vec<Version>) -> Vec<(Position, Stanza)> {
 pub struct Redaction {
     /// The replacements for the archive rows.
     pub tombstones: Vec<Tombstone>,
+    /// The message as it was first sent, which shows whom it has notified.
+    pub original: Option<Box<Stanza>>,
     /// The stanza-ids of the retracted messages.
     ids: Vec<String>,
     /// The elements of each tombstone.
@@ -140,8 +142,10 @@ impl Room {
                 .messages
                 .of(self.id, self.jid.as_str(), *pos, message)
         };
+        let oldest = versions.iter().min_by_key(|(pos, _)| *pos);
         Redaction {
             tombstones: tombstones.collect(),
+            original: oldest.map(|(_, message)| Box::new(message.clone())),
             ids: versions.iter().map(id).collect(),
             retracted: retracted.to_vec(),
             files: None,

@@ -55,8 +55,12 @@ fn versions(shared: &Shared, room: &Room) -> Option<(u64, u64)> {
 }
 
 impl Task {
-    /// The devices that want to be notified of a message.
-    pub(crate) async fn wakes(&mut self, message: &Stanza) -> Vec<Wake> {
+    /// The devices that want to be notified of a message. `retracted` is the message that it retracts, if any.
+    pub(crate) async fn wakes(
+        &mut self,
+        message: &Stanza,
+        retracted: Option<&Stanza>,
+    ) -> Vec<Wake> {
         let shared = &*self.shared;
         let (RoomState::Room(room), Some(push)) = (&mut self.state, shared.post.delivery.push())
         else {
@@ -71,9 +75,11 @@ impl Task {
         {
             return Vec::new();
         }
+        // A retraction concerns those whom its message has mentioned.
+        let mentioning = retracted.unwrap_or(message);
         // Boxed, so that the task of every room stays small.
         Box::pin(prepare(shared, room)).await;
-        Box::pin(select(shared, push, room, message)).await
+        Box::pin(select(shared, push, room, message, mentioning)).await
     }
 }
 
@@ -178,7 +184,13 @@ fn badge(push: &Push, room: &Room, account: &CachedAccount, message: &Stanza) ->
 }
 
 /// Returns the devices of cached accounts. Other accounts are loaded and woken in the background.
-async fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> Vec<Wake> {
+async fn select(
+    shared: &Shared,
+    push: &Arc<Push>,
+    room: &Room,
+    message: &Stanza,
+    mentioning: &Stanza,
+) -> Vec<Wake> {
     if room.wakeable.accounts.is_empty() {
         return Vec::new();
     }
@@ -186,9 +198,9 @@ async fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza
         shared.config.borrow().clone(),
         eider_base::clock::timestamp(),
     );
-    let (mentioned, mentions) = (room.mentioned(message), Mentions::of(message));
+    let (mentioned, mentions) = (room.mentioned(mentioning), Mentions::of(mentioning));
+    let is_for_everybody = room.mentions_everybody(mentioning);
     let is_sender = sender_test(room, message);
-    let is_for_everybody = room.mentions_everybody(message);
     let author = room.public_author(message);
     let (mut wakes, mut uncached) = (Vec::new(), Vec::new());
     for Candidate {

@@ -40,7 +40,7 @@ impl Task {
     ) {
         // The devices that get a push notification. The sender's hints decide that, even if the host overrides them.
         let wakes = if hints::is_kept(&stanza) || is_retraction(&stanza) {
-            self.wakes(&stanza).await
+            self.wakes(&stanza, redaction.original.as_deref()).await
         } else {
             Vec::new()
         };

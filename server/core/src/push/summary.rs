@@ -48,7 +48,7 @@ pub(super) struct MessageDetails {
     pub attachment: Option<Attachment>,
     pub is_edit: bool,
     pub is_retraction: bool,
-    /// Whether this is a retraction in a chat whose every message alerts the user.
+    /// Whether this is a retraction in a chat that alerts the user, for every message or for a mention in the retracted one.
     #[serde(skip)]
     pub is_in_alerting_chat: bool,
     /// The message that such a retraction has removed.

@@ -2,7 +2,7 @@
 //! another member.
 //!
 //! A browser or an iPhone shows "Message deleted" even if it had nothing to replace. The retraction is therefore sent only if its
-//! message is older than the records, and its chat alerts the user for every message.
+//! message is older than the records, and would alert the user with her present settings.
 
 use std::time::Duration;
 
