@@ -132,9 +132,9 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
     } = notification;
     let mut sent = shared.post.send(stanza, to).await;
     let mut copies = copies.as_slice();
-    // One client that has stopped reading must not keep the message from the others.
+    // One client that has stopped reading, or has just closed, must not keep the message from the others.
     while let [next, rest @ ..] = copies
-        && sent == Err(mailbox_full())
+        && sent.as_ref().is_err_and(may_reach_another_client)
     {
         sent = shared.post.send(stanza, &next.full).await;
         copies = rest;
@@ -149,6 +149,15 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
         }
     }
     Ok(())
+}
+
+/// Whether a message that failed with this error has certainly not arrived, and the cause may be the client that it was sent to.
+fn may_reach_another_client(error: &StanzaError) -> bool {
+    // The error for a closed mailbox has no text, unlike those for a limit and for an unknown outcome.
+    let closed = StanzaError::new(StanzaCondition::ResourceConstraint);
+    *error == mailbox_full()
+        || *error == closed
+        || error.condition == StanzaCondition::ServiceUnavailable
 }
 
 impl Shared {
@@ -256,4 +265,25 @@ async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> 
     };
     let id = shared.ids.messages.encode(account, row.pos.0);
     copy.rewrite().append(&stanza_id::fragment(by, &id)).build()
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_base::errors::unconfirmed;
+
+    use super::*;
+
+    #[test]
+    fn another_client_is_tried_only_if_the_message_cannot_have_arrived() {
+        for (error, is_tried) in [
+            (mailbox_full(), true),
+            (StanzaCondition::ResourceConstraint.into(), true),
+            (StanzaCondition::ServiceUnavailable.into(), true),
+            (unconfirmed(), false),
+        ] {
+            let from_another_member = StanzaError::from_element(&error.to_element());
+            assert_eq!(may_reach_another_client(&error), is_tried, "{error}");
+            assert_eq!(may_reach_another_client(&from_another_member), is_tried);
+        }
+    }
 }
