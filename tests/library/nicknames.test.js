@@ -7,11 +7,6 @@ import { Eider, eventually } from "./support/servers.js";
 const server = await new Eider().start();
 const PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
 const BOOKMARKS = "urn:xmpp:bookmarks:1";
-const PRIVATE_NODE = `<publish-options><x xmlns='jabber:x:data' type='submit'>
-  <field var='FORM_TYPE'><value>http://jabber.org/protocol/pubsub#publish-options</value></field>
-  <field var='pubsub#max_items'><value>max</value></field>
-  <field var='pubsub#send_last_published_item'><value>never</value></field>
-  <field var='pubsub#access_model'><value>whitelist</value></field></x></publish-options>`;
 const OWNER = "http://jabber.org/protocol/muc#owner";
 const NAMES = /名|anna|bert|carla/;
 const NEUTRAL = /^anon-[0-9a-f]{6}$/;
@@ -357,9 +352,10 @@ test("a random nickname is added to another app's bookmark, and so survives a re
       return (await app([`<iq type='${type}' id='b'>${pubsub}</iq>`])).join();
     };
     const conference = `<conference xmlns='${BOOKMARKS}' autojoin='true'/>`;
+    // Without publish-options, the node gets the default settings, which the library has to replace.
     await ask(
       "set",
-      `<publish node='${BOOKMARKS}'><item id='${group}'>${conference}</item></publish>${PRIVATE_NODE}`,
+      `<publish node='${BOOKMARKS}'><item id='${group}'>${conference}</item></publish>`,
     );
     await restart(anna);
     return eventually(async () => {

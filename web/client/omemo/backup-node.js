@@ -7,13 +7,12 @@
 // that it replaces.
 
 import { fromUtf8, utf8 } from '../src/platform.js';
-import { pubsub } from '../src/protocol/items.js';
+import { asOwner, pubsub } from '../src/protocol/items.js';
 import * as ns from '../src/protocol/ns.js';
 import { form } from '../src/protocol/xml.js';
 import { hkdf, sha256 } from '../vendor/hashes.js';
 import { xml } from '../vendor/xmpp.js';
 import { concat, fromBase64, fromHex, randomBytes, toBase64, toHex } from './bytes.js';
-import { asOwner } from './directory.js';
 import { gcm, IV_BYTES } from './envelope.js';
 import { FILE_BYTES_MAX, readHistory, writeHistory } from './history.js';
 

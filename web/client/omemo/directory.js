@@ -1,8 +1,6 @@
 // The device lists and bundles in people's PEP services (XEP-0384 0.3 §4.2 to §4.4).
 
-import { pubsub } from '../src/protocol/items.js';
-import * as ns from '../src/protocol/ns.js';
-import { form } from '../src/protocol/xml.js';
+import { asOwner, publishWith, pubsub } from '../src/protocol/items.js';
 import { xml } from '../vendor/xmpp.js';
 import { fromBase64, toBase64 } from './bytes.js';
 import { OMEMO, readId } from './envelope.js';
@@ -123,21 +121,7 @@ export class Directory {
      * @param {Element} payload
      */
     async #publish(connection, node, payload) {
-        /** @param {string} type */
-        const open = (type) =>
-            form({ FORM_TYPE: `${ns.PUBSUB}#${type}`, 'pubsub#access_model': 'open' });
-        const publication = xml('publish', { node }, xml('item', { id: 'current' }, payload));
-        const request = pubsub(publication, xml('publish-options', {}, open('publish-options')));
-        await connection.request('set', request).catch(async (error) => {
-            if (error.code !== 'conflict') throw error;
-            await connection.request(
-                'set',
-                asOwner(xml('configure', { node }, open('node_config'))),
-            );
-            await connection.request('set', request);
-        });
+        const item = xml('item', { id: 'current' }, payload);
+        await publishWith(connection, node, item, { 'pubsub#access_model': 'open' });
     }
 }
-
-/** @param {Element} action */
-export const asOwner = (action) => xml('pubsub', { xmlns: `${ns.PUBSUB}#owner` }, action);

@@ -11,6 +11,9 @@ import { form } from './xml.js';
 /** @param {Child[]} children */
 export const pubsub = (...children) => xml('pubsub', { xmlns: ns.PUBSUB }, children);
 
+/** @param {Element} action */
+export const asOwner = (action) => xml('pubsub', { xmlns: `${ns.PUBSUB}#owner` }, action);
+
 /**
  * The `<items/>` of a notification. The caller checks its sender.
  * @param {Element} stanza
@@ -35,21 +38,35 @@ export async function readPrivate(connection, node, id) {
 }
 
 /**
+ * Publishes an item to one of the account's nodes, which gets these settings. They are a precondition (§7.1.5), so a node that
+ * another app has created with other settings must be configured first.
+ * @param {Connection} connection
+ * @param {string} node
+ * @param {Element} item
+ * @param {Record<string, string>} settings
+ */
+export async function publishWith(connection, node, item, settings) {
+    /** @param {string} type */
+    const formOf = (type) => form({ FORM_TYPE: `${ns.PUBSUB}#${type}`, ...settings });
+    const options = xml('publish-options', {}, formOf('publish-options'));
+    const request = pubsub(xml('publish', { node }, item), options);
+    await connection.request('set', request).catch(async (error) => {
+        if (error.code !== 'conflict') throw error;
+        await connection.request('set', asOwner(xml('configure', { node }, formOf('node_config'))));
+        await connection.request('set', request);
+    });
+}
+
+/**
  * Publishes an item that only the user's own devices can read (XEP-0223).
  * @param {Connection} connection
  * @param {string} node
  * @param {Element} item
  */
-export async function publishPrivate(connection, node, item) {
-    const options = form({
-        FORM_TYPE: `${ns.PUBSUB}#publish-options`,
+export const publishPrivate = (connection, node, item) =>
+    publishWith(connection, node, item, {
         'pubsub#persist_items': 'true',
         'pubsub#max_items': 'max',
         'pubsub#send_last_published_item': 'never',
         'pubsub#access_model': 'whitelist',
     });
-    await connection.request(
-        'set',
-        pubsub(xml('publish', { node }, item), xml('publish-options', {}, options)),
-    );
-}
