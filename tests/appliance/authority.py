@@ -35,7 +35,8 @@ class Authority:
         environment = os.environ | {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"}
         with open(directory / "authority.log", "wb") as log:
             subprocess.Popen(command, env=environment, stdout=log, stderr=log)
-        until("the authority answers", lambda: answers(address, MANAGEMENT), 30)
+        # Pebble opens its ports in any order.
+        until("the authority answers", lambda: answers(address, 443) and answers(address, MANAGEMENT), 30)
 
     def public(self, trusted: Path) -> str:
         """The certificate that vouches for those it gives. `trusted` has the one that vouches for its own address."""

@@ -102,7 +102,8 @@ def start_pebble() -> Path:
     (WORK / "pebble.json").write_text(json.dumps({"pebble": settings}))
     environment = os.environ | {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"}
     start("pebble", "-config", WORK / "pebble.json", "-dnsserver", f"{ADDRESS}:53", env=environment)
-    until("Pebble answers", lambda: answers(15000))
+    # Pebble opens its ports in any order.
+    until("Pebble answers", lambda: answers(14000) and answers(15000))
     root = WORK / "pebble-root.pem"
     context = ssl.create_default_context(cafile=PEBBLE_CERTIFICATE)
     with urllib.request.urlopen(f"https://{ADDRESS}:15000/roots/0", context=context, timeout=60) as response:

@@ -17,8 +17,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use super::{external, free_port, repository, temporary_directory};
-use crate::load::process::listens;
+use super::{external, free_port, log_tail, repository, temporary_directory};
+use crate::load::process::{listens, listens_on_udp};
 
 /// The startup timeout of both programs.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -101,7 +101,11 @@ impl Authority {
             directory,
             pebble: None,
         };
-        await_port(&mut authority.dns, dns_api_port)?;
+        // Both programs open each port in a goroutine of its own, so in any order.
+        let listening = await_sockets(&mut authority.dns, |id| {
+            listens(id, dns_api_port) && listens(id, dns_port) && listens_on_udp(id, dns_port)
+        });
+        listening.with_context(|| log_tail(&authority.directory.join("dns.log")))?;
         let mut pebble = tool("pebble")?;
         pebble
             .arg("-config")
@@ -111,7 +115,9 @@ impl Authority {
         pebble.envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")]);
         pebble.env("PEBBLE_AUTHZREUSE", "0");
         let mut pebble = spawn(pebble, &authority.log_file())?;
-        let listening = await_port(&mut pebble, port);
+        let listening = await_sockets(&mut pebble, |id| {
+            listens(id, port) && listens(id, management_port)
+        });
         authority.pebble = Some(pebble);
         listening.with_context(|| authority.log())?;
         Ok(authority)
@@ -152,7 +158,8 @@ impl Authority {
     /// Sends a command to the DNS server, for example `add-a` with `host` and `addresses`.
     pub async fn dns(&self, what: &str, record: Value) -> Result<()> {
         let body = record.to_string();
-        let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.dns_api_port)).await?;
+        let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.dns_api_port)).await;
+        let mut socket = socket.context("connecting to the management port of the DNS server")?;
         let length = body.len();
         let request = format!("POST /{what} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
         socket.write_all(request.as_bytes()).await?;
@@ -194,7 +201,9 @@ impl Authority {
     pub async fn root(&self) -> Result<CertificateDer<'static>> {
         let trusted = CertificateDer::from_pem_file(&self.trusted)?;
         let config = trusting(vec![trusted])?;
-        let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.management_port)).await?;
+        let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.management_port)).await;
+        let socket = socket
+            .with_context(|| format!("connecting to pebble's management port: {}", self.log()))?;
         let name = ServerName::from(IpAddr::from(Ipv4Addr::LOCALHOST));
         let mut socket = TlsConnector::from(config).connect(name, socket).await?;
         socket.write_all(b"GET /roots/0 HTTP/1.0\r\n\r\n").await?;
@@ -245,14 +254,16 @@ pub(super) fn spawn(mut command: Command, log: &Path) -> Result<Child> {
 }
 
 pub(super) fn await_port(child: &mut Child, port: u16) -> Result<()> {
+    await_sockets(child, |id| listens(id, port)).with_context(|| format!("port {port}"))
+}
+
+/// Waits until `are_open` is true for the child's process id.
+fn await_sockets(child: &mut Child, are_open: impl Fn(u32) -> bool) -> Result<()> {
     let began = Instant::now();
-    while !listens(child.id(), port) {
+    while !are_open(child.id()) {
         let ended = child.try_wait()?;
         ensure!(ended.is_none(), "it ended: {ended:?}");
-        ensure!(
-            began.elapsed() < START_TIMEOUT,
-            "it does not listen on port {port}"
-        );
+        ensure!(began.elapsed() < START_TIMEOUT, "it does not listen");
         std::thread::sleep(Duration::from_millis(20));
     }
     Ok(())
