@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from machine import Machine
+from steps import until
 
 # Machines that it can know at once.
 PLACES = 40
@@ -63,6 +64,14 @@ class Balancer:
         file.write_text(settings)
         with open(directory / "haproxy.log", "wb") as log:
             subprocess.Popen(["/usr/sbin/haproxy", "-db", "-f", file], stdout=log, stderr=log)
+        until("the balancer runs", self.takes_commands, 30)
+
+    def takes_commands(self) -> bool:
+        """The socket's file exists before haproxy listens on it."""
+        try:
+            return bool(self.ask("show info"))
+        except OSError:
+            return False
 
     def ask(self, command: str) -> str:
         with socket.socket(socket.AF_UNIX) as connection:

@@ -49,7 +49,8 @@ class Database:
         origin = f"host={self.directory} user={USER} application_name=standby"
         run(*AS_POSTGRES, PROGRAMS / "pg_basebackup", "-D", standby, "-R", "-c", "fast", "--no-sync", "-d", origin)
         self.start(standby, addresses[1], {"unix_socket_directories": ""})
-        until("the standby has what the database has", lambda: "sync" in self.sql("SELECT sync_state FROM pg_stat_replication"))
+        synchronous = "SELECT pid FROM pg_stat_replication WHERE sync_state = 'sync'"
+        until("the standby has what the database has", lambda: self.sql(synchronous).strip())
 
     def snapshot(self) -> Path:
         """Copies the running database."""

@@ -23,7 +23,7 @@ from machine import Machine, Place
 from nameserver import NameServer
 from rights import Request, refused
 from service import PROVIDER, Workspace
-from steps import ROOT, run, until
+from steps import ROOT, run
 
 TOOLS = ROOT / "target/tools"
 BRIDGE = "cloud"
@@ -240,7 +240,6 @@ class Stage:
         self.enforce_group("balancer", self.balancer_at)
         listeners, targets = self.all_planned("aws_lb_listener"), self.all_planned("aws_lb_target_group")
         self.balancer = Balancer(self.directory, self.balancer_at, list(listeners.values()), list(targets.values()))
-        until("the balancer runs", self.balancer.socket.exists, 10)
         self.prepare_machines(lambda: self.group)
         self.group = Group(self.planned("aws_autoscaling_group"), sorted(self.subnets("machines")), self.launch, self.balancer)
 

@@ -14,6 +14,9 @@ with step(f"{Path(sys.argv[-1]).name} serves a chat"), tempfile.TemporaryDirecto
     eider = [*sys.argv[1:], "--data-directory", str(data)]
     server = subprocess.Popen([*eider, "--set", "logging.level=warn", "serve"], cwd=directory)
     until("the server listens", lambda: answers("127.0.0.1", 5222))
+    # The port is bound early in the start.
+    status = [*eider, "status"]
+    until("the server takes commands", lambda: subprocess.run(status, check=False, capture_output=True).returncode == 0)
     chat = Chat(data / "ca.pem", "anna@localhost", "bert@localhost", "localhost:5222")
     for account in (chat.sender, chat.recipient):
         run(*eider, "user", "add", account, said=PASSWORD)

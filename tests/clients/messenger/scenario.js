@@ -12,7 +12,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -55,12 +55,16 @@ async function until(what, find, timeout = TIMEOUT_MS) {
   throw new Error(`timed out waiting for ${what}`);
 }
 
-async function freePorts(count) {
-  const listeners = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(listeners.map((listener) => once(listener, "listening")));
-  const ports = listeners.map((listener) => listener.address().port);
-  for (const listener of listeners) listener.close();
-  return ports;
+/** An open connection keeps the kernel from giving the port to others, but a server can still listen on it. */
+async function reservePort() {
+  const listener = createServer().listen(0, "127.0.0.1");
+  await once(listener, "listening");
+  const { port } = listener.address();
+  connect(port, "127.0.0.1").unref();
+  const [accepted] = await once(listener, "connection");
+  accepted.unref();
+  listener.close();
+  return port;
 }
 
 const isSource = (path) => !/\/messenger\/(node_modules|data|dist)$/.test(path);
@@ -79,7 +83,7 @@ writeFileSync(
   config.replace("[[push.services]]", "$&\nnetworks = ['127.0.0.1/32']"),
 );
 
-const [PORT, API_PORT, WEB_PORT] = await freePorts(3);
+const [PORT, API_PORT, WEB_PORT] = await Promise.all([reservePort(), reservePort(), reservePort()]);
 const APP = `http://localhost:${PORT}`;
 const variables = {
   PATH: env.PATH,

@@ -78,13 +78,26 @@ impl Service {
         let is_marked = |marker: &Option<PathBuf>| marker.as_deref().is_none_or(Path::exists);
         let mut ports = PORTS.to_vec();
         ports.extend((self.server_kind == ServerKind::Prosody).then_some(app_server::PORT));
-        while !is_marked(&self.marker) || !ports.iter().all(|port| listens(process.pid(), *port)) {
+        while !is_marked(&self.marker)
+            || !ports.iter().all(|port| listens(process.pid(), *port))
+            || !self.takes_commands()?
+        {
             process.check().with_context(|| self.log())?;
             ensure!(began.elapsed() < TIMEOUT, "not ready: {}", self.log());
             std::thread::sleep(Duration::from_millis(50));
         }
         self.process = Some(process);
         Ok(())
+    }
+
+    /// Eider binds its ports early in its start, and refuses commands until the end of it.
+    fn takes_commands(&self) -> Result<bool> {
+        if !matches!(self.server_kind, ServerKind::Eider | ServerKind::Second) {
+            return Ok(true);
+        }
+        let directory = self.log.parent().context("the log has no directory")?;
+        let status = eider::command(directory)?.arg("status").output()?.status;
+        Ok(status.success())
     }
 
     /// Stops the process gracefully, and waits for its exit.

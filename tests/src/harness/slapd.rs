@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use super::{START_TIMEOUT, external, free_port, log_tail, prosody, temporary_directory};
 use crate::load::process::listens;
@@ -126,7 +126,14 @@ impl Slapd {
     pub fn freeze(&self, frozen: bool) -> Result<()> {
         let child = self.child.as_ref().context("slapd is not running")?;
         let signal = if frozen { Signal::STOP } else { Signal::CONT };
-        Ok(kill_process(Pid::from_child(child), signal)?)
+        let pid = Pid::from_child(child);
+        kill_process(pid, signal)?;
+        if frozen {
+            // The other threads keep answering until one has handled the signal.
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            rustix::io::retry_on_intr(|| waitid(WaitId::Pid(pid), options))?;
+        }
+        Ok(())
     }
 
     /// The options of a host's LDAP source for this directory, one per line. It connects with StartTLS.
