@@ -249,15 +249,30 @@ await step("a call stops a voice recording, which then waits", async () => {
   await bert.press("Remove");
 });
 await step("the duration leaves out the wait for the server", async () => {
-  await connect(anna, bert);
+  await anna.call(bert);
+  await bert.shows("Incoming");
+  const acceptedAt = performance.now();
+  await bert.press("Accept");
+  await talk(anna, bert);
   await anna.cutSocket({ isNoticed: false });
   await anna.press("Hang up");
   await anna.isIdle();
+  const untilHangUp = Math.ceil((performance.now() - acceptedAt) / 1000);
   await bert.shows("Reconnecting");
   await anna.noticeCut();
   await bert.isIdle();
-  const [finish] = (await anna.sent(/<finish/)).slice(-1);
-  const seconds = Number(finish.match(/(\d+)<\/seconds>/)[1]);
+
+  const [, id] = (await anna.sent(/<propose/)).at(-1).match(/<propose[^>]* id="([^"]+)"/);
+  async function statedSeconds(one) {
+    const finish = await until("it sends its duration", async () =>
+      (await one.sent(/<finish/)).find((frame) => frame.includes(id)),
+    );
+    return Number(finish.match(/(\d+)<\/seconds>/)[1]);
+  }
+  const [hers, his] = await Promise.all([anna, bert].map(statedSeconds));
+  assert(hers <= untilHangUp, `she states ${hers} s, but hung up within ${untilHangUp} s`);
+  // His is the shorter one if his page was slow to notice that the call had connected.
+  const seconds = Math.min(hers, his);
   const shown = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
   for (const one of [anna, bert]) await lastRow(one, new RegExp(` ${shown}$`));
 });
