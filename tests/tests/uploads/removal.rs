@@ -46,25 +46,37 @@ async fn sent_files_stay_until_an_erasure() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_moderator_deletes_the_kept_file_of_a_message() -> Result<()> {
+async fn a_retraction_leaves_a_kept_file_to_the_administrator() -> Result<()> {
     let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
     let (server, room) = (&bench.server, "team@conference.localhost");
-    let spam = upload(&browser, &mut anna).await?;
-    let other = upload(&browser, &mut anna).await?;
     server.add_accounts(&["bert".to_owned()], "pencil").await?;
+    let mut bert = log_in(server, "bert").await?;
+    let shared = upload(&browser, &mut anna).await?;
+    let unused = upload(&browser, &mut bert).await?;
     let create = format!("room create {room} --owner bert@localhost --member anna@localhost");
     run(server, &create, "").await?;
-    let stanzas = format!(
-        "<presence to='{room}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
-         <message type='groupchat' id='m' to='{room}'><body>{spam}</body></message>"
-    );
-    anna.send(stanzas.as_bytes()).await?;
-    anna.until(|node| node.attr("id") == Some("m")).await?;
+    let direct =
+        format!("<message type='chat' to='bert@localhost'><body>{shared}</body></message>");
+    anna.send(direct.as_bytes()).await?;
+    for (client, name, link) in [(&mut anna, "anna", &shared), (&mut bert, "bert", &unused)] {
+        let stanzas = format!(
+            "<presence to='{room}/{name}'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
+             <message type='groupchat' id='{name}' to='{room}'><body>{link}</body></message>"
+        );
+        client.send(stanzas.as_bytes()).await?;
+        client.until(|node| node.attr("id") == Some(name)).await?;
+    }
 
+    // Only Bert's archive still has the direct message. His own file shows when the deletions have run.
     run(server, REMOVE, "").await?;
     run(server, "room retract anna@localhost", "").await?;
+    run(server, "room retract bert@localhost", "").await?;
     bench.until_files(1).await?;
-    ensure!(browser.get(&other, "").await?.status == 200);
+    ensure!(browser.get(&unused, "").await?.status == 404);
+    ensure!(browser.get(&shared, "").await?.status == 200);
+
+    run(server, &format!("upload delete {shared}"), "").await?;
+    ensure!(browser.get(&shared, "").await?.status == 404);
     Ok(())
 }
 

@@ -48,7 +48,8 @@ pub fn ids_in(message: &Stanza) -> Vec<String> {
 }
 
 /// Deletes a file of a message that a moderator has retracted in `room`, if `writer` has uploaded it for a message, and neither
-/// another of her messages nor one in that room has it. Without a searchable archive, that is unknown, and the file stays.
+/// another of her messages nor one in that room has it. The file stays if that is unknown: without a searchable archive, or
+/// once her account has been removed with its archive.
 ///
 /// # Errors
 /// If a query fails.
@@ -71,11 +72,7 @@ pub fn delete_moderated<'a>(
             return Ok(());
         };
         let name = writer.localpart().unwrap_or_default();
-        let is_own = match storage.account_id(&host.name, name).await? {
-            Some(id) => id == upload.account,
-            // She was removed. `eider user remove --retract` does that without waiting for this task.
-            None => storage.upload_former_owner(file).await?.as_deref() == Some(writer.as_str()),
-        };
+        let is_own = storage.account_id(&host.name, name).await? == Some(upload.account);
         if !is_own
             || !matches!(
                 upload.purpose,
@@ -95,6 +92,11 @@ pub fn delete_moderated<'a>(
         if is_in_room || is_used(storage, (writer, upload.account), &service, file).await? {
             return Ok(());
         }
+        // A removal may have emptied her archive during the search, as in `eider user remove --retract`. It marks her files first.
+        if storage.upload_former_owner(file).await?.is_some() {
+            return Ok(());
+        }
+
         let expired =
             storage.upload_expire(upload.account, file, clock::timestamp(), Cause::Request);
         expired.await.map(drop)
