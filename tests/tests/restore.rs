@@ -5,6 +5,7 @@ mod contacts;
 mod details;
 mod hosts;
 mod items;
+mod names;
 mod policies;
 mod removals;
 mod roster_groups;

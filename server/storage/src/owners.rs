@@ -142,6 +142,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("join_secret_rotation"),
     MetaKey::of_server("local_authority"),
     MetaKey::of_server("name_salt"),
+    MetaKey::of_server("name_taken/"),
     MetaKey::of_server("occupant_id_key"),
     MetaKey::of_server("old_listings"),
     MetaKey::of_server("old_retractions"),

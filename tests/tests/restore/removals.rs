@@ -99,7 +99,7 @@ async fn fill(server: &Server) -> Result<(Client, [String; 2])> {
     Ok((anna, [invite(server, "1")?, invite(server, "3")?]))
 }
 
-fn invite(server: &Server, uses: &str) -> Result<String> {
+pub(super) fn invite(server: &Server, uses: &str) -> Result<String> {
     let rows = server.json_rows(&["invite", "--uses", uses])?;
     let uri = rows[0]["uri"].as_str().unwrap_or_default();
     let token = uri
@@ -116,7 +116,7 @@ fn rooms_of_links(server: &Server) -> Result<Vec<Value>> {
 }
 
 /// Whether an invitation has created this account.
-async fn register(server: &Server, token: &str, name: &str) -> Result<bool> {
+pub(super) async fn register(server: &Server, token: &str, name: &str) -> Result<bool> {
     let mut client = Client::connect_by(Transport::Direct, server, name).await?;
     client.open().await?;
     let preauth = format!("<preauth xmlns='urn:xmpp:pars:0' token='{token}'/>");

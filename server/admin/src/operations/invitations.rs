@@ -423,7 +423,8 @@ impl Operation for UserRelease {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (storage, account) = (context.storage(), context.account(&self.account)?);
         let id = storage.account_id(&account.host, &account.localpart);
-        if id.await?.is_some() && !super::users::waits_for_rights(context, &account).await? {
+        let exists = id.await?.is_some();
+        if exists && !super::users::waits_for_rights(context, &account).await? {
             let what = format!("the name {} is in use by an account", account.jid());
             return Err(Failure::new(FailureKind::Exists, what).hint("remove the account first"));
         }
@@ -437,8 +438,10 @@ impl Operation for UserRelease {
                 return Err(Failure::new(FailureKind::Forbidden, what));
             }
         }
-        // This mark reserves the name of a removed account, because remote servers still trust the address.
-        if !Mark::Held(&account).clear(storage).await? {
+        // These marks reserve the name of a removed or lost account, because remote servers still trust the address.
+        let was_taken = !exists && Mark::Taken(&account).clear(storage).await?;
+        let was_held = Mark::Held(&account).clear(storage).await?;
+        if !was_held && !was_taken {
             let what = format!("the name {} is not held back", account.jid());
             return Err(Failure::new(FailureKind::NotFound, what)
                 .hint("check its spelling; it may have been released already"));

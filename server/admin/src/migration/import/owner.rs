@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use eider_base::clock;
 use eider_config::{Config, Host};
-use eider_core::account::changes::{Account, AccountChanges};
+use eider_core::account::changes::{Account, AccountChanges, Mark};
 use eider_core::spec::Component;
 use eider_import::record::Record;
 use eider_storage::{
@@ -125,6 +125,7 @@ async fn create(
             storage
                 .account_create_within((domain, name), &credentials, &origin, at, max, &[])
                 .await?;
+            Mark::Taken(&Account::of(jid)).set(storage).await?;
         }
         Some(Record::Room(room)) => {
             let (settings, at) = (

@@ -8,7 +8,7 @@ use eider_storage::{
 };
 use eider_xmpp::sasl::scram::SALT_BYTES;
 
-use super::{Account, Error, NewAccount, credentials};
+use super::{Account, Error, Mark, NewAccount, credentials};
 use crate::account::{assigned_names, profile};
 
 impl NewAccount {
@@ -86,6 +86,9 @@ pub(super) async fn create(
         eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,
         other => other.into(),
     })?;
+    if let Err(error) = Mark::Taken(account).set(storage).await {
+        tracing::warn!(account = account.jid(), %error, "cannot record a new account's name, so a restore may free it");
+    }
     // Only a registration creates an account without trust. The record stays when an administrator grants that.
     if origin.trust != Trust::Trusted
         && let Err(error) = storage

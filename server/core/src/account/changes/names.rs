@@ -24,6 +24,9 @@ pub enum Mark<'a> {
     Held(&'a Account),
     /// An import has given rights to this address before it had an account, so only an administrator may create that.
     Awaited(&'a Account),
+    /// An account of this name was last created. A restore that loses the account keeps this mark, which then holds the name.
+    /// It does not count if the host was erased later.
+    Taken(&'a Account),
     /// The account was last disabled, which ends its console sessions and begins a suspension.
     Disabled(&'a Account),
     /// The declared account was last enabled. It cancels an earlier `Disabled` that a restore has kept without the account.
@@ -45,6 +48,9 @@ pub enum Mark<'a> {
 pub(super) const SALT_BYTES: usize = 16;
 
 async fn own_salt(storage: &dyn Storage) -> Result<Vec<u8>, Error> {
+    if let Some(salt) = storage.meta_get(SALT_KEY).await? {
+        return Ok(salt);
+    }
     let fresh = random::bytes::<SALT_BYTES>();
     storage.meta_init(SALT_KEY, &fresh).await
 }
@@ -93,7 +99,7 @@ fn salted_hash(salt: &[u8], name: &str) -> String {
 }
 
 impl<'a> Mark<'a> {
-    /// The host of the mark's account.
+    /// The host whose imported salts may have hashed the mark.
     fn host(self) -> Option<&'a str> {
         match self {
             Mark::Held(account)
@@ -105,7 +111,7 @@ impl<'a> Mark<'a> {
             | Mark::FirstLink(account)
             | Mark::Declared(account) => Some(&account.host),
             Mark::DeclaredRoom { host, .. } => Some(host),
-            Mark::HostErased(_) => None,
+            Mark::Taken(_) | Mark::HostErased(_) => None,
         }
     }
 
@@ -128,6 +134,10 @@ impl<'a> Mark<'a> {
             Mark::Declared(account) => ("declared", account),
             Mark::DeclaredRoom { host, room } => {
                 return account_key(host, "room", &salted_hash(salt, room));
+            }
+            // The key's revocation outlasts an erasure of the host, so it must not name that.
+            Mark::Taken(account) => {
+                return format!("name_taken/{}", salted_hash(salt, &account.jid()));
             }
             Mark::HostErased(host) => return format!("host_erased/{}", salted_hash(salt, host)),
         };
@@ -160,7 +170,7 @@ impl<'a> Mark<'a> {
     pub async fn set_at(self, storage: &dyn Storage, at: Timestamp) -> Result<(), Error> {
         let key = self.key(&own_salt(storage).await?);
         storage.meta_set(&key, &at.0.to_be_bytes()).await?;
-        if matches!(self, Mark::TokensRevoked(_)) {
+        if matches!(self, Mark::TokensRevoked(_) | Mark::Taken(_)) {
             storage.revocation_of_jwts(&key).await?;
         }
         Ok(())
@@ -252,8 +262,8 @@ impl Account {
         Account::privileged_addresses(config).any(|named| *named == jid)
     }
 
-    /// Whether this name is closed to self-registration, because it is privileged, belonged to a removed account, or has
-    /// rights from an import.
+    /// Whether this name is closed to self-registration, because it is privileged, has rights from an import, or belonged
+    /// to an account that was removed, or lost by a restore.
     ///
     /// # Errors
     /// If the database fails.
@@ -262,8 +272,19 @@ impl Account {
         storage: &dyn Storage,
         config: &Config,
     ) -> Result<bool, Error> {
-        let marks = [Mark::Held(self), Mark::Awaited(self)];
-        Ok(self.is_privileged(config) || Mark::are_set(&marks, storage).await?.contains(&true))
+        let marks = [
+            Mark::Held(self),
+            Mark::Awaited(self),
+            Mark::Taken(self),
+            Mark::HostErased(&self.host),
+        ];
+        let times = Mark::times(&marks, storage).await?;
+        let (held, awaited, taken, host_erased) = (times[0], times[1], times[2], times[3]);
+        if self.is_privileged(config) || held.is_some() || awaited.is_some() {
+            return Ok(true);
+        }
+        let (host, name) = (&self.host, &self.localpart);
+        Ok(taken > host_erased && storage.account_id(host, name).await?.is_none())
     }
 
     /// Whether a new account of this name would get the rights of a removed one.
@@ -398,8 +419,14 @@ impl AccountChanges {
             Mark::TokensRevoked(account).set(storage).await?;
         }
         // An account that was never approved has had no contact with anybody.
-        if disabled_by != Some(DisabledBy::Approval) {
+        if disabled_by == Some(DisabledBy::Approval) {
+            Mark::Taken(account).clear(storage).await?;
+        } else {
             Mark::Held(account).set(storage).await?;
+            // `Taken` holds the name after a restore, but lets a source or `user add` pass the rights on.
+            if account.is_privileged(config) {
+                Mark::Held(account).keep_through_restores(storage).await?;
+            }
         }
         let jid = account.jid();
         if storage.group_bans(host, &jid).await?.is_empty() {

@@ -1,0 +1,44 @@
+//! A restore frees no name of an account that it loses, because other servers still trust the address.
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Kind, Server};
+
+use super::removals::{invite, register};
+use super::{CONFIG, PASSWORD, back_up, file, restore};
+use crate::commands::{refused, run};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
+    let server = Server::start(Kind::Eider, CONFIG)?;
+    run(&server, "user add anna@localhost", PASSWORD).await?;
+    let backup = back_up(&server, "backup").await?;
+    server.terminate()?;
+    for command in [
+        "user add carla@localhost",
+        "user add dagmar@localhost",
+        "user add removed@localhost",
+        "user remove removed@localhost",
+    ] {
+        run(&server, command, PASSWORD).await?;
+    }
+    ensure!(!std::fs::read_to_string(file(&server))?.contains("carla"));
+
+    // Undoing an accident brings no account back that the backup lacks, so it frees no name either.
+    std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
+    let said = restore(&server, &backup, &["--undo-since", "2020-01-01T00:00:00Z"])?;
+    ensure!(said.contains("names that are held: 3"), "{said}");
+    server.run()?;
+    let token = invite(&server, "5")?;
+    for (name, is_free) in [("carla", false), ("removed", false), ("unused", true)] {
+        assert_eq!(register(&server, &token, name).await?, is_free, "{name}");
+    }
+
+    // A start does not take back what an administrator has given since.
+    run(&server, "user add dagmar@localhost", PASSWORD).await?;
+    run(&server, "user release carla@localhost", "").await?;
+    server.terminate()?;
+    server.run()?;
+    refused(&server, "user release carla@localhost", "not held back").await?;
+    ensure!(register(&server, &token, "carla").await?);
+    Ok(())
+}
