@@ -15,7 +15,8 @@ use eider_xmpp::payload::muc::sub::Node;
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use crate::affiliation::{Affiliations, Entry};
-use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
+use crate::config::RoomConfig;
+use crate::importing::UNTIL_IMPORTED;
 use crate::muted_nicks::MutedNicks;
 use crate::nick;
 use crate::own_names::involves_nick;
@@ -120,7 +121,7 @@ impl Room {
     pub(crate) fn may_be_exposed(&self, nick: &str, account: &BareJid) -> bool {
         self.config.shows_jids
             && self.config.anonymity_changes > 0
-            && self.config.anonymous_up_to == UNTIL_NEXT_MESSAGE
+            && self.config.anonymous_up_to >= UNTIL_IMPORTED
             && self.live_position().position > 0
             && is_pseudonym(nick, account)
     }

@@ -22,7 +22,7 @@ use crate::affiliation::check_holder;
 use crate::avatar::hashes;
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::creating::initial_config;
-use crate::moderation::tombstone;
+use crate::moderation::{has_occupant_id, tombstone};
 use crate::presence::is_reserved_element;
 use crate::private_past::PrivatePast;
 use crate::retired_nicks::RetiredNicks;
@@ -32,6 +32,9 @@ use crate::task::{Job, Work};
 
 /// The database entry with the key for occupant ids. The ids must stay the same for as long as a room exists.
 pub const OCCUPANT_ID_KEY: &str = "occupant_id_key";
+
+/// Stands for `UNTIL_NEXT_MESSAGE` while an import stores hidden senders, because a message must not end the anonymous time then.
+pub const UNTIL_IMPORTED: i64 = UNTIL_NEXT_MESSAGE - 1;
 
 pub(crate) fn config_of(settings: &RoomSettings) -> RoomConfig {
     serde_json::from_slice(&settings.config).unwrap_or_default()
@@ -117,6 +120,11 @@ pub fn configuration(
 /// Whether a result of [`configuration`] is that of a channel.
 pub fn is_channel(configuration: &str) -> bool {
     serde_json::from_str(configuration).is_ok_and(|config: RoomConfig| config.admins_write)
+}
+
+/// Whether a result of [`configuration`] shows real JIDs to everybody.
+pub fn shows_jids(configuration: &str) -> bool {
+    serde_json::from_str(configuration).is_ok_and(|config: RoomConfig| config.shows_jids)
 }
 
 /// The settings with a result of [`configuration`] applied. `last` is the end of the room's archive.
@@ -220,7 +228,7 @@ pub fn retracted(
     Some(tombstone(stanza, room.as_str(), &[retracted.into()]))
 }
 
-/// Gives the imported messages of one room their occupant ids.
+/// The occupant ids of one room under its present `whois`, which an import gives to messages.
 pub struct ImportedOccupantIds {
     room: BareJid,
     id: AccountId,
@@ -252,9 +260,15 @@ impl ImportedOccupantIds {
         })
     }
 
+    /// Whether an archived message has the id that its sender has now.
+    pub fn is_on(&self, message: &Stanza, sender: &BareJid) -> bool {
+        let id = occupant_id(&self.key, self.id, self.anonymity_changes, sender);
+        has_occupant_id(message, &id)
+    }
+
     /// Returns a message as this room would have archived it (without real JIDs), and its sender. If the real sender is
     /// unknown, the occupant JID is returned instead, and the message keeps its old occupant id. It also keeps that if the sender
-    /// `is_hidden`, because the room shows her new id beside her address.
+    /// `is_hidden`, because one id in both periods would link her address to her anonymous messages.
     ///
     /// # Errors
     /// If the message is not from this room, or was not for all of its occupants.

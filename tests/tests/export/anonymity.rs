@@ -82,6 +82,15 @@ fn occupant_id(result: &str) -> Option<&str> {
     Some(rest.split_once("/>")?.0)
 }
 
+/// For each message in the archive, whether it has the occupant id of the last one.
+async fn has_last_id(server: &Server) -> Result<Vec<bool>> {
+    let results = archive(server, "cleo").await?;
+    let last = results.last().and_then(|result| occupant_id(result));
+    let last = last.context("no occupant id")?;
+    let is_same = |result: &String| occupant_id(result) == Some(last);
+    Ok(results.iter().map(is_same).collect())
+}
+
 /// Exports `from` to a new directory, and imports that into `to`.
 pub(super) async fn transfer(from: &Server, to: &Server, name: &str) -> Result<()> {
     let directory = from.directory.join(name).display().to_string();
@@ -94,14 +103,18 @@ async fn set_whois(server: &Server, whois: &str) -> Result<String> {
     run(server, &["room", "set", ROOM, &format!("whois={whois}")]).await
 }
 
+async fn server_with_room(whois: &str) -> Result<Server> {
+    let server = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    let create = format!("room create {ROOM} membersonly=0 whois={whois} --owner anna@localhost");
+    run(&server, &Vec::from_iter(create.split(' '))).await?;
+    Ok(server)
+}
+
 #[tokio::test]
 async fn a_room_that_was_anonymous_still_hides_its_earlier_authors() -> Result<()> {
-    let old = Server::start(Kind::Eider, "")?;
-    let users = ["anna", "bert", "cleo"].map(str::to_owned);
-    old.add_accounts(&users, PASSWORD).await?;
-    let create =
-        format!("room create {ROOM} membersonly=0 whois=moderators --owner anna@localhost");
-    run(&old, &Vec::from_iter(create.split(' '))).await?;
+    let old = server_with_room("moderators").await?;
     assert_eq!(say(&old, "bert", "Owl", "alpha").await?, "Owl");
     set_whois(&old, "anyone").await?;
     assert_eq!(say(&old, "bert", "bert", "beta").await?, "bert");
@@ -111,9 +124,7 @@ async fn a_room_that_was_anonymous_still_hides_its_earlier_authors() -> Result<(
     assert_eq!(say(&new, "bert", "Owl", "gamma").await?, "bert@localhost");
     assert_eq!(names_bert(&new, "cleo").await?, [false, true, true]);
     assert_eq!(names_bert(&new, "anna").await?, [true, true, true]);
-    let results = archive(&new, "cleo").await?;
-    let ids = Vec::from_iter(results.iter().map(|result| occupant_id(result)));
-    assert!(ids[0] != ids[1] && ids[1] == ids[2], "{ids:?}");
+    assert_eq!(has_last_id(&new).await?, [false, true, true]);
 
     // An importer that knows only `sender` learns nothing about the anonymous message.
     let file = old.directory.join("first/conference.localhost/lounge.xml");
@@ -132,20 +143,24 @@ async fn a_room_that_was_anonymous_still_hides_its_earlier_authors() -> Result<(
 
 #[tokio::test]
 async fn a_room_stops_being_anonymous_between_two_passes() -> Result<()> {
-    let old = Server::start(Kind::Eider, "")?;
-    let users = ["anna", "bert", "cleo"].map(str::to_owned);
-    old.add_accounts(&users, PASSWORD).await?;
-    let create =
-        format!("room create {ROOM} membersonly=0 whois=moderators --owner anna@localhost");
-    run(&old, &Vec::from_iter(create.split(' '))).await?;
+    let old = server_with_room("moderators").await?;
     say(&old, "bert", "Owl", "alpha").await?;
     let new = Server::start(Kind::Eider, "")?;
     transfer(&old, &new, "first").await?;
 
     say(&old, "bert", "Owl", "beta").await?;
     set_whois(&old, "anyone").await?;
+    let mut anna = log_in(&new, "anna").await?;
+    join(&mut anna, "Lark").await?;
     transfer(&old, &new, "second").await?;
     say(&new, "bert", "bert", "gamma").await?;
+
+    // An occupant does not stay under her pseudonym, beside which the room would now show her address.
+    let lark = format!("{ROOM}/Lark");
+    anna.until(|node| {
+        node.attr("type") == Some("unavailable") && node.attr("from") == Some(lark.as_str())
+    })
+    .await?;
     assert_eq!(names_bert(&new, "cleo").await?, [false, false, true]);
 
     let directory = old.directory.join("prosody").display().to_string();
@@ -153,6 +168,57 @@ async fn a_room_stops_being_anonymous_between_two_passes() -> Result<()> {
     let exported = std::fs::read_to_string(format!("{directory}/conference.localhost/lounge.xml"))?;
     assert!(exported.contains("alpha"), "{exported}");
     assert!(!exported.contains("sender="), "{exported}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn whois_is_changed_on_the_new_server_between_two_passes() -> Result<()> {
+    let old = server_with_room("moderators").await?;
+    say(&old, "bert", "Owl", "alpha").await?;
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&old, &new, "first").await?;
+
+    // One message is older than the first that is written on the new server, and the other is appended after that.
+    say(&old, "bert", "Owl", "beta").await?;
+    set_whois(&new, "anyone").await?;
+    say(&new, "bert", "bert", "gamma").await?;
+    say(&old, "bert", "Lark", "delta").await?;
+    transfer(&old, &new, "second").await?;
+    assert_eq!(say(&new, "bert", "Lark", "omega").await?, "bert@localhost");
+    let named = names_bert(&new, "cleo").await?;
+    assert_eq!(named, [false, false, false, false, true]);
+    assert_eq!(names_bert(&new, "anna").await?, [true; 5]);
+    assert_eq!(has_last_id(&new).await?, [false, false, true, false, true]);
+
+    // In the other direction, the message was shown with its address, and must not get the id of anonymous ones.
+    set_whois(&old, "anyone").await?;
+    transfer(&old, &new, "third").await?;
+    set_whois(&new, "moderators").await?;
+    say(&old, "bert", "bert", "kappa").await?;
+    transfer(&old, &new, "fourth").await?;
+    say(&new, "bert", "Wren", "sigma").await?;
+    assert_eq!(has_last_id(&new).await?[5..], [false, true]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn no_occupant_id_links_anonymous_messages_to_a_time_with_addresses() -> Result<()> {
+    let old = server_with_room("anyone").await?;
+    say(&old, "bert", "bert", "alpha").await?;
+    set_whois(&old, "moderators").await?;
+    say(&old, "bert", "Owl", "beta").await?;
+
+    let new = Server::start(Kind::Eider, "")?;
+    transfer(&old, &new, "export").await?;
+    assert_eq!(say(&new, "bert", "Owl", "gamma").await?, "Owl");
+    assert_eq!(has_last_id(&new).await?, [false, true, true]);
+    assert_eq!(names_bert(&new, "anna").await?, [true; 3]);
+
+    // The periods stay apart in the next move too.
+    let directory = new.directory.join("export").display().to_string();
+    run(&new, &["export", &directory]).await?;
+    let exported = std::fs::read_to_string(format!("{directory}/conference.localhost/lounge.xml"))?;
+    assert_eq!(exported.matches(" hidden-sender=").count(), 1, "{exported}");
     Ok(())
 }
 

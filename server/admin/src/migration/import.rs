@@ -26,6 +26,7 @@ mod room;
 mod service;
 mod starts;
 mod unwanted;
+mod whois;
 
 use eider_import::record::Record;
 use eider_storage::Error;
@@ -193,6 +194,7 @@ async fn store(
     }
     outcome.awaited = holders::check(owner, erased, &mut values).await?;
     removals::protect_blocks(owner, batch.pass, &values).await?;
+    whois::note(owner, &batch.records).await?;
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;
@@ -205,6 +207,7 @@ async fn store(
         removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
         starts::resolve(owner).await?;
         if batch.is_room {
+            whois::forget(owner).await?;
             channels::set_importing(owner.storage, owner.id, false).await?;
         }
     }

@@ -2,11 +2,14 @@
 
 use eider_core::conversations::{Deletions, States};
 use eider_core::messages::stanza_ids::{imported_id, imported_time};
-use eider_muc::is_withdrawn_mention;
+use eider_muc::importing::ImportedOccupantIds;
+use eider_muc::{RoomConfig, is_withdrawn_mention};
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, LoginRecord, PageRequest, Position,
+    RoomRecord, Storage,
 };
 use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::delay::{self, Delay};
 use eider_xmpp::payload::{forwarding, stanza_id};
@@ -25,6 +28,43 @@ struct Message {
     at: i64,
     /// Whether the id was imported from another server. An offline message then has a separate row in the archive.
     is_imported: bool,
+}
+
+/// The messages that a room received before its last change of `whois`. An import must keep them apart from the later ones.
+pub(super) enum HiddenSenders {
+    UpTo(Position),
+    /// A room does not record where it became anonymous, but its occupant ids have changed there.
+    WithOtherIds(Box<ImportedOccupantIds>),
+}
+
+impl HiddenSenders {
+    pub(super) async fn of(
+        storage: &dyn Storage,
+        jid: &str,
+        room: &RoomRecord,
+        config: &RoomConfig,
+    ) -> Result<HiddenSenders, Error> {
+        if config.shows_jids {
+            return Ok(HiddenSenders::UpTo(Position(config.anonymous_up_to)));
+        }
+        if config.anonymity_changes == 0 {
+            return Ok(HiddenSenders::UpTo(Position(0)));
+        }
+        let Ok(jid) = BareJid::parse(jid) else {
+            return Ok(HiddenSenders::UpTo(Position(i64::MAX)));
+        };
+        let ids = ImportedOccupantIds::load(storage, &jid, room.id, &room.settings).await?;
+        Ok(HiddenSenders::WithOtherIds(Box::new(ids)))
+    }
+
+    fn has(&self, row: &ArchivedRow, message: &Stanza) -> bool {
+        match self {
+            HiddenSenders::UpTo(last) => row.pos <= *last,
+            HiddenSenders::WithOtherIds(ids) => {
+                !BareJid::parse(&row.peer).is_ok_and(|sender| ids.is_on(message, &sender))
+            }
+        }
+    }
 }
 
 impl Export {
@@ -142,14 +182,14 @@ impl Export {
         Ok(())
     }
 
-    /// Writes the archive of an account or a room. A room's messages include their real sender. Up to the position
-    /// `senders_after`, it has a different attribute, which a server that would show it does not know.
+    /// Writes the archive of an account or a room. A room's messages include their real sender. If that is `hidden`, it has
+    /// a different attribute, which a server that would show it does not know.
     pub(super) async fn archive(
         &mut self,
         out: &mut Output,
         owner: AccountId,
         jid: &str,
-        senders_after: Option<Position>,
+        hidden: Option<HiddenSenders>,
     ) -> Result<(), Error> {
         let filter = ArchiveFilter::default();
         let mut request = PageRequest {
@@ -159,7 +199,7 @@ impl Export {
             bytes_max: PAGE_BYTES,
             count_max: 0,
         };
-        let deletions = match senders_after {
+        let deletions = match hidden {
             Some(_) => None,
             None => Some(self.deletions(owner).await?),
         };
@@ -167,13 +207,16 @@ impl Export {
         loop {
             let page = self.storage.archive_query(owner, &filter, &request).await?;
             for row in &page.rows {
-                let is_hidden = deletions.as_ref().is_some_and(|all| all.hides(row));
-                if !is_hidden && let Some(message) = self.message(owner, jid, row) {
-                    // Prosody has no use for a hidden sender.
-                    let is_needed =
-                        |after: &Position| row.pos > *after || self.reader == Reader::Server;
-                    let after = senders_after.filter(is_needed);
-                    let sender = after.and_then(|after| sender(row, jid, after));
+                let is_deleted = deletions.as_ref().is_some_and(|all| all.hides(row));
+                if !is_deleted && let Some(message) = self.message(owner, jid, row) {
+                    let sender = match hidden.as_ref().map(|all| all.has(row, &message.stanza)) {
+                        Some(false) => sender(row, jid, "sender"),
+                        // Prosody has no use for a hidden sender.
+                        Some(true) if self.reader == Reader::Server => {
+                            sender(row, jid, "hidden-sender")
+                        }
+                        _ => None,
+                    };
                     result(out, &message, sender);
                 }
             }
@@ -215,16 +258,11 @@ impl Export {
 }
 
 /// The attribute with the real sender of a room message. An imported row may have only the occupant's address.
-fn sender(row: &ArchivedRow, room: &str, shown_after: Position) -> Option<(&'static str, String)> {
+fn sender(row: &ArchivedRow, room: &str, name: &'static str) -> Option<(&'static str, String)> {
     let jid = match &row.peer_resource {
         _ if row.peer == room => return None,
         Some(resource) => format!("{}/{resource}", row.peer),
         None => row.peer.clone(),
-    };
-    let name = if row.pos > shown_after {
-        "sender"
-    } else {
-        "hidden-sender"
     };
     Some((name, jid))
 }

@@ -1,11 +1,12 @@
 //! A room with its configuration, subject, affiliations, vCard and archive, which XEP-0227 leaves to extensions.
 
 use eider_muc::RoomConfig;
-use eider_storage::{Position, RoomAffiliation, RoomRecord};
+use eider_storage::{RoomAffiliation, RoomRecord};
 use eider_xmpp::element::Element;
 use eider_xmpp::payload::muc::sub::Nodes;
 use eider_xmpp::{datetime, ns};
 
+use super::archive::HiddenSenders;
 use super::boundaries::Boundaries;
 use super::output::Output;
 use super::{Error, Export, form, settings};
@@ -52,9 +53,7 @@ impl Export {
             out.element(&vcard, ns::EIDER_EXPORT);
         }
         self.settings(out, jid, room.id, settings::OF_ROOM).await?;
-        // If the room shows JIDs now, the senders of its anonymous time are marked as hidden. An anonymous room needs no marks,
-        // because the imported room is anonymous too and hides all senders itself.
-        let hidden = Position(i64::from(config.shows_jids) * config.anonymous_up_to);
+        let hidden = HiddenSenders::of(&*storage, jid, room, config).await?;
         self.archive(out, room.id, jid, Some(hidden)).await?;
         out.close("room");
         self.done.rooms += 1;

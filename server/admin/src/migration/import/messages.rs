@@ -45,6 +45,8 @@ pub(super) struct OldMessage<'a> {
     index: u32,
     pub message: &'a Message,
     is_offline: bool,
+    /// Whether its room has had another `whois` since. Nothing may then link it to its sender, except for moderators.
+    pub is_hidden: bool,
     /// The deduplication key: the old stanza-id, or else U+0001 and a digest. U+0002 before that tells an offline message from
     /// its archived copy. XML forbids both characters, so no stanza-id can collide with such a key.
     pub key: String,
@@ -61,6 +63,7 @@ impl<'a> OldMessage<'a> {
             index,
             message,
             is_offline,
+            is_hidden: message.hidden_sender.is_some(),
             key,
         }
     }
@@ -124,8 +127,7 @@ fn add(
                 Some(sender) if !message.is_anonymous => address(sender).ok(),
                 _ => None,
             };
-            let is_hidden = message.hidden_sender.is_some();
-            let (stanza, sender) = occupant_ids.reflected(&stanza, sender, is_hidden)?;
+            let (stanza, sender) = occupant_ids.reflected(&stanza, sender, old.is_hidden)?;
             (stanza, sender, false)
         }
         None => address_account_message(owner, old, stanza)?,
@@ -244,6 +246,9 @@ pub(super) async fn store(
     owner.is_changed = true;
     let newest = messages.iter().map(|old| old.message.at).max();
     super::starts::hold_if_opened(owner, convert::time(newest)).await?;
+    if super::whois::has_changed(owner).await? {
+        messages.iter_mut().for_each(|old| old.is_hidden = true);
+    }
     super::starts::hold_anonymous_time(owner, &messages).await?;
     if owner.accounts.sessions.is_empty() {
         return store_new(owner, &messages, outcome).await;

@@ -10,9 +10,8 @@
 
 use std::collections::HashMap;
 
-use eider_base::clock;
 use eider_import::record::{Record, Room};
-use eider_muc::importing;
+use eider_muc::importing::{self, UNTIL_IMPORTED};
 use eider_storage::{
     AccountId, ArchiveFilter, Error, ImportMark, ImportPlace, NO_OWNER, Position, Storage,
     Timestamp, UNTIL_NEXT_MESSAGE,
@@ -138,9 +137,7 @@ pub(super) async fn hold_anonymous_time(
     owner: &mut Owner<'_>,
     messages: &[OldMessage<'_>],
 ) -> Result<(), Error> {
-    let hidden = messages
-        .iter()
-        .filter(|old| old.message.hidden_sender.is_some());
+    let hidden = messages.iter().filter(|old| old.is_hidden);
     let newest = hidden.map(|old| old.message.at).max();
     let (Values::Room(room), Some(_)) = (&mut owner.values, newest) else {
         return Ok(());
@@ -149,11 +146,10 @@ pub(super) async fn hold_anonymous_time(
 
     let place = owner.storage.import_place(owner.id).await?;
     let boundary = match importing::anonymous_up_to(&room.settings) {
-        // A message that is written meanwhile would put the boundary before the rest of this batch.
-        UNTIL_NEXT_MESSAGE => HELD + clock::timestamp().0,
-        boundary => boundary,
+        UNTIL_NEXT_MESSAGE | UNTIL_IMPORTED => UNTIL_IMPORTED,
+        boundary => extended(boundary, convert::time(newest), &place),
     };
-    room.set_anonymous_up_to(extended(boundary, convert::time(newest), &place));
+    room.set_anonymous_up_to(boundary);
     room.flush(owner.storage).await?;
     // A loaded room would show the senders until the end of the batch.
     owner.invalidate().await;
@@ -233,9 +229,13 @@ pub(super) async fn resolve(owner: &mut Owner<'_>) -> Result<(), Error> {
     }
     room.set_past(past);
 
-    let anonymous_up_to = importing::anonymous_up_to(&room.settings);
-    if (HELD..UNTIL_NEXT_MESSAGE).contains(&anonymous_up_to) {
-        room.set_anonymous_up_to(resolved(storage, id, anonymous_up_to).await?);
+    match importing::anonymous_up_to(&room.settings) {
+        // A room that loads with this value does not readmit occupants under their pseudonyms.
+        UNTIL_IMPORTED => room.set_anonymous_up_to(UNTIL_NEXT_MESSAGE),
+        until @ HELD..UNTIL_IMPORTED => {
+            room.set_anonymous_up_to(resolved(storage, id, until).await?)
+        }
+        _ => {}
     }
 
     let mut members = HashMap::<i64, Vec<String>>::new();
