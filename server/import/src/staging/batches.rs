@@ -41,6 +41,8 @@ impl Origin {
 #[derive(Debug)]
 pub struct Cursor {
     owner: i64,
+    /// A host's nodes are those of its pubsub service. Only they have posters.
+    is_host: bool,
     last_kind: u8,
     /// The position of the last record of the latest batch. The next batch starts after it.
     after: Position,
@@ -55,6 +57,7 @@ impl Cursor {
         let start = (*kinds.start() as u8, i64::MIN, 0);
         Cursor {
             owner: staged.id,
+            is_host: staged.owner.name.is_empty(),
             last_kind: *kinds.end() as u8,
             after: start,
             before: start,
@@ -90,7 +93,9 @@ impl Staging {
             if let Record::Group { name, members, .. } = &mut record {
                 *members = self.members(cursor.owner, key, name, (file, line))?;
             }
-            if let Record::Node(node) = &mut record {
+            if cursor.is_host
+                && let Record::Node(node) = &mut record
+            {
                 node.posters = self.posters(cursor.owner, &node.node)?;
             }
             if let Record::Room(room) = &mut record {

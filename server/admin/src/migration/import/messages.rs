@@ -208,7 +208,6 @@ pub(super) async fn store(
     if messages.is_empty() {
         return Ok(());
     }
-    retire_nicks(owner, &messages).await?;
     let storage = owner.storage;
     // Each offline message gets a mark, which records that this pass has found it. If a later pass does not find the message on
     // the old server, `removals.rs` cancels its delivery. The marks are written first, so that a crash leaves no message without
@@ -244,6 +243,7 @@ pub(super) async fn store(
         pace::hold_for_import(storage, owner.config, &owner.host.name, oldest).await?;
     }
     owner.is_changed = true;
+    retire_nicks(owner, &messages).await?;
     let newest = messages.iter().map(|old| old.message.at).max();
     super::starts::hold_if_opened(owner, convert::time(newest)).await?;
     if super::whois::has_changed(owner).await? {

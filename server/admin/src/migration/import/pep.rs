@@ -6,8 +6,7 @@
 //! since the last import.
 //!
 //! Values are compared as text. A node's text is its configuration as JSON, and an item's is its publisher, a newline and its
-//! payload. An affiliation's or a subscriber's is the name of its state, but a subscription with options or an expiry is JSON.
-//! Storing `None` removes a value.
+//! payload. An affiliation's is its name, and a subscriber's is a result of `subscriptions_text`. Storing `None` removes a value.
 //!
 //! `service` is the account's bare JID, which is the address of its PEP service.
 
@@ -87,11 +86,11 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
             )),
         }
     }
-    for (jid, text) in subscribers(node) {
+    for (jid, subscription) in subscribers(node) {
         match address(jid) {
             Ok(jid) => {
                 let key = Key::NodeSubscriber(name.clone(), jid.as_str().to_owned());
-                values.push((key, Some(text)));
+                values.push((key, subscriptions_text(vec![subscription])));
             }
             Err(reason) => notes.push(format!("a subscriber was left out: {reason}")),
         }
@@ -99,36 +98,103 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
     Ok(values)
 }
 
-/// The text of each subscriber. In PEP, a JID has only one subscription, so an approved one wins over a pending one.
-fn subscribers(node: &Node) -> BTreeMap<&str, String> {
-    let mut texts = BTreeMap::new();
+/// In PEP, a JID has only one subscription, which has no id. An approved one wins over a pending one.
+fn subscribers(node: &Node) -> BTreeMap<&str, Subscription> {
+    let mut chosen = BTreeMap::new();
     for jid in &node.subscribers {
-        texts.insert(jid.as_str(), SUBSCRIBED.to_owned());
+        chosen.insert(jid.as_str(), plain_subscription(SUBSCRIBED));
     }
     for (jid, all) in &node.subscriptions {
         for one in all {
-            let is_first = !texts.contains_key(jid.as_str());
+            let is_first = !chosen.contains_key(jid.as_str());
             if one.state == SUBSCRIBED || (one.state == PENDING && is_first) {
-                texts.insert(jid.as_str(), subscription_text(one));
+                let without_id = Subscription {
+                    subid: String::new(),
+                    ..one.clone()
+                };
+                chosen.insert(jid.as_str(), without_id);
             }
         }
     }
-    texts
+    chosen
 }
 
-fn subscription_text(one: &Subscription) -> String {
-    if one.options.is_empty() && one.ends_at.is_none() {
-        return one.state.clone();
-    }
-    encode(&(&one.state, &one.options, one.ends_at))
-}
-
-pub(super) fn subscription_of(row: PubsubRelation) -> Subscription {
+fn plain_subscription(state: &str) -> Subscription {
     Subscription {
+        subid: String::new(),
+        state: state.to_owned(),
+        options: String::new(),
+        ends_at: None,
+    }
+}
+
+/// A subscriber's value: a line for each subscription, with its state and then any other fields as JSON. A plain one must stay
+/// just its state, because the marks of 0.6.0 have the digest of that.
+pub(super) fn subscriptions_text(mut all: Vec<Subscription>) -> Option<String> {
+    all.sort();
+    let mut lines = Vec::new();
+    for one in all {
+        if one == plain_subscription(&one.state) {
+            lines.push(one.state);
+        } else {
+            let fields = encode(&(one.subid, one.options, one.ends_at));
+            lines.push(format!("{} {fields}", one.state));
+        }
+    }
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+/// The reverse of [`subscriptions_text`].
+pub(super) fn parse_subscriptions(text: &str) -> Result<Vec<Subscription>, Error> {
+    let mut all = Vec::new();
+    for line in text.lines() {
+        let mut parts = line.splitn(2, ' ');
+        let mut one = plain_subscription(parts.next().unwrap_or_default());
+        if let Some(fields) = parts.next() {
+            (one.subid, one.options, one.ends_at) = decode(fields)?;
+        }
+        all.push(one);
+    }
+    Ok(all)
+}
+
+/// The subscriptions of one address that Eider currently has.
+pub(super) async fn subscriptions(
+    storage: &dyn Storage,
+    service: &str,
+    node: &str,
+    jid: &str,
+) -> Result<Vec<Subscription>, Error> {
+    let rows = storage.pubsub_subscriptions(service, Some(node), Some(jid));
+    let subscription = |row: PubsubRelation| Subscription {
         subid: row.subid,
         state: row.state,
         options: String::from_utf8_lossy(&row.options).into_owned(),
         ends_at: row.ends_at.map(|end| end.0),
+    };
+    Ok(rows.await?.into_iter().map(subscription).collect())
+}
+
+pub(super) fn subscription_row(node: &str, jid: &str, one: Subscription) -> PubsubRelation {
+    PubsubRelation {
+        node: node.to_owned(),
+        jid: jid.to_owned(),
+        subid: one.subid,
+        state: one.state,
+        options: one.options.into(),
+        ends_at: one.ends_at.map(Timestamp),
+    }
+}
+
+/// The row that sets an affiliation, or removes it if there is none.
+pub(super) fn affiliation_row(node: &str, jid: &str, affiliation: Option<&str>) -> PubsubRelation {
+    PubsubRelation {
+        node: node.to_owned(),
+        jid: jid.to_owned(),
+        subid: String::new(),
+        state: affiliation.unwrap_or("none").to_owned(),
+        options: Bytes::new(),
+        ends_at: None,
     }
 }
 
@@ -188,9 +254,7 @@ pub(super) async fn get(
             found.await?.pop().map(|row| row.state)
         }
         Key::NodeSubscriber(node, jid) => {
-            let found = storage.pubsub_subscriptions(service, Some(node), Some(jid));
-            let found = found.await?.pop().map(subscription_of);
-            found.as_ref().map(subscription_text)
+            subscriptions_text(subscriptions(storage, service, node, jid).await?)
         }
         _ => None,
     })
@@ -321,19 +385,14 @@ async fn publish(
     Ok(())
 }
 
-/// Adds or changes a subscription. `row.state` is a result of [`subscription_text`].
+/// Adds or changes a subscription.
 async fn subscribe(
     storage: &dyn Storage,
     limits: &Limits,
     service: &str,
     node: i64,
-    mut row: PubsubRelation,
+    row: PubsubRelation,
 ) -> Result<(), Error> {
-    if row.state.starts_with('[') {
-        let (state, options, ends_at): (String, String, Option<i64>) = decode(&row.state)?;
-        (row.state, row.options, row.ends_at) = (state, options.into(), ends_at.map(Timestamp));
-    }
-
     let found = storage.pubsub_subscriptions(service, Some(&row.node), Some(&row.jid));
     let Some(old) = found.await?.pop() else {
         let max = limits.pep_subscriptions;
@@ -374,31 +433,26 @@ pub(super) async fn put(
     };
     let node = storage.pubsub_node(service, name).await?;
     let node = node.ok_or_else(|| "its node does not exist".to_owned())?.id;
-    // A *relation* is an affiliation or a subscription. An affiliation is removed by setting it to `none`.
-    let relation = PubsubRelation {
-        node: name.clone(),
-        jid: id_or_jid.clone(),
-        subid: String::new(),
-        state: text.unwrap_or("none").to_owned(),
-        options: Bytes::new(),
-        ends_at: None,
-    };
     match (key, text) {
         (Key::NodeAffiliation(..), _) => {
-            storage.pubsub_affiliate(service, node, &[relation]).await?
+            let row = affiliation_row(name, id_or_jid, text);
+            storage.pubsub_affiliate(service, node, &[row]).await?
         }
-        (Key::NodeSubscriber(..), Some(_)) => {
-            subscribe(storage, limits, service, node, relation).await?
+        (Key::NodeSubscriber(..), Some(text)) => {
+            for one in parse_subscriptions(text)? {
+                let row = subscription_row(name, id_or_jid, one);
+                subscribe(storage, limits, service, node, row).await?;
+            }
         }
         (Key::NodeSubscriber(..), None) => {
             _ = storage
                 .pubsub_unsubscribe(service, node, id_or_jid, None)
                 .await?
         }
-        // Only the removal of an item is left. `relation.jid` holds its id.
+        // Only the removal of an item is left.
         _ => {
             _ = storage
-                .pubsub_retract(service, node, &[relation.jid], None)
+                .pubsub_retract(service, node, std::slice::from_ref(id_or_jid), None)
                 .await?
         }
     }

@@ -1,17 +1,16 @@
 //! Converts, reads and writes the nodes and items of a host's pubsub service, as the same values as PEP (`pep.rs`). No subscriber
 //! is notified.
 //!
-//! Unlike in PEP, owners are affiliations, a node can be in a collection, and a subscriber's value is a JSON list of
-//! subscriptions. And anybody may have taken a node's name on Eider, so the import writes only to nodes that it has created.
+//! Unlike in PEP, owners are affiliations, a node can be in a collection, and a subscriber can have several subscriptions. And
+//! anybody may have taken a node's name on Eider, so the import writes only to nodes that it has created.
 
-use bytes::Bytes;
 use eider_config::{Config, Host};
 use eider_core::spec::Component;
-use eider_import::record::{NODE_PARENT, NODE_ROSTER, Node, Record, Subscription};
+use eider_import::record::{NODE_PARENT, NODE_ROSTER, Node, Record};
 use eider_pubsub::NodeConfig;
 use eider_storage::{
     Error, ImportMark, NO_OWNER, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubMove,
-    PubsubNode, PubsubRelation, PubsubRetention, Storage, Timestamp,
+    PubsubNode, PubsubRetention, Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
@@ -120,14 +119,9 @@ fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Converted, String
             }
         }
         let key = Key::NodeSubscriber(name.clone(), address(jid)?.as_str().to_owned());
-        values.push((key, subscriptions_text(subscriptions.clone())));
+        values.push((key, pep::subscriptions_text(subscriptions.clone())));
     }
     Ok(values)
-}
-
-fn subscriptions_text(mut all: Vec<Subscription>) -> Option<String> {
-    all.sort();
-    (!all.is_empty()).then(|| encode(&all))
 }
 
 fn skip(reason: &str) -> Problem {
@@ -171,9 +165,6 @@ impl<'a> Service<'a> {
             Key::NodeParent(_) => {
                 let above = self.storage.pubsub_above(node.id).await?;
                 Ok(above.into_iter().next().map(|(_, parent)| parent))
-            }
-            Key::NodeSubscriber(_, jid) => {
-                Ok(subscriptions_text(self.subscriptions(name, jid).await?))
             }
             key => pep::get(self.storage, self.domain, key).await,
         }
@@ -312,14 +303,7 @@ impl<'a> Service<'a> {
         affiliation: Option<&str>,
     ) -> Result<(), Problem> {
         let node = self.imported_node(name).await?;
-        let changes = [PubsubRelation {
-            node: name.to_owned(),
-            jid: jid.to_owned(),
-            subid: String::new(),
-            state: affiliation.unwrap_or("none").to_owned(),
-            options: Bytes::new(),
-            ends_at: None,
-        }];
+        let changes = [pep::affiliation_row(name, jid, affiliation)];
         let changed = self
             .storage
             .pubsub_affiliate(self.domain, node.id, &changes);
@@ -330,14 +314,6 @@ impl<'a> Service<'a> {
         }
     }
 
-    async fn subscriptions(&self, name: &str, jid: &str) -> Result<Vec<Subscription>, Error> {
-        let stored = self
-            .storage
-            .pubsub_subscriptions(self.domain, Some(name), Some(jid));
-        let rows = stored.await?.into_iter();
-        Ok(rows.map(pep::subscription_of).collect())
-    }
-
     async fn put_subscriptions(
         &self,
         name: &str,
@@ -345,8 +321,8 @@ impl<'a> Service<'a> {
         text: Option<&str>,
     ) -> Result<(), Problem> {
         let (storage, node) = (self.storage, self.imported_node(name).await?.id);
-        let wanted: Vec<Subscription> = decode(text.unwrap_or("[]"))?;
-        let current = self.subscriptions(name, jid).await?;
+        let wanted = pep::parse_subscriptions(text.unwrap_or_default())?;
+        let current = pep::subscriptions(storage, self.domain, name, jid).await?;
         for old in current.iter().filter(|old| !wanted.contains(old)) {
             storage
                 .pubsub_unsubscribe(self.domain, node, jid, Some(&old.subid))
@@ -354,14 +330,7 @@ impl<'a> Service<'a> {
         }
 
         for new in wanted.into_iter().filter(|new| !current.contains(new)) {
-            let row = PubsubRelation {
-                node: name.to_owned(),
-                jid: jid.to_owned(),
-                subid: new.subid,
-                state: new.state,
-                options: new.options.into(),
-                ends_at: new.ends_at.map(Timestamp),
-            };
+            let row = pep::subscription_row(name, jid, new);
             let max = self.host.pubsub.subscriptions;
             match storage.pubsub_subscribe(self.domain, node, &row, max).await {
                 // The data has this subscription id twice.
