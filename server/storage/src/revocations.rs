@@ -67,7 +67,7 @@ pub(crate) use self::policies::record_trust;
 pub use self::replaced::{Replaced, read_replaced};
 use self::rooms::Member;
 pub use self::rooms::VOID_PASSWORD_PREFIX;
-pub(crate) use self::roster_groups::record_roster_groups;
+pub(crate) use self::roster_groups::GroupChanges;
 use self::viewers::Shown;
 pub(crate) use self::viewers::record_viewers;
 use crate::postgres::NOW_US;
@@ -625,7 +625,8 @@ impl Plan {
                 nodes::reduce_affiliate(sql, (node, member), access, &mut plan).await?;
             }
             (Some(Subject::Blocks(account)), Access::Blocks(lists)) => {
-                contacts::restore_blocks(sql, account, lists, age, &mut plan).await?;
+                let when = (age, revocation.at);
+                contacts::restore_blocks(sql, account, lists, when, &mut plan).await?;
             }
             (Some(Subject::Contacts(account)), Access::Contacts(former)) => {
                 contacts::reduce_contacts(sql, account, former, &mut plan).await?;

@@ -1,5 +1,7 @@
 //! RFC 6121 §2: rosters and pending subscription requests on PostgreSQL.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
@@ -8,7 +10,7 @@ use super::pool::PooledConnection;
 use super::sql::bind;
 use super::{NOW_US, Postgres, flag, get, scalar};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
-use crate::revocations::record_roster_groups;
+use crate::revocations::GroupChanges;
 use crate::roster::{REMOVALS_MAX, changes_after, check_expectation, decode_shared, encode_shared};
 use crate::sql::Dialect;
 use crate::{
@@ -262,11 +264,13 @@ async fn put(
     let sql = "DELETE FROM roster_removed WHERE account = $1 AND jid = $2";
     let statement = sqlx::query(sql).bind(account.0).bind(&item.jid);
     let was_removed = pooled.execute(statement).await? > 0;
-    let before = current.as_ref();
-    let record = record_roster_groups(Dialect::Postgres, account, before, item, was_removed);
-    if let Some(record) = record {
-        pooled.execute(bind(record)).await?;
-    }
+    let mut changes = GroupChanges::default();
+    changes.add(
+        &current.unwrap_or_default().groups,
+        &item.groups,
+        was_removed,
+    );
+    record(pooled, account, &changes).await?;
     Ok(version)
 }
 
@@ -316,16 +320,40 @@ async fn write_all(
         .bind(extra_versions);
     let first_version: Option<i64> = scalar(pooled.optional(statement).await?)?;
     let first_version = first_version.ok_or(Error::Conflict("the roster has changed"))?;
+    put_all(pooled, account, first_version, put).await?;
+    if !remove.is_empty() {
+        let sql = "WITH gone AS (DELETE FROM roster WHERE account = $1 AND jid = ANY($3))
+                   INSERT INTO roster_removed (account, jid, version)
+                   SELECT $1, j, $2 + at - 1 FROM unnest($3) WITH ORDINALITY u (j, at)
+                   ON CONFLICT (account, jid) DO UPDATE SET version = excluded.version";
+        let statement = sqlx::query(sql)
+            .bind(account.0)
+            .bind(first_version + put.len() as i64);
+        pooled.execute(statement.bind(remove)).await?;
+        forget_removals(pooled, account).await?;
+    }
+    Ok(first_version)
+}
+
+async fn put_all(
+    pooled: &mut PooledConnection,
+    account: AccountId,
+    first_version: i64,
+    put: &[RosterItem],
+) -> Result<(), Error> {
     let flags = |flag: fn(&RosterItem) -> bool| {
         Vec::from_iter(put.iter().map(|item| i16::from(flag(item))))
     };
-    let sql = "WITH back AS (DELETE FROM roster_removed WHERE account = $1 AND jid = ANY($3))
+    // The last query sees the roster as it was before this statement.
+    let sql = "WITH back AS (DELETE FROM roster_removed WHERE account = $1 AND jid = ANY($3) RETURNING jid), written AS (
                INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, shared, version)
                SELECT $1, j, n, g, s, a, p, h, d, $2 + at - 1
                FROM unnest($3, $4, $5, $6, $7, $8, $9, $10) WITH ORDINALITY u (j, n, g, s, a, p, h, d, at)
                ON CONFLICT (account, jid) DO UPDATE SET name = excluded.name, contact_groups = excluded.contact_groups,
                subscription = excluded.subscription, ask = excluded.ask, approved = excluded.approved,
-               hidden = excluded.hidden, version = excluded.version, shared = excluded.shared";
+               hidden = excluded.hidden, version = excluded.version, shared = excluded.shared)
+               SELECT jid, contact_groups, false FROM roster WHERE account = $1 AND jid = ANY($3)
+               UNION ALL SELECT jid, '[]', true FROM back";
     let statement = sqlx::query(sql)
         .bind(account.0)
         .bind(first_version)
@@ -342,19 +370,28 @@ async fn write_all(
         .bind(flags(|item| item.approved))
         .bind(flags(|item| item.hidden))
         .bind(Vec::from_iter(put.iter().map(encode_shared)));
-    pooled.execute(statement).await?;
-    if !remove.is_empty() {
-        let sql = "WITH gone AS (DELETE FROM roster WHERE account = $1 AND jid = ANY($3))
-                   INSERT INTO roster_removed (account, jid, version)
-                   SELECT $1, j, $2 + at - 1 FROM unnest($3) WITH ORDINALITY u (j, at)
-                   ON CONFLICT (account, jid) DO UPDATE SET version = excluded.version";
-        let statement = sqlx::query(sql)
-            .bind(account.0)
-            .bind(first_version + put.len() as i64);
-        pooled.execute(statement.bind(remove)).await?;
-        forget_removals(pooled, account).await?;
+
+    let mut earlier: HashMap<String, (Vec<String>, bool)> = HashMap::new();
+    for row in &pooled.all(statement).await? {
+        earlier.insert(get(row, 0)?, (decode_strings(get(row, 1)?)?, get(row, 2)?));
     }
-    Ok(first_version)
+    let mut changes = GroupChanges::default();
+    for item in put {
+        let (groups, was_removed) = earlier.remove(&item.jid).unwrap_or_default();
+        changes.add(&groups, &item.groups, was_removed);
+    }
+    record(pooled, account, &changes).await
+}
+
+async fn record(
+    pooled: &mut PooledConnection,
+    account: AccountId,
+    changes: &GroupChanges,
+) -> Result<(), Error> {
+    if let Some(record) = changes.record(Dialect::Postgres, account) {
+        pooled.execute(bind(record)).await?;
+    }
+    Ok(())
 }
 
 /// Keeps only the newest removals. A client with a version before a dropped one needs the whole roster.

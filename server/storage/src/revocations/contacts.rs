@@ -8,14 +8,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::privacy_lists;
-use super::roster_groups::{self, RosterGroups};
+use super::roster_groups::RosterGroups;
 use super::{Access, Age, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
 use crate::codec::{decode_strings, encode_archive_preferences, encode_strings};
 use crate::roster::REMOVALS_MAX;
 use crate::sql::{Sql, statement};
-use crate::{ArchiveDefault, ArchivePreferences, Error};
+use crate::{ArchiveDefault, ArchivePreferences, Error, Timestamp};
 
-/// Limits the size of a revocation, which a user can cause as often as she likes.
+/// Limits the lists in a revocation, which a user can cause as often as she likes.
 const LISTS_BYTES_MAX: usize = 256 << 10;
 
 /// Precedes changes of a roster. A client whose version is below the floor gets the whole roster.
@@ -31,8 +31,7 @@ struct Lists {
     archive_preferences: Option<String>,
     /// Whether the user search lists it.
     is_listed: bool,
-    /// The contacts who are in any group. `None` if they were not read, or are too many.
-    #[serde(default)]
+    /// `None` if they were not read.
     roster_groups: Option<RosterGroups>,
 }
 
@@ -60,10 +59,15 @@ fn key(secret: &[u8]) -> RandomizedNonceKey {
 }
 
 pub(super) fn encrypt(secret: &[u8], lists: &impl Serialize) -> Option<String> {
-    let mut bytes = serde_json::to_vec(lists).ok()?;
-    if bytes.len() > LISTS_BYTES_MAX {
-        return None;
-    }
+    to_json_within_limit(lists).and_then(|json| seal(secret, json))
+}
+
+fn to_json_within_limit(lists: &impl Serialize) -> Option<Vec<u8>> {
+    let json = serde_json::to_vec(lists).ok()?;
+    (json.len() <= LISTS_BYTES_MAX).then_some(json)
+}
+
+fn seal(secret: &[u8], mut bytes: Vec<u8>) -> Option<String> {
     let nonce = key(secret).seal_in_place_append_tag(Aad::empty(), &mut bytes);
     Some(STANDARD.encode([&nonce.ok()?.as_ref()[..], &bytes[..]].concat()))
 }
@@ -87,15 +91,15 @@ pub(super) async fn read_blocks<S: Sql + ?Sized>(
     let Some(secret) = meta(sql, SECRET_SALT_KEY).await? else {
         return Ok(None);
     };
-    let mut groups = roster_groups::read(sql, account.id).await?;
-    groups.retain(|_, groups| !groups.is_empty());
-    lists.roster_groups = Some(groups);
+    if to_json_within_limit(&lists).is_none() {
+        return Ok(None);
+    }
 
-    let encrypted = encrypt(&secret, &lists).or_else(|| {
-        // A large roster must not keep the blocks from being recorded.
-        lists.roster_groups = None;
-        encrypt(&secret, &lists)
-    });
+    // The groups do not count towards that limit, because the size of a roster is limited already.
+    let groups = RosterGroups::read(sql, account.id, lists.privacy_lists.as_deref()).await?;
+    lists.roster_groups = Some(groups);
+    let json = serde_json::to_vec(&lists).ok();
+    let encrypted = json.and_then(|json| seal(&secret, json));
     Ok(encrypted.map(Access::Blocks))
 }
 
@@ -105,7 +109,7 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
     sql: &S,
     account: Stamp,
     encrypted: &str,
-    age: Age,
+    when @ (age, _): (Age, Timestamp),
     plan: &mut Plan,
 ) -> Result<(), Error> {
     let secret = meta(sql, SECRET_SALT_KEY).await?;
@@ -149,7 +153,7 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
     }
     if let Some(groups) = groups {
         let rules = newest.privacy_lists.as_deref();
-        has_changed |= roster_groups::restore(sql, account.id, groups, rules, age, plan).await?;
+        has_changed |= groups.restore(sql, account.id, rules, when, plan).await?;
     }
     if has_changed {
         plan.revoked.push(Revoked::Blocks(address));
@@ -157,7 +161,7 @@ pub(super) async fn restore_blocks<S: Sql + ?Sized>(
     Ok(())
 }
 
-pub(super) fn union(mut all: Vec<String>, more: Vec<String>) -> Vec<String> {
+fn union(mut all: Vec<String>, more: Vec<String>) -> Vec<String> {
     all.extend(more);
     all.sort_unstable();
     all.dedup();

@@ -207,8 +207,8 @@ async fn reduce_trust<S: Sql + ?Sized>(
     Ok(())
 }
 
-struct StoredNode {
-    created_at: i64,
+pub(super) struct StoredNode {
+    pub(super) stamp: Stamp,
     service: String,
     name: String,
     config: Value,
@@ -222,7 +222,7 @@ impl StoredNode {
         let query = statement!(text, node.id, node.created_at);
         let found = sql.select(query).await?.first(|row| {
             Ok(StoredNode {
-                created_at: node.created_at.0,
+                stamp: node,
                 service: row.get(0)?,
                 name: row.get(1)?,
                 config: serde_json::from_slice(&row.get::<Vec<u8>>(2)?).unwrap_or_default(),
@@ -231,8 +231,71 @@ impl StoredNode {
         Ok(found.filter(|found| found.config.is_object()))
     }
 
+    /// The nodes that name groups of an account's roster: its PEP nodes, and those of a service whose rules it has set.
+    pub(super) async fn of_roster<S: Sql + ?Sized>(
+        sql: &S,
+        account: AccountId,
+    ) -> Result<Vec<StoredNode>, Error> {
+        let text = "SELECT localpart || '@' || host FROM account WHERE id = $1";
+        let rows = sql.select(statement!(text, account)).await?;
+        let address: String = rows.first(|row| row.get(0))?.unwrap_or_default();
+
+        let text = "SELECT n.id, n.created_at, n.service, n.node, n.config FROM pubsub_node n
+                    WHERE n.id IN (SELECT p.id FROM pubsub_node p WHERE p.service = $1
+                        UNION SELECT o.node FROM pubsub_affiliation o WHERE o.jid = $1 AND o.state = 'owner')
+                    AND NOT EXISTS (SELECT 1 FROM pubsub_gone g WHERE g.node = n.id) ORDER BY n.id";
+        let rows = sql.select(statement!(text, address)).await?;
+        let mut nodes: Vec<StoredNode> = rows.all(|row| {
+            Ok(StoredNode {
+                stamp: Stamp {
+                    id: row.get(0)?,
+                    created_at: row.get(1)?,
+                },
+                service: row.get(2)?,
+                name: row.get(3)?,
+                config: serde_json::from_slice(&row.get::<Vec<u8>>(4)?).unwrap_or_default(),
+            })
+        })?;
+        nodes.retain(|node| {
+            let is_own = node.service == address || node.config["roster_of"] == address;
+            is_own && node.groups().next().is_some()
+        });
+        Ok(nodes)
+    }
+
+    pub(super) fn has_roster_model(&self) -> bool {
+        self.config["access_model"] == "roster"
+    }
+
+    pub(super) fn group_names(&self) -> impl Iterator<Item = &str> {
+        self.groups().filter_map(Value::as_str)
+    }
+
+    /// Plans to take the other groups out of the node's rules.
+    pub(super) fn keep_groups(mut self, is_kept: impl Fn(&str) -> bool, plan: &mut Plan) {
+        if self.group_names().all(&is_kept) {
+            return;
+        }
+        let kept = self.group_names().filter(|name| is_kept(name));
+        let kept = Value::from_iter(kept);
+        self.config[ROSTER_GROUPS] = kept;
+        self.store(plan);
+    }
+
+    /// Plans to store a configuration that was restricted.
+    fn store(self, plan: &mut Plan) {
+        // Items expire only while this row has the node's version.
+        let text = "UPDATE pubsub_expiry SET version = version + 1
+                    WHERE node = $1 AND version = (SELECT n.version FROM pubsub_node n WHERE n.id = $1)";
+        plan.add(statement!(text, self.stamp.id));
+        let text = "UPDATE pubsub_node SET config = $2, version = version + 1 WHERE id = $1";
+        let config = self.config.to_string().into_bytes();
+        plan.add(statement!(text, self.stamp.id, config));
+        plan.revoked.push(Revoked::Node(self.service, self.name));
+    }
+
     fn digest(&self, name: &Value) -> i64 {
-        digest_of(format!("{} {name}", self.created_at))
+        digest_of(format!("{} {name}", self.stamp.created_at.0))
     }
 
     fn groups(&self) -> impl Iterator<Item = &Value> {
@@ -288,17 +351,7 @@ async fn reduce_node<S: Sql + ?Sized>(
         plan.add(statement!(text, node.id));
     }
     if found.rules() != old {
-        // Items expire only while this row has the node's version.
-        let text = "UPDATE pubsub_expiry SET version = version + 1
-                    WHERE node = $1 AND version = (SELECT n.version FROM pubsub_node n WHERE n.id = $1)";
-        plan.add(statement!(text, node.id));
-        let text = "UPDATE pubsub_node SET config = $2, version = version + 1 WHERE id = $1";
-        plan.add(statement!(
-            text,
-            node.id,
-            found.config.to_string().into_bytes()
-        ));
-        plan.revoked.push(Revoked::Node(found.service, found.name));
+        found.store(plan);
     }
     Ok(())
 }

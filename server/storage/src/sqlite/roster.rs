@@ -6,7 +6,7 @@ use rusqlite::{Connection, Row, params};
 use super::sql::change;
 use super::{Sqlite, all, blob, execute, optional};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
-use crate::revocations::record_roster_groups;
+use crate::revocations::GroupChanges;
 use crate::roster::{REMOVALS_MAX, changes_after, check_expectation, decode_shared, encode_shared};
 use crate::sql::Dialect;
 use crate::{
@@ -140,11 +140,13 @@ impl Roster for Sqlite {
                 }
             }
             let was_removed = put(connection, account, &item, version)?;
-            let before = current.as_ref();
-            let record = record_roster_groups(Dialect::Sqlite, account, before, &item, was_removed);
-            if let Some(record) = record {
-                change(connection, record)?;
-            }
+            let mut changes = GroupChanges::default();
+            changes.add(
+                &current.unwrap_or_default().groups,
+                &item.groups,
+                was_removed,
+            );
+            record(connection, account, &changes)?;
             Ok(version)
         })
         .await
@@ -178,9 +180,13 @@ impl Roster for Sqlite {
                 return Err(Error::Conflict("the roster has changed"));
             }
             let first = next_version(connection, account)?;
+            let mut changes = GroupChanges::default();
             for (item, version) in items.iter().zip(first..) {
-                put(connection, account, item, version)?;
+                let before = find(connection, account, &item.jid)?.unwrap_or_default();
+                let was_removed = put(connection, account, item, version)?;
+                changes.add(&before.groups, &item.groups, was_removed);
             }
+            record(connection, account, &changes)?;
             for (jid, version) in remove.iter().zip(first + items.len() as i64..) {
                 let sql = "DELETE FROM roster WHERE account = ?1 AND jid = ?2";
                 execute(connection, sql, params![account.0, jid])?;
@@ -281,6 +287,17 @@ fn put(
     )?;
     let sql = "DELETE FROM roster_removed WHERE account = ?1 AND jid = ?2";
     Ok(execute(connection, sql, params![account.0, item.jid])? > 0)
+}
+
+fn record(
+    connection: &Connection,
+    account: AccountId,
+    changes: &GroupChanges,
+) -> Result<(), Error> {
+    if let Some(record) = changes.record(Dialect::Sqlite, account) {
+        change(connection, record)?;
+    }
+    Ok(())
 }
 
 /// Keeps only the newest removals. A client with a version before a dropped one needs the whole roster.

@@ -31,6 +31,7 @@ pub mod recent;
 pub mod reports;
 pub mod rooms;
 pub mod roster;
+pub mod roster_groups;
 pub mod search;
 pub mod sessions;
 pub mod stored_hosts;
@@ -211,8 +212,9 @@ macro_rules! conformance {
             imports::imported_history_precedes_live_rows, imports::import_marks_are_removed_with_their_owner,
             idempotency::a_key_belongs_to_its_first_attempt, idempotency::old_idempotency_keys_are_deleted,
             roster::roster_life, roster::roster_versions, roster::roster_expectations, roster::pending_requests,
-            roster::only_a_change_of_groups_or_a_return_is_recorded, roster::merged_groups_keep_the_restrictions_of_both,
-            roster::blocks_are_recorded_without_groups_that_are_too_large,
+            roster_groups::both_kinds_of_write_record_changes_of_groups, roster_groups::only_groups_that_rules_name_are_recorded,
+            roster_groups::a_rule_that_was_removed_admits_no_former_member,
+            roster_groups::merged_groups_keep_the_restrictions_of_both, roster_groups::the_groups_of_a_large_roster_are_recorded,
             preferences::blocking, preferences::privacy_lists, preferences::private_and_vcard, preferences::archive_preferences,
             archive::positions_are_dense, archive::positions_survive, archive::time_is_monotone, archive::a_clock_that_was_ahead, archive::pages, archive::pages_of_bytes,
             search::filters, search::full_text, search::full_text_follows_deletions, archive::own_bytes_and_tombstones,

@@ -7,9 +7,7 @@
 //! `Expect` is the precondition of `roster_put`, and its last argument limits the number of items. The last argument of
 //! `pending_put` limits the number of pending requests.
 
-use eider_storage::{
-    Cause, Error, Expect, PendingRequest, Revocation, RosterChange, RosterItem, Subscription,
-};
+use eider_storage::{Error, Expect, PendingRequest, RosterChange, RosterItem, Subscription};
 
 use super::*;
 
@@ -192,80 +190,4 @@ pub async fn pending_requests(bench: &mut Bench) {
             .await
             .unwrap()
     );
-}
-
-async fn put_in_groups(s: &Arc<dyn Storage>, account: AccountId, jid: &str, groups: &[&str]) {
-    let item = RosterItem {
-        jid: jid.into(),
-        groups: groups.iter().map(|name| (*name).to_owned()).collect(),
-        ..Default::default()
-    };
-    s.roster_put(account, &item, Expect::Any, 9).await.unwrap();
-}
-
-/// The current revocation of the only subject that starts with `kind`.
-async fn revocation_of(s: &Arc<dyn Storage>, kind: &str) -> Revocation {
-    let mut times = s.revocation_times(None).await.unwrap().into_iter();
-    let (subject, at) = times.find(|one| one.0.starts_with(kind)).unwrap();
-    let access = s.revocation_access(&subject).await.unwrap().unwrap();
-    Revocation {
-        subject,
-        at,
-        access,
-    }
-}
-
-pub async fn only_a_change_of_groups_or_a_return_is_recorded(bench: &mut Bench) {
-    let s = &bench.storage;
-    s.meta_set("stanza_id_key", b"secret").await.unwrap();
-    let alice = account(s, "alice").await;
-    put_in_groups(s, alice, "bob@x", &["Friends"]).await;
-    let first = revocation_of(s, "blocks").await;
-    put_in_groups(s, alice, "bob@x", &["Friends"]).await;
-    put_in_groups(s, alice, "carol@x", &[]).await;
-    assert_eq!(revocation_of(s, "blocks").await.at, first.at);
-
-    s.roster_remove(alice, "bob@x").await.unwrap();
-    let removal = revocation_of(s, "contacts").await;
-    put_in_groups(s, alice, "bob@x", &[]).await;
-    assert!(revocation_of(s, "blocks").await.at > first.at);
-    assert!(revocation_of(s, "contacts").await.at > removal.at);
-}
-
-pub async fn merged_groups_keep_the_restrictions_of_both(bench: &mut Bench) {
-    let s = &bench.storage;
-    s.meta_set("stanza_id_key", b"secret").await.unwrap();
-    let alice = account(s, "alice").await;
-    let lists = r#"{"default":"calm","lists":{"calm":[
-        {"order":1,"allows":true,"subject":{"group":"Family"},"kinds":[]},
-        {"order":2,"allows":false,"subject":{"group":"Pests"},"kinds":[]},
-        {"order":3,"allows":false,"subject":{"group":"Rivals"},"kinds":[]}]}}"#;
-    assert!(s.privacy_set(alice, Some(lists), &[], 0).await.unwrap());
-    put_in_groups(s, alice, "bob@x", &["Family", "Pests", "Work"]).await;
-    let missed = revocation_of(s, "blocks").await;
-    put_in_groups(s, alice, "bob@x", &["Friends", "Rivals", "Work"]).await;
-    let version = s.roster_items(alice).await.unwrap().version;
-
-    let merged = s.revocation_merge(&missed, Cause::Consequence).await;
-    assert_eq!(merged.unwrap().len(), 1);
-    let bob = s.roster_item(alice, "bob@x").await.unwrap().unwrap();
-    assert_eq!(bob.groups, ["Pests", "Rivals", "Work"]);
-    assert_eq!(s.roster_changes(alice, version).await.unwrap(), None);
-}
-
-pub async fn blocks_are_recorded_without_groups_that_are_too_large(bench: &mut Bench) {
-    let s = &bench.storage;
-    s.meta_set("stanza_id_key", b"secret").await.unwrap();
-    let alice = account(s, "alice").await;
-    let (blocked, large) = (["pest@x".to_owned()], "x".repeat(300_000));
-    s.blocking_add(alice, &blocked, 9).await.unwrap();
-    put_in_groups(s, alice, "bob@x", &[&large]).await;
-    let recorded = revocation_of(s, "blocks").await;
-    assert!(s.privacy_set(alice, None, &[], 1).await.unwrap());
-
-    let applied = s.revocation_apply(&recorded, Cause::Consequence).await;
-    assert_eq!(applied.unwrap().len(), 1);
-    assert_eq!(s.blocking_list(alice).await.unwrap().jids, blocked);
-    let bob = s.roster_item(alice, "bob@x").await.unwrap().unwrap();
-    assert_eq!(bob.groups, [large]);
 }
