@@ -187,7 +187,8 @@ pub use sourced_accounts::SourceHistory;
 pub use sqlite::reserve::release_disk_reserve;
 pub use sqlite::salvage::salvage;
 pub use stored_hosts::{
-    HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts,
+    HOST_LIST_ENTRIES_MAX, HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState,
+    StoredHosts,
 };
 pub use strangers::{StrangerAttempt, StrangerShare, StrangerVerdict, Strangers};
 pub use transfers::{

@@ -8,6 +8,8 @@ use crate::{Cause, Error, owners};
 
 /// The entry in `meta` with the version of the list.
 pub const HOSTS_VERSION_KEY: &str = "hosts_version";
+/// The most entries in a host's `blocklist` or `allowlist`. The configuration refuses more, so a restore must not store more.
+pub const HOST_LIST_ENTRIES_MAX: usize = 1_000;
 
 /// Whether a stored host is to be served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use eider_storage::HOST_LIST_ENTRIES_MAX;
 use eider_xmpp::jid::Jid;
 
 use super::Findings;
 use crate::federation::INVALID_BAN_LIST;
 use crate::hosts::ban_list;
 use crate::{Config, Feature, Host, address_syntax};
-
-/// The maximum length of a host's `blocklist` and `allowlist`.
-const LIST_ENTRIES_MAX: usize = 1_000;
 
 pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     if config.hosts.is_empty() {
@@ -100,9 +98,9 @@ fn limits<P: Fn(&str) -> String>(config: &Config, i: usize, host: &Host, found: 
         ("allowlist", &host.allowlist),
     ] {
         let key = format!("hosts.{i}.{option}");
-        if list.len() > LIST_ENTRIES_MAX {
+        if list.len() > HOST_LIST_ENTRIES_MAX {
             let what = format!(
-                "has {} entries, and may have at most {LIST_ENTRIES_MAX}",
+                "has {} entries, and may have at most {HOST_LIST_ENTRIES_MAX}",
                 list.len()
             );
             found.add(&key, "…", what);

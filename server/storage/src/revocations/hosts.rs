@@ -13,7 +13,7 @@ use super::rooms::days_kept;
 use super::{Age, Plan, Revocation, Revoked, SECRET_SALT_KEY, digest_of, meta, record};
 use crate::codec::random_hex;
 use crate::sql::{Dialect, Sql, Statement, statement};
-use crate::{Error, HOSTS_VERSION_KEY, StoredHostState};
+use crate::{Error, HOST_LIST_ENTRIES_MAX, HOSTS_VERSION_KEY, StoredHostState};
 
 const SERVED: i16 = StoredHostState::Served as i16;
 /// Switches that are off by default, each with its stricter value.
@@ -44,8 +44,6 @@ const CHOICES: [(&str, &[&str], usize); 5] = [
 /// Lists that restrict nothing if they are empty.
 const RESTRICTING: [&str; 4] = ["blocklist", ALLOWLIST, "features_off", "rooms.ban_lists"];
 const ALLOWLIST: &str = "allowlist";
-/// The most entries that the configuration accepts in such a list.
-const LIST_MAX: usize = 1_000;
 const RETENTION: &str = "archive_retention_days";
 const ADMINS: &str = "admins";
 const ANONYMOUS_DOMAINS: &str = "anonymous_domains";
@@ -215,7 +213,7 @@ fn join_lists(earlier: &mut Options, stored: &Options) {
         } else {
             list.retain(|entry| !own.contains(entry));
             list.splice(..0, own.iter().cloned());
-            list.truncate(LIST_MAX.max(own.len()));
+            list.truncate(HOST_LIST_ENTRIES_MAX.max(own.len()));
         }
         if list.is_empty() {
             list.clone_from(own);
