@@ -38,9 +38,10 @@ use crate::hosts::restored::LostErasures;
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
 /// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: [(RevocationKind, usize); 6] = [
+const ENTRIES_MAX: [(RevocationKind, usize); 7] = [
     (RevocationKind::Rights, 500_000),
     (RevocationKind::Memberships, 100_000),
+    (RevocationKind::TemporaryRooms, 100_000),
     (RevocationKind::Contacts, 100_000),
     (RevocationKind::Messages, 100_000),
     (RevocationKind::Items, 100_000),
@@ -48,8 +49,9 @@ const ENTRIES_MAX: [(RevocationKind, usize); 6] = [
 ];
 /// The file is written again, and the limits are applied, when this many lines have been appended.
 const APPENDED_MAX: usize = 100_000;
-/// A block list counts as one more line for this many bytes, because a user decides how large it is.
+/// A list counts as one more line for this many bytes, because a user decides how large it is.
 const LINE_BYTES: usize = 200;
+const DIGEST_BYTES: usize = 20;
 const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
 /// How long a stopping server waits for its last copy.
 const LAST_COPY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -456,8 +458,10 @@ async fn copy(
     if count > 0 {
         let entries = read_entries(storage, database_id(storage).await?, new).await?;
         for entry in &entries {
-            if let Access::Blocks(lists) = &entry.revocation.access {
-                count += lists.len() / LINE_BYTES;
+            match &entry.revocation.access {
+                Access::Blocks(lists) => count += lists.len() / LINE_BYTES,
+                Access::Only(digests) => count += digests.len() * DIGEST_BYTES / LINE_BYTES,
+                _ => {}
             }
         }
         with_file(directory, move |path| append(path, entries)).await?;

@@ -5,6 +5,7 @@
 use eider_storage::{PubsubDeletion, PubsubItem};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
+use eider_xmpp::payload::bookmarks::Bookmark;
 
 use crate::dispatch::Node;
 use crate::{Call, Engine, Problem};
@@ -29,10 +30,18 @@ fn is_empty(item: &PubsubItem) -> bool {
     payload.is_ok_and(|payload| payload.first_child().is_none() && payload.text().trim().is_empty())
 }
 
+fn is_bookmarks(call: &Call<'_>, node: &Node) -> bool {
+    node.name == ns::BOOKMARKS && !call.authority.is_standalone()
+}
+
 impl Engine {
-    /// Records a stored item that withdraws the node's value.
+    /// Records a stored item that withdraws the node's value, or that changes a bookmark.
     pub(crate) async fn record_withdrawal(&self, call: &Call<'_>, node: &Node, item: &PubsubItem) {
-        if !call.authority.is_standalone()
+        if is_bookmarks(call, node) {
+            let conference = Element::parse_stored(&item.payload);
+            let joins = conference.is_ok_and(|conference| Bookmark::parse(&conference).autojoin);
+            self.record_bookmark(call, !joins).await;
+        } else if !call.authority.is_standalone()
             && WITHDRAWN_IF_EMPTY.contains(&node.name.as_str())
             && is_empty(item)
         {
@@ -47,12 +56,19 @@ impl Engine {
         node: &Node,
         deletion: PubsubDeletion<'_>,
     ) {
-        // Only their owner reads bookmarks, and a restore would delete those that she has added again.
-        if node.name == ns::BOOKMARKS {
-            return;
+        // A restore only makes bookmarks stop joining. It would otherwise delete those that their owner has added again.
+        if is_bookmarks(call, node) {
+            return self.record_bookmark(call, true).await;
         }
         if let Err(error) = Box::pin(self.try_record(call, node, deletion)).await {
             tracing::warn!(%error, id = node.id, "cannot record a deletion in a pubsub node, so a restore would undo it");
+        }
+    }
+
+    async fn record_bookmark(&self, call: &Call<'_>, has_left: bool) {
+        let account = call.service.as_str();
+        if let Err(error) = self.storage.revocation_of_bookmark(account, has_left).await {
+            tracing::warn!(%error, "cannot record a changed bookmark, so a restore would undo it");
         }
     }
 

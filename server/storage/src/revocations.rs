@@ -2,8 +2,8 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared`, `viewers` and `trust`, those of deleted files,
-//! details and pubsub content, and changes of roster groups.
+//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared`, `viewers`, `autojoin` and `trust`, those of deleted
+//! files, details and pubsub content, and changes of roster groups.
 //!
 //! | Subject | Stands for |
 //! |---|---|
@@ -15,7 +15,8 @@
 //! | `groups ACCOUNT` | An account's shared groups |
 //! | `viewers HOST ID` | Who sees a shared group |
 //! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's privacy choices with its roster groups, and its former contacts |
-//! | `room ROOM` | A persistent room and its settings |
+//! | `room ROOM`, `temporary ROOM` | A persistent or a temporary room, and its settings |
+//! | `autojoin ACCOUNT` | The rooms that an account's bookmarks join |
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
 //! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
 //! | `policy ACCOUNT`, `default HOST`, `default HOST GROUP`, `access NODE` | A contact policy, and a node's access rules |
@@ -30,6 +31,7 @@
 
 mod access;
 mod accounts;
+mod bookmarks;
 mod contacts;
 mod details;
 mod files;
@@ -38,6 +40,7 @@ mod items;
 mod lists;
 mod messages;
 mod nodes;
+mod payloads;
 mod policies;
 mod privacy_lists;
 mod replaced;
@@ -104,6 +107,7 @@ pub enum RevocationKind {
     Rights,
     /// Rooms, shared groups and pubsub nodes.
     Memberships,
+    TemporaryRooms,
     /// Block lists and rosters.
     Contacts,
     Messages,
@@ -115,9 +119,10 @@ pub enum RevocationKind {
 impl RevocationKind {
     pub fn of(subject: &str) -> RevocationKind {
         match subject.split(' ').next() {
-            Some("room" | "member" | "groups" | "viewers" | "node" | "access") => {
+            Some("room" | "member" | "groups" | "viewers" | "node" | "access" | "autojoin") => {
                 RevocationKind::Memberships
             }
+            Some("temporary") => RevocationKind::TemporaryRooms,
             Some("blocks" | "contacts") => RevocationKind::Contacts,
             Some("message" | "chat" | "cleared") => RevocationKind::Messages,
             Some("deleted" | "purged" | "item" | "profile" | "subject" | "report") => {
@@ -163,6 +168,7 @@ enum Subject<'a> {
     Hosts,
     ErasedHost,
     Room(Stamp),
+    Autojoin(Stamp),
     Member(Stamp, Member<'a>),
     Affiliate(Stamp, Member<'a>),
     Blocks(Stamp),
@@ -198,7 +204,8 @@ impl Subject<'_> {
             ["list", COMPONENTS_KEY] => Subject::List(List::Components),
             ["list", HOSTS_VERSION_KEY] => Subject::Hosts,
             ["host", _] => Subject::ErasedHost,
-            ["room", id, at] => Subject::Room(stamp(id, at)?),
+            ["room" | "temporary", id, at] => Subject::Room(stamp(id, at)?),
+            ["autojoin", id, at] => Subject::Autojoin(stamp(id, at)?),
             ["member", room, at, address] => {
                 Subject::Member(stamp(room, at)?, Member::Address(address))
             }
@@ -275,7 +282,13 @@ pub trait Revocations: Sql {
         self.execute(record).await.map(drop)
     }
 
-    /// Records that the subject of a room is cleared, if the room is persistent.
+    /// Records that a bookmark of the account with this bare JID no longer joins. One that joins only renews an existing record.
+    async fn revocation_of_bookmark(&self, account: &str, has_left: bool) -> Result<(), Error> {
+        let record = bookmarks::record_change(self.dialect(), account, has_left);
+        self.execute(record).await.map(drop)
+    }
+
+    /// Records that the subject of a room is cleared.
     async fn revocation_of_subject(&self, room: AccountId) -> Result<(), Error> {
         let record = details::record_subject(self.dialect(), room);
         self.execute(record).await.map(drop)
@@ -379,6 +392,7 @@ pub trait Revocations: Sql {
                 Some(extra_uses.map_or(Access::Nothing, Access::ExtraUses))
             }
             Some(Subject::Room(room)) => Some(rooms::read_room(self, room).await?),
+            Some(Subject::Autojoin(account)) => bookmarks::read_joined(self, account).await?,
             Some(Subject::Member(room, member)) => rooms::read_member(self, room, member).await?,
             Some(Subject::Affiliate(node, member)) => {
                 nodes::read_affiliate(self, node, member).await?
@@ -595,10 +609,7 @@ impl Plan {
                 }
             }
             (Some(Subject::Token(id)), Access::Nothing) => {
-                // The time is recorded even without the token, so that a declaration does not create it again.
-                plan.add(statement!("DELETE FROM api_token WHERE id = $1", id));
-                plan.revoked
-                    .extend(token_name(sql, id).await?.map(Revoked::ApiToken));
+                plan.revoke_token(id, token_name(sql, id).await?);
             }
             (Some(Subject::Meta(key)), Access::Jwts { until, salt }) => {
                 plan.revoke_jwts(key, until, salt);
@@ -617,6 +628,9 @@ impl Plan {
             }
             (Some(Subject::Room(room)), access @ (Access::Room { .. } | Access::Destroyed)) => {
                 rooms::reduce_room(sql, room, access, &mut plan).await?;
+            }
+            (Some(Subject::Autojoin(account)), Access::Only(joined)) => {
+                bookmarks::stop_joining(sql, account, (joined, revocation.at), &mut plan).await?;
             }
             (Some(Subject::Member(room, member)), access) => {
                 rooms::reduce_member(sql, (room, member), access, &mut plan).await?;
@@ -653,6 +667,12 @@ impl Plan {
 
     fn add(&mut self, statement: Statement) {
         self.statements.push(statement);
+    }
+
+    /// The time is recorded even without the token, so that a declaration does not create it again.
+    fn revoke_token(&mut self, id: &str, name: Option<String>) {
+        self.add(statement!("DELETE FROM api_token WHERE id = $1", id));
+        self.revoked.extend(name.map(Revoked::ApiToken));
     }
 
     fn revoke_jwts(&mut self, key: &str, until: &[u8], salt: &[u8]) {

@@ -1,4 +1,4 @@
-//! The steps of `removals.rs` for deleted pubsub nodes and items.
+//! The steps of `removals.rs` for deleted pubsub nodes and items, bookmarks and OMEMO devices.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::Server;
@@ -15,7 +15,15 @@ const NODES: [(&str, Option<&[&str]>); 4] = [
     ("spam", None),
 ];
 const BOOKMARKS: &str = "urn:xmpp:bookmarks:1";
-const BOOKMARK: &str = "club@rooms.test";
+const LEGACY_BOOKMARKS: &str = "storage:bookmarks";
+/// The rooms of Bert's bookmarks, each with whether he joins it after the restore.
+const ROOMS: [(&str, bool); 4] = [
+    ("kept@rooms.test", true),
+    ("rejoined@rooms.test", true),
+    ("retracted@rooms.test", false),
+    ("stopped@rooms.test", false),
+];
+const OMEMO: &str = "eu.siacs.conversations.axolotl";
 
 fn form(var: &str, value: &str) -> String {
     format!(
@@ -30,11 +38,60 @@ async fn pep(bert: &mut Client, kind: &str, action: &str) -> Result<String> {
     Ok(answer.to_string())
 }
 
-async fn add_bookmark(bert: &mut Client) -> Result<()> {
+async fn publish(bert: &mut Client, node: &str, id: &str, payload: &str) -> Result<()> {
     let publish = format!(
-        "<publish node='{BOOKMARKS}'><item id='{BOOKMARK}'><conference xmlns='{BOOKMARKS}'/></item></publish>"
+        "<publish node='{node}'><item id='{id}'>{payload}</item></publish>\
+         <publish-options><x xmlns='jabber:x:data' type='submit'>\
+         <field var='FORM_TYPE'><value>http://jabber.org/protocol/pubsub#publish-options</value></field>\
+         <field var='pubsub#max_items'><value>max</value></field></x></publish-options>"
     );
     pep(bert, "set", &publish).await.map(drop)
+}
+
+async fn bookmark(bert: &mut Client, room: &str, autojoin: bool) -> Result<()> {
+    let conference = format!("<conference xmlns='{BOOKMARKS}' autojoin='{autojoin}'/>");
+    publish(bert, BOOKMARKS, room, &conference).await
+}
+
+async fn list_devices(bert: &mut Client, devices: &str) -> Result<()> {
+    let list = format!("<list xmlns='{OMEMO}'>{devices}</list>");
+    publish(bert, &format!("{OMEMO}.devicelist"), "current", &list).await
+}
+
+async fn leave_rooms_and_remove_device(bert: &mut Client) -> Result<()> {
+    for room in ["retracted@rooms.test", "rejoined@rooms.test"] {
+        let retract = format!("<retract node='{BOOKMARKS}'><item id='{room}'/></retract>");
+        pep(bert, "set", &retract).await?;
+    }
+    bookmark(bert, "stopped@rooms.test", false).await?;
+    bookmark(bert, "rejoined@rooms.test", true).await?;
+
+    list_devices(bert, "<device id='47110'/>").await?;
+    let delete = format!(
+        "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><delete node='{OMEMO}.bundles:4711'/></pubsub>"
+    );
+    let answer = bert.ask("set", "pep", &delete).await?;
+    ensure!(answer.attr("type") == Some("result"), "{answer}");
+    Ok(())
+}
+
+async fn check_bookmarks_and_devices(bert: &mut Client) -> Result<()> {
+    for (node, separator) in [(BOOKMARKS, "<item "), (LEGACY_BOOKMARKS, "<conference ")] {
+        let found = pep(bert, "get", &format!("<items node='{node}'/>")).await?;
+        for (room, joins) in ROOMS {
+            let entry = found.split(separator).find(|entry| entry.contains(room));
+            let autojoin = entry.map(|entry| entry.contains("true"));
+            assert_eq!(autojoin, Some(joins), "{room}: {found}");
+        }
+    }
+
+    let found = pep(bert, "get", &format!("<items node='{OMEMO}.devicelist'/>")).await?;
+    let devices = Vec::from_iter(found.split("<device ").skip(1));
+    ensure!(
+        devices.len() == 1 && devices[0].contains("47110"),
+        "{found}"
+    );
+    Ok(())
 }
 
 pub(super) async fn fill(server: &Server) -> Result<()> {
@@ -52,7 +109,18 @@ pub(super) async fn fill(server: &Server) -> Result<()> {
             pubsub(&mut bert, "set", "", &publish).await?;
         }
     }
-    add_bookmark(&mut bert).await
+    for (room, _) in ROOMS {
+        bookmark(&mut bert, room, true).await?;
+    }
+    let bundle = format!("<bundle xmlns='{OMEMO}'/>");
+    publish(
+        &mut bert,
+        &format!("{OMEMO}.bundles:4711"),
+        "current",
+        &bundle,
+    )
+    .await?;
+    list_devices(&mut bert, "<device id='4711'/><device id='47110'/>").await
 }
 
 pub(super) async fn take_away(server: &Server) -> Result<()> {
@@ -69,9 +137,7 @@ pub(super) async fn take_away(server: &Server) -> Result<()> {
     ] {
         pubsub(&mut bert, "set", suffix, action).await?;
     }
-    let retract = format!("<retract node='{BOOKMARKS}'><item id='{BOOKMARK}'/></retract>");
-    pep(&mut bert, "set", &retract).await?;
-    add_bookmark(&mut bert).await?;
+    leave_rooms_and_remove_device(&mut bert).await?;
     run_all(server, &["pubsub delete pubsub.localhost spam"]).await
 }
 
@@ -96,9 +162,7 @@ pub(super) async fn check(server: &Server, said: &str) -> Result<()> {
             }
         }
     }
-    let found = pep(&mut bert, "get", &format!("<items node='{BOOKMARKS}'/>")).await?;
-    ensure!(found.contains(BOOKMARK), "{found}");
-    Ok(())
+    check_bookmarks_and_devices(&mut bert).await
 }
 
 /// Checks on SQLite that the items of a node still expire, although the restore has changed its configuration.

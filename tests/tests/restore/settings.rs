@@ -1,11 +1,12 @@
-//! A restore keeps the stricter settings of rooms and stored hosts.
+//! A restore keeps the stricter settings of rooms and stored hosts, and the bans and ends of temporary rooms.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::Client;
 use serde_json::json;
 
-use super::removals::{run_all, show};
-use super::{back_up, file, restore};
+use super::removals::{history, log_in, on_postgresql, run_all, show};
+use super::{PASSWORD, back_up, file, restore};
 
 const TEAM: &str = "team@conference.localhost";
 const NEWS: &str = "news@conference.localhost";
@@ -77,4 +78,83 @@ async fn rooms_and_hosts_keep_their_stricter_settings() -> Result<()> {
     let host = show(&server, "host", "shop.test")?;
     assert_eq!(host["options"]["archive_retention_days"], json!(null));
     Ok(())
+}
+
+async fn ask(client: &mut Client, room: &str, payload: &str) -> Result<()> {
+    let request = format!("<iq type='set' id='s' to='{room}'>{payload}</iq>");
+    client.send(request.as_bytes()).await?;
+    let answer = client.until(|node| node.attr("id") == Some("s")).await?;
+    ensure!(answer.attr("type") == Some("result"), "{answer}");
+    Ok(())
+}
+
+/// Anna creates a temporary room, and writes a message in it.
+async fn create_temporary(anna: &mut Client, room: &str) -> Result<()> {
+    let join = format!(
+        "<presence to='{room}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    anna.send(join.as_bytes()).await?;
+    let form = "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
+                <field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>\
+                <field var='muc#roomconfig_persistentroom'><value>0</value></field>\
+                <field var='muc#roomconfig_enablearchiving'><value>1</value></field></x></query>";
+    ask(anna, room, form).await?;
+    let message =
+        format!("<message type='groupchat' to='{room}' id='m'><body>agenda</body></message>");
+    anna.send(message.as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("m"))
+        .await
+        .map(drop)
+}
+
+async fn temporary_rooms_stay_closed(
+    server: &Server,
+    empty: impl Fn() -> Result<()>,
+) -> Result<()> {
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    let mut anna = log_in(server, "anna").await?;
+    create_temporary(&mut anna, TEAM).await?;
+    create_temporary(&mut anna, NEWS).await?;
+    // A session that can be resumed keeps its rooms from ending when the server stops.
+    anna.send(b"<enable xmlns='urn:xmpp:sm:3' resume='true'/>")
+        .await?;
+    anna.until(|node| node.name == "enabled").await?;
+    ensure!(history(server, "bert", NEWS).await?.contains(">agenda<"));
+
+    let backup = back_up(server, "backup").await?;
+    let commands = [
+        &*format!("room set {TEAM} --outcast bert@localhost"),
+        &format!("room set {TEAM} membersonly=1 passwordprotectedroom=1 roomsecret=sesame"),
+    ];
+    run_all(server, &commands).await?;
+    let destroy = "<query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query>";
+    ask(&mut anna, NEWS, destroy).await?;
+    server.terminate()?;
+    drop(anna);
+
+    empty()?;
+    let said = restore(server, &backup, &["--replace"])?;
+    for hint in [
+        format!("bert@localhost in {TEAM} was lowered to outcast"),
+        format!("{TEAM} got a new password"),
+    ] {
+        ensure!(said.contains(&hint), "{hint}: {said}");
+    }
+    ensure!(!said.contains(NEWS), "{said}");
+    check_room(server, TEAM, "persistentroom=0 membersonly=1")?;
+    server.run()?;
+    ensure!(!history(server, "anna", NEWS).await?.contains(">agenda<"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn temporary_rooms_stay_closed_on_sqlite() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    temporary_rooms_stay_closed(&server, || Ok(())).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn temporary_rooms_stay_closed_on_postgresql() -> Result<()> {
+    on_postgresql(async |server, empty| temporary_rooms_stay_closed(server, empty).await).await
 }

@@ -11,9 +11,7 @@ pub(super) fn describe(revoked: Revoked) -> String {
             "{account} was disabled or removed after the backup, so it is disabled; unless it was erased, \
              `eider user enable` lets it in again"
         ),
-        Revoked::LaterAccount(host) => format!(
-            "an account of {host} was created and disabled after the backup, so its source will create it disabled"
-        ),
+        Revoked::LaterAccount(host) => describe_later(&host),
         Revoked::Password(account) => format!(
             "the password of {account} was replaced after the backup, so it needs a new one or a reset link"
         ),
@@ -68,8 +66,15 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::DeletedNode(service, node) => describe_deleted("the", &service, &node),
         Revoked::DeletedItems(service, node) => describe_deleted("items of the", &service, &node),
         Revoked::Blocks(account) => format!("{account} keeps its newest privacy choices"),
+        Revoked::Bookmarks(account) => format!("{account} does not rejoin rooms that it has left"),
         Revoked::Contacts(account) => format!("former contacts of {account} stay without access"),
     }
+}
+
+fn describe_later(host: &str) -> String {
+    format!(
+        "an account of {host} was created and disabled after the backup, so its source will create it disabled"
+    )
 }
 
 fn describe_admin(account: &str, host: &str) -> String {

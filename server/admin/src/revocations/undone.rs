@@ -70,6 +70,7 @@ fn phrase(revoked: Revoked) -> String {
         }
         Revoked::Blocks(account) => ("the newest privacy choices of", account),
         Revoked::Contacts(account) => ("the removal of contacts of", account),
+        Revoked::Bookmarks(account) => ("the end of autojoin in bookmarks of", account),
         Revoked::Policy(arguments) => {
             return format!("the contact policy from `eider user {arguments} --talks-to`");
         }

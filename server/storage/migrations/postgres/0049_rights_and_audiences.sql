@@ -108,7 +108,8 @@ BEGIN
     ELSIF TG_TABLE_NAME = 'meta' THEN
         changed := 'list ' || old.key;
     ELSIF TG_TABLE_NAME = 'room' THEN
-        changed := 'room ' || old.id || ' ' || old.created_at;
+        -- Temporary rooms come and go, so their subjects have a limit of their own.
+        changed := CASE old.persistent WHEN 1 THEN 'room ' ELSE 'temporary ' END || old.id || ' ' || old.created_at;
     ELSIF TG_TABLE_NAME = 'invitation' AND TG_OP = 'UPDATE' THEN
         changed := 'link ' || old.id;
     ELSIF TG_TABLE_NAME = 'invitation' THEN
@@ -146,9 +147,8 @@ CREATE TRIGGER revocation_of_list AFTER UPDATE ON meta FOR EACH ROW
 CREATE TRIGGER revocation_of_link_use AFTER UPDATE OF state, extra_uses ON invitation FOR EACH ROW
     WHEN (old.state = 0 AND (new.state <> 0 OR new.extra_uses < old.extra_uses)) EXECUTE FUNCTION record_revocation();
 CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room FOR EACH ROW
-    WHEN (old.persistent = 1 AND old.config <> new.config) EXECUTE FUNCTION record_revocation();
-CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room FOR EACH ROW
-    WHEN (old.persistent = 1) EXECUTE FUNCTION record_revocation();
+    WHEN (old.config <> new.config) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room FOR EACH ROW EXECUTE FUNCTION record_revocation();
 -- The end of a block counts too, so that an older record cannot bring the block back.
 CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists, archive_preferences ON account FOR EACH ROW
     WHEN (old.blocked <> new.blocked OR old.privacy_lists IS DISTINCT FROM new.privacy_lists
@@ -186,7 +186,7 @@ BEGIN
     ELSE
         IF TG_TABLE_NAME = 'room_affiliation' THEN
             is_addition := is_addition AND entry.affiliation <> 'outcast' AND (' ' || entry.hats || ' ' NOT LIKE '% muted %');
-            SELECT 'member ' || r.id || ' ' || r.created_at INTO changed FROM room r WHERE r.id = entry.room AND r.persistent = 1;
+            SELECT 'member ' || r.id || ' ' || r.created_at INTO changed FROM room r WHERE r.id = entry.room;
         ELSE
             is_addition := false;
             -- A subscription that needs no approval is no right.

@@ -144,17 +144,18 @@ WHEN old.state = 0 AND (new.state <> 0 OR new.extra_uses < old.extra_uses) BEGIN
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
-CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room WHEN old.persistent = 1 AND old.config <> new.config BEGIN
+-- Temporary rooms come and go, so their subjects have a limit of their own.
+CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room WHEN old.config <> new.config BEGIN
     INSERT INTO revocation (subject, at)
         SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
-            SELECT 'room ' || old.id || ' ' || old.created_at AS changed)
+            SELECT CASE old.persistent WHEN 1 THEN 'room ' ELSE 'temporary ' END || old.id || ' ' || old.created_at AS changed)
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
-CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room WHEN old.persistent = 1 BEGIN
+CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room BEGIN
     INSERT INTO revocation (subject, at)
         SELECT changed, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (
-            SELECT 'room ' || old.id || ' ' || old.created_at AS changed)
+            SELECT CASE old.persistent WHEN 1 THEN 'room ' ELSE 'temporary ' END || old.id || ' ' || old.created_at AS changed)
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
@@ -168,7 +169,7 @@ WHEN old.affiliation <> 'none' OR old.nodes IS NOT NULL OR (' ' || old.hats || '
                     AND a.localpart = substr(old.jid, 1, instr(old.jid, '@') - 1)),
                 (SELECT old.jid WHERE instr(old.jid, '@') = 0
                     OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(old.jid, instr(old.jid, '@') + 1)))) AS changed
-            FROM room WHERE id = old.room AND persistent = 1)
+            FROM room WHERE id = old.room)
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
@@ -182,7 +183,7 @@ WHEN old.affiliation <> new.affiliation OR (old.nodes IS NULL) <> (new.nodes IS 
                     AND a.localpart = substr(old.jid, 1, instr(old.jid, '@') - 1)),
                 (SELECT old.jid WHERE instr(old.jid, '@') = 0
                     OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(old.jid, instr(old.jid, '@') + 1)))) AS changed
-            FROM room WHERE id = old.room AND persistent = 1)
+            FROM room WHERE id = old.room)
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
@@ -196,7 +197,7 @@ WHEN (new.affiliation = 'outcast' OR (' ' || new.hats || ' ' LIKE '% muted %'))
                     AND a.localpart = substr(new.jid, 1, instr(new.jid, '@') - 1)),
                 (SELECT new.jid WHERE instr(new.jid, '@') = 0
                     OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(new.jid, instr(new.jid, '@') + 1)))) AS changed
-            FROM room WHERE id = new.room AND persistent = 1)
+            FROM room WHERE id = new.room)
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
@@ -216,7 +217,7 @@ WHEN new.affiliation <> 'outcast' AND NOT EXISTS (SELECT 1 FROM meta WHERE key =
                     AND a.localpart = substr(new.jid, 1, instr(new.jid, '@') - 1)),
                 (SELECT new.jid WHERE instr(new.jid, '@') = 0
                     OR NOT EXISTS (SELECT 1 FROM host_size WHERE host = substr(new.jid, instr(new.jid, '@') + 1)))) AS changed
-            FROM room WHERE id = new.room AND persistent = 1);
+            FROM room WHERE id = new.room);
 END;
 
 CREATE TRIGGER revocation_of_new_group_member AFTER INSERT ON group_member

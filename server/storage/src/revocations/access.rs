@@ -159,6 +159,8 @@ pub enum Revoked {
     },
     Blocks(String),
     Contacts(String),
+    /// An account whose bookmarks of rooms that it has left no longer join.
+    Bookmarks(String),
     /// The arguments of `eider user` that name whose contact policy was made stricter.
     Policy(String),
     /// An account whose trust was lowered.

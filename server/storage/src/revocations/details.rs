@@ -118,6 +118,7 @@ pub(crate) fn record_report(dialect: Dialect, id: &str) -> Statement {
 }
 
 pub(super) fn record_subject(dialect: Dialect, room: AccountId) -> Statement {
-    let subjects = "SELECT 'subject ' || id || ' ' || created_at AS subject FROM room WHERE id = $1 AND persistent = 1";
+    let subjects =
+        "SELECT 'subject ' || id || ' ' || created_at AS subject FROM room WHERE id = $1";
     statement!(record(dialect, subjects), room)
 }

@@ -5,11 +5,16 @@
 
 use std::collections::BTreeSet;
 
+use super::payloads::{Item, attribute};
 use super::{Plan, Revoked, Stamp, digest_of, record};
 use crate::codec::encode_strings;
 use crate::pubsub::DELETE_NODE;
 use crate::sql::{Dialect, Sql, Statement, statement};
 use crate::{Error, Timestamp};
+
+/// XEP-0384 0.3: the node with an account's OMEMO device ids, and the start of the name of a device's node.
+const OMEMO_DEVICES: &str = "eu.siacs.conversations.axolotl.devicelist";
+const OMEMO_BUNDLE: &str = "eu.siacs.conversations.axolotl.bundles:";
 
 /// What a user or an administrator has deleted of a pubsub node.
 #[derive(Debug, Clone, Copy)]
@@ -51,6 +56,23 @@ pub(super) fn record_deletion(
     )
 }
 
+/// Contacts who still have a session with a listed device encrypt to it, even if it has no bundle.
+async fn unlist_device<S: Sql + ?Sized>(
+    sql: &S,
+    account: &str,
+    device: &str,
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    for list in Item::all(sql, account, OMEMO_DEVICES).await? {
+        list.edit(plan, |tag| {
+            let is_device = attribute(tag, "device", "id").is_some_and(|id| tag[id] == *device);
+            let is_dropped = is_device && tag.trim_end().ends_with("/>");
+            (!is_dropped).then(|| tag.to_owned())
+        });
+    }
+    Ok(())
+}
+
 /// Plans to repeat a deletion. Items that were published after `deleted_at` stay.
 pub(super) async fn delete_again<S: Sql + ?Sized>(
     sql: &S,
@@ -63,13 +85,17 @@ pub(super) async fn delete_again<S: Sql + ?Sized>(
     let rows = sql
         .select(statement!(text, node.id, node.created_at))
         .await?;
-    let Some((service, name)) = rows.first(|row| Ok((row.get(0)?, row.get(1)?)))? else {
+    let found: Option<(String, String)> = rows.first(|row| Ok((row.get(0)?, row.get(1)?)))?;
+    let Some((service, name)) = found else {
         return Ok(());
     };
 
     let mut deletes = Vec::new();
     if let Content::Node = content {
         deletes.extend(DELETE_NODE.map(|text| statement!(text, node.id)));
+        if let Some(device) = name.strip_prefix(OMEMO_BUNDLE) {
+            unlist_device(sql, &service, device, plan).await?;
+        }
     } else {
         let text = "SELECT id FROM pubsub_item WHERE node = $1 AND at <= $2";
         let rows = sql.select(statement!(text, node.id, deleted_at)).await?;

@@ -49,8 +49,9 @@ pub enum Clearing<'a> {
 impl Revocation {
     /// For a destroyed room, the deletion of its archive.
     pub fn destroyed_history(&self) -> Option<Revocation> {
-        let room = self.subject.strip_prefix("room ")?;
-        (self.access == Access::Destroyed).then(|| Revocation {
+        let (kind, room) = self.subject.split_once(' ')?;
+        let is_room = matches!(kind, "room" | "temporary");
+        (is_room && self.access == Access::Destroyed).then(|| Revocation {
             subject: format!("cleared {room}"),
             at: self.at,
             access: Access::Nothing,

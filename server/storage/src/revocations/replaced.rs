@@ -25,7 +25,7 @@ const SUBJECTS: &str = "SELECT 'account ' || id || ' ' || created_at FROM accoun
                         UNION ALL SELECT 'blocks ' || id || ' ' || created_at FROM account
                             WHERE id IN (SELECT account FROM search_entry WHERE is_listed = 1
                                 UNION SELECT account FROM roster WHERE contact_groups <> '[]')
-                        UNION ALL SELECT 'room ' || id || ' ' || created_at FROM room WHERE persistent = 1";
+                        UNION ALL SELECT 'room ' || id || ' ' || created_at FROM room";
 /// The subjects that are found in the newer database: revoked JWTs, disabled accounts of sources, the links that may have been
 /// used, blocks and contacts.
 const LATER_SUBJECTS: &str = "SELECT 'meta ' || key FROM meta WHERE key LIKE 'name/%/tokens/%'
@@ -161,9 +161,7 @@ impl File {
         }
 
         let rooms = self
-            .select(statement!(
-                "SELECT id, created_at FROM room WHERE persistent = 1"
-            ))
+            .select(statement!("SELECT id, created_at FROM room"))
             .await?;
         let rooms: Vec<(i64, i64)> = rooms.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
         for (id, created_at) in rooms {

@@ -1,4 +1,4 @@
-//! Revocations in persistent rooms: a member's lower rank or mute, stricter settings, and the room's destruction.
+//! Revocations in rooms: a member's lower rank or mute, stricter settings, and the room's destruction.
 //!
 //! Each member is a subject, so a change in a large room costs as little as one in a small room.
 
@@ -100,17 +100,18 @@ impl Member<'_> {
 struct StoredRoom {
     address: String,
     config: Value,
+    is_persistent: bool,
 }
 
 impl StoredRoom {
     async fn read<S: Sql + ?Sized>(sql: &S, room: Stamp) -> Result<Option<StoredRoom>, Error> {
-        let text =
-            "SELECT name || '@' || service, config FROM room WHERE id = $1 AND created_at = $2";
+        let text = "SELECT name || '@' || service, config, persistent = 1 FROM room WHERE id = $1 AND created_at = $2";
         let query = statement!(text, room.id, room.created_at);
         sql.select(query).await?.first(|row| {
             Ok(StoredRoom {
                 address: row.get(0)?,
                 config: serde_json::from_slice(&row.get::<Vec<u8>>(1)?).unwrap_or_default(),
+                is_persistent: row.get(2)?,
             })
         })
     }
@@ -171,6 +172,17 @@ impl StoredRoom {
             }
         }
         is_changed
+    }
+
+    /// `None` for a temporary room that has ended. Without occupants it ends again, so the operator has nothing to do.
+    fn report(self, access: &Access, has_new_password: bool) -> Option<Revoked> {
+        match access {
+            Access::Room { .. } => Some(Revoked::RoomSettings {
+                room: self.address,
+                has_new_password,
+            }),
+            _ => self.is_persistent.then_some(Revoked::Room(self.address)),
+        }
     }
 
     async fn password<S: Sql + ?Sized>(&self, sql: &S) -> Result<Option<i64>, Error> {
@@ -255,13 +267,7 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
             room.id
         ));
     }
-    plan.revoked.push(match access {
-        Access::Room { .. } => Revoked::RoomSettings {
-            room: found.address,
-            has_new_password: needs_password,
-        },
-        _ => Revoked::Room(found.address),
-    });
+    plan.revoked.extend(found.report(access, needs_password));
     Ok(())
 }
 

@@ -36,6 +36,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("revocation_disabled_key", "internal"),
     ("revocation_effects", "internal"),
     ("revocation_merge", "internal"),
+    ("revocation_of_bookmark", "internal"),
     ("revocation_of_clearing", "internal"),
     ("revocation_of_jwts", "internal"),
     ("revocation_of_pubsub", "internal"),
