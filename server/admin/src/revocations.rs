@@ -38,7 +38,7 @@ use crate::hosts::restored::LostErasures;
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
 /// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: [(RevocationKind, usize); 7] = [
+const ENTRIES_MAX: [(RevocationKind, usize); 8] = [
     (RevocationKind::Rights, 500_000),
     (RevocationKind::Memberships, 100_000),
     (RevocationKind::TemporaryRooms, 100_000),
@@ -46,6 +46,7 @@ const ENTRIES_MAX: [(RevocationKind, usize); 7] = [
     (RevocationKind::Messages, 100_000),
     (RevocationKind::Items, 100_000),
     (RevocationKind::Files, 100_000),
+    (RevocationKind::Names, 200_000),
 ];
 /// The file is written again, and the limits are applied, when this many lines have been appended.
 const APPENDED_MAX: usize = 100_000;
@@ -135,7 +136,7 @@ pub struct Applied {
 }
 
 /// Applies the revocations in the data directory that the database has lost. Those from `undo_since` on are given up for good,
-/// except the erasures of hosts. It closes no session, so it belongs before a start.
+/// except the erasures of hosts and the held names. It closes no session, so it belongs before a start.
 ///
 /// # Errors
 /// If the file cannot be read, or a query fails.
@@ -189,7 +190,10 @@ async fn apply_entries(
     let erasures = Vec::from_iter(lost.extract_if(.., |one| one.is_host_erasure()));
     let erasures = LostErasures::find(storage, config, erasures, &times).await?;
 
-    let is_undone = |one: &mut Revocation| undo_since.is_some_and(|since| one.at >= since);
+    let is_name = |one: &Revocation| RevocationKind::of(&one.subject) == RevocationKind::Names;
+    let names = lost.iter().filter(|one| is_name(one)).count();
+    let is_undone =
+        |one: &mut Revocation| !is_name(one) && undo_since.is_some_and(|since| one.at >= since);
     let undone = Vec::from_iter(lost.extract_if(.., is_undone));
     applied.undone = undone.len();
     // Another copy of the file may have the revocation of a destroyed room's archive.
@@ -198,6 +202,7 @@ async fn apply_entries(
     storage.revocations_settle(&given_up).await?;
 
     applied.changes = repeat(storage, directory, lost, erasures, superseded).await?;
+    applied.changes.extend(describe::held_names(names));
     applied.given_back = undone::describe(storage, &undone).await?;
     Ok(applied)
 }

@@ -8,7 +8,7 @@
 //! | Subject | Stands for |
 //! |---|---|
 //! | `account ACCOUNT`, `token ID` | An account's logins, and an API token |
-//! | `meta KEY` | The time up to which an account's JWTs are revoked, or a mark of a declared account or room |
+//! | `meta KEY` | The time up to which an account's JWTs are revoked, or a mark of a name or of a declared account or room |
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
 //! | `host DIGEST` | The erasure of a host |
@@ -114,6 +114,8 @@ pub enum RevocationKind {
     /// Deleted pubsub nodes and items, and other details.
     Items,
     Files,
+    /// The names of new accounts, which a restore holds if it loses these.
+    Names,
 }
 
 impl RevocationKind {
@@ -129,6 +131,7 @@ impl RevocationKind {
                 RevocationKind::Items
             }
             Some("file" | "purged-file" | "files") => RevocationKind::Files,
+            _ if subject.starts_with("meta name_taken/") => RevocationKind::Names,
             _ => RevocationKind::Rights,
         }
     }

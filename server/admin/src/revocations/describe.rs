@@ -2,6 +2,16 @@
 
 use eider_storage::Revoked;
 
+/// The names themselves are unknown, because only their hashes are recorded.
+pub(super) fn held_names(count: usize) -> Option<String> {
+    (count > 0).then(|| {
+        format!(
+            "accounts that were created after the backup are lost; names that are held: {count}; `eider user add`, \
+             `eider invite --name` or a login through an account source creates such an account again"
+        )
+    })
+}
+
 pub(super) fn describe(revoked: Revoked) -> String {
     match revoked {
         Revoked::ApiToken(name) => {
