@@ -2,7 +2,8 @@
 //! because it may have the room's only name and password.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
+
+use quick_xml::events::BytesStart;
 
 use super::payloads::{Item, attribute};
 use super::{Access, Plan, Revoked, Stamp, digest_of, now, record};
@@ -13,6 +14,7 @@ const NODE: &str = "urn:xmpp:bookmarks:1";
 /// Has a copy of all bookmarks, which legacy clients get when they log in. The copy in private XML is updated when it is read.
 const LEGACY_NODE: &str = "storage:bookmarks";
 const CONFERENCE: &str = "conference";
+const AUTOJOIN: &str = "autojoin";
 
 pub(super) fn record_change(dialect: Dialect, account: &str, has_left: bool) -> Statement {
     let (localpart, host) = account.split_once('@').unwrap_or_default();
@@ -32,22 +34,19 @@ fn room_digest(account: Stamp, room: &str) -> i64 {
     digest_of(format!("{} {}", account.created_at.0, room.to_lowercase()))
 }
 
-/// The position of the value of a bookmark's `autojoin`, if that is on.
-fn autojoin(tag: &str) -> Option<Range<usize>> {
-    let value = attribute(tag, CONFERENCE, "autojoin")?;
-    matches!(tag[value.clone()].trim(), "true" | "1").then_some(value)
-}
-
 fn joins(bookmark: &Item) -> bool {
-    bookmark.tags().next().and_then(autojoin).is_some()
+    let root = bookmark.root();
+    let autojoin = root.and_then(|tag| attribute(&tag, CONFERENCE, AUTOJOIN));
+    autojoin.is_some_and(|value| matches!(value.trim(), "true" | "1"))
 }
 
-fn without_autojoin(tag: &str) -> String {
-    let mut new = tag.to_owned();
-    if let Some(value) = autojoin(tag) {
-        new.replace_range(value, "false");
+fn without_autojoin(tag: BytesStart) -> BytesStart {
+    if attribute(&tag, CONFERENCE, AUTOJOIN).is_none() {
+        return tag;
     }
-    new
+    let attributes = tag.attributes().flatten();
+    let others = attributes.filter(|one| one.key.as_ref() != AUTOJOIN);
+    BytesStart::new(tag.name().as_ref().to_owned()).with_attributes(others)
 }
 
 /// The rooms that the account joins. `None` for a removed account, which comes back disabled and with its bookmarks.
@@ -87,11 +86,11 @@ pub(super) async fn stop_joining<S: Sql + ?Sized>(
     }
 
     for list in Item::all(sql, &address, LEGACY_NODE).await? {
-        list.edit(plan, |tag| match attribute(tag, CONFERENCE, "jid") {
-            Some(room) if left.contains(&room_digest(account, &tag[room.clone()])) => {
+        list.edit(plan, |tag| match attribute(&tag, CONFERENCE, "jid") {
+            Some(room) if left.contains(&room_digest(account, &room)) => {
                 Some(without_autojoin(tag))
             }
-            _ => Some(tag.to_owned()),
+            _ => Some(tag),
         });
     }
     plan.revoked.push(Revoked::Bookmarks(address));

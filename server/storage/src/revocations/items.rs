@@ -65,9 +65,7 @@ async fn unlist_device<S: Sql + ?Sized>(
 ) -> Result<(), Error> {
     for list in Item::all(sql, account, OMEMO_DEVICES).await? {
         list.edit(plan, |tag| {
-            let is_device = attribute(tag, "device", "id").is_some_and(|id| tag[id] == *device);
-            let is_dropped = is_device && tag.trim_end().ends_with("/>");
-            (!is_dropped).then(|| tag.to_owned())
+            (attribute(&tag, "device", "id").as_deref() != Some(device)).then_some(tag)
         });
     }
     Ok(())

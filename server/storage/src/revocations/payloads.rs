@@ -1,7 +1,7 @@
-//! Small edits of stored pubsub items. This crate has no XML parser, and relies on how the server writes elements: without
-//! prefixes, with attributes in single quotes, and with every other `<` escaped.
+//! Small edits of stored pubsub items.
 
-use std::ops::Range;
+use quick_xml::events::{BytesStart, Event};
+use quick_xml::{Reader, Writer};
 
 use super::Plan;
 use crate::sql::{Sql, statement};
@@ -33,17 +33,20 @@ impl Item {
         })
     }
 
-    /// The payload, split before each `<`.
-    pub(super) fn tags(&self) -> impl Iterator<Item = &str> {
-        self.payload.split('<').skip(1)
+    /// The start tag of the payload's outermost element.
+    pub(super) fn root(&self) -> Option<BytesStart<'_>> {
+        match Reader::from_str(&self.payload).read_event() {
+            Ok(Event::Start(tag) | Event::Empty(tag)) => Some(tag),
+            _ => None,
+        }
     }
 
-    /// Plans to replace each of the [`Item::tags`] with the result of `edit`, or to drop it.
-    pub(super) fn edit(&self, plan: &mut Plan, edit: impl Fn(&str) -> Option<String>) {
-        let new = String::from_iter(self.tags().filter_map(edit).map(|tag| format!("<{tag}")));
-        if new == self.payload {
+    /// Plans to replace each start tag with the result of `edit`, or to drop its element. A damaged payload stays as it is.
+    pub(super) fn edit(&self, plan: &mut Plan, edit: impl Fn(BytesStart) -> Option<BytesStart>) {
+        let new = edited(&self.payload, edit).ok();
+        let Some(new) = new.filter(|new| new != self.payload.as_bytes()) else {
             return;
-        }
+        };
 
         // The triggers count only inserted and deleted items. A payload that another member has just published stays.
         let growth = new.len() as i64 - self.payload.len() as i64;
@@ -53,22 +56,36 @@ impl Item {
         plan.add(statement!(text, self.node, self.id, old.clone(), growth));
         let text =
             "UPDATE pubsub_item SET payload = $4 WHERE node = $1 AND id = $2 AND payload = $3";
-        plan.add(statement!(text, self.node, self.id, old, new.into_bytes()));
+        plan.add(statement!(text, self.node, self.id, old, new));
     }
 }
 
-/// The position of an attribute's value, if `tag` starts an element with this name.
-pub(super) fn attribute(tag: &str, element: &str, name: &str) -> Option<Range<usize>> {
-    let mut rest = tag.strip_prefix(element)?;
+fn edited(
+    xml: &str,
+    edit: impl Fn(BytesStart) -> Option<BytesStart>,
+) -> quick_xml::Result<Vec<u8>> {
+    let (mut reader, mut writer) = (Reader::from_str(xml), Writer::new(Vec::new()));
     loop {
-        let (key, quoted) = rest.strip_prefix(' ')?.split_once("='")?;
-        let (value, after) = quoted.split_once('\'')?;
-        if key == name {
-            let start = tag.len() - quoted.len();
-            return Some(start..start + value.len());
+        match reader.read_event()? {
+            Event::Eof => return Ok(writer.into_inner()),
+            Event::Start(tag) => match edit(tag.borrow()) {
+                Some(new) => writer.write_event(Event::Start(new))?,
+                None => drop(reader.read_to_end(tag.name())?),
+            },
+            Event::Empty(tag) => {
+                if let Some(new) = edit(tag) {
+                    writer.write_event(Event::Empty(new))?;
+                }
+            }
+            other => writer.write_event(other)?,
         }
-        rest = after;
     }
+}
+
+/// An attribute's value, still escaped, if `tag` starts an element with this name.
+pub(super) fn attribute(tag: &BytesStart, element: &str, name: &str) -> Option<String> {
+    let found = tag.try_get_attribute(name).ok()??;
+    (tag.local_name().as_ref() == element).then(|| found.value.into_owned())
 }
 
 #[cfg(test)]
@@ -76,15 +93,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_and_texts_are_not_taken_for_attributes() {
-        for (tag, expected) in [
-            ("conference name='a> jid=' jid='b'/>", Some("b")),
-            ("conference name='a'> jid='b'", None),
-            ("conferences jid='b'/>", None),
-            ("/conference>", None),
-        ] {
-            let found = attribute(tag, "conference", "jid");
-            assert_eq!(found.map(|value| &tag[value]), expected, "{tag}");
-        }
+    fn an_edit_drops_whole_elements_and_keeps_all_other_bytes() {
+        let list = "<list name='\"a\" id=1'><device id='1'/><device id='1'><b/></device>&lt;<device id='12'/></list>";
+        let new = edited(list, |tag| {
+            (attribute(&tag, "device", "id").as_deref() != Some("1")).then_some(tag)
+        });
+        let expected = "<list name='\"a\" id=1'>&lt;<device id='12'/></list>";
+        assert_eq!(new.expect("it is XML"), expected.as_bytes());
     }
 }
