@@ -329,7 +329,7 @@ async fn reduce_node<S: Sql + ?Sized>(
     let access_model = match (old.access_model.as_str(), newest.access_model.as_str()) {
         (kept, "open") | ("open" | "authorize", kept @ "authorize") => kept,
         ("open" | "presence", "presence") if is_same_roster => "presence",
-        ("roster", "presence" | "roster") if is_same_roster => "roster",
+        ("roster", "roster") if is_same_roster => "roster",
         _ => "whitelist",
     };
     found.config["access_model"] = access_model.into();
