@@ -352,10 +352,13 @@ test("a random nickname is added to another app's bookmark, and so survives a re
       return (await app([`<iq type='${type}' id='b'>${pubsub}</iq>`])).join();
     };
     const conference = `<conference xmlns='${BOOKMARKS}' autojoin='true'/>`;
-    // Without publish-options, the node gets the default settings, which the library has to replace.
+    // The library has to replace this setting.
+    const options = `<publish-options><x xmlns='jabber:x:data' type='submit'>
+      <field var='FORM_TYPE'><value>http://jabber.org/protocol/pubsub#publish-options</value></field>
+      <field var='pubsub#max_items'><value>1</value></field></x></publish-options>`;
     await ask(
       "set",
-      `<publish node='${BOOKMARKS}'><item id='${group}'>${conference}</item></publish>`,
+      `<publish node='${BOOKMARKS}'><item id='${group}'>${conference}</item></publish>${options}`,
     );
     await restart(anna);
     return eventually(async () => {
