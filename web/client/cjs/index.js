@@ -19,15 +19,15 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_WYRSUOJD.ChatError,
-  createChat: () => import_chunk_HZ6Q5LTE.createChat,
+  createChat: () => import_chunk_LH3IHZCC.createChat,
   findLinks: () => findLinks,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_HZ6Q5LTE.memoryStore,
+  memoryStore: () => import_chunk_LH3IHZCC.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_HZ6Q5LTE = require("./chunk-HZ6Q5LTE.js");
-var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+var import_chunk_LH3IHZCC = require("./chunk-LH3IHZCC.js");
+var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
@@ -82,7 +82,7 @@ function findLinks(text) {
 }
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_HZ6Q5LTE.Connection((0, import_chunk_HZ6Q5LTE.checkOptions)(options));
+  const connection = new import_chunk_LH3IHZCC.Connection((0, import_chunk_LH3IHZCC.checkOptions)(options));
   const host = (0, import_chunk_RFGHASBJ.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, content), host);
   try {

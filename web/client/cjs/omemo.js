@@ -21,7 +21,7 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var toBase64 = (bytes) => btoa((0, import_chunk_RFGHASBJ.binary)(bytes));
@@ -81,7 +81,7 @@ function writeEnvelope({ device, iv, payload, keys }) {
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
   const context = (0, import_chunk_RFGHASBJ.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_JGKO7X5Y.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_VDBM7BAH.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
@@ -111,163 +111,6 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     concat(payload, key.subarray(KEY_BYTES))
   ).then(import_chunk_RFGHASBJ.fromUtf8, () => void 0);
 }
-var VERSION = 51;
-var MAC_BYTES = 8;
-var MESSAGE_BYTES_MAX = 256;
-var VARINT = 0;
-var WITH_LENGTH = 2;
-var KEY_TYPE = 5;
-function readFields(bytes) {
-  let offset = 0;
-  function readVarint() {
-    for (let value = 0, shift = 0; shift < 35 && offset < bytes.length; shift += 7) {
-      const byte = bytes[offset++];
-      value += (byte & 127) * 2 ** shift;
-      if (byte < 128) return value < 2 ** 32 ? value : void 0;
-    }
-  }
-  const fields = [];
-  while (offset < bytes.length) {
-    const tag = bytes[offset++];
-    const type = tag & 7;
-    const value = readVarint();
-    if (tag >= 128 || value === void 0) return void 0;
-    if (type !== VARINT && (type !== WITH_LENGTH || value > bytes.length - offset))
-      return void 0;
-    fields.push([tag >> 3, type === VARINT ? value : bytes.slice(offset, offset + value)]);
-    if (type === WITH_LENGTH) offset += value;
-  }
-  return fields;
-}
-function writePaddedFields(fields) {
-  const padded = (value) => [0, 7, 14, 21, 28].map((shift) => value >>> shift & 127 | (shift < 28 ? 128 : 0));
-  const parts = fields.flatMap(
-    ([number, value]) => typeof value === "number" ? [Uint8Array.of(number << 3 | VARINT, ...padded(value))] : [Uint8Array.of(number << 3 | WITH_LENGTH, ...padded(value.length)), value]
-  );
-  return concat(...parts);
-}
-var isPublicKey = (key) => key instanceof Uint8Array && key.length === 33 && key[0] === KEY_TYPE && key[32] < 128;
-function readVersioned(bytes) {
-  const fields = bytes[0] === VERSION && readFields(bytes.subarray(1)) || [];
-  const byNumber = new Map(fields);
-  return byNumber.size === fields.length ? byNumber : /* @__PURE__ */ new Map();
-}
-function readKeyMessage(bytes, isExchange) {
-  if (bytes.length > MESSAGE_BYTES_MAX) return void 0;
-  if (!isExchange) {
-    const fields2 = readVersioned(bytes.subarray(0, -MAC_BYTES));
-    const ratchetKey = fields2.get(1);
-    const previousCounter = fields2.get(3);
-    if (!isPublicKey(ratchetKey) || typeof previousCounter !== "number") return void 0;
-    return { bytes, ratchetKey: ratchetKey.subarray(1), previousCounter };
-  }
-  const fields = readVersioned(bytes);
-  const [preKeyId, baseKey, identity, inner] = [1, 2, 3, 4].map((number) => fields.get(number));
-  const message = inner instanceof Uint8Array && readKeyMessage(inner, false);
-  if (!message || !preKeyId || typeof preKeyId !== "number" || !isPublicKey(baseKey) || !isPublicKey(identity))
-    return void 0;
-  return { ...message, bytes, exchange: { identity, baseKey, preKeyId } };
-}
-var DEVICE_LIST = `${OMEMO}.devicelist`;
-var SIGNATURE_BYTES = 64;
-var PRE_KEYS_MAX = 200;
-var bundleNode = (id) => `${OMEMO}.bundles:${id}`;
-function readPreKey(element, attribute) {
-  const id = readId(element?.attrs[attribute]);
-  const key = fromBase64(element?.text());
-  return id !== void 0 && isPublicKey(key) ? { id, key } : void 0;
-}
-function readBundle(element) {
-  const identity = fromBase64(element?.getChildText("identityKey"));
-  const signature = fromBase64(element?.getChildText("signedPreKeySignature"));
-  const signedPreKey = readPreKey(element?.getChild("signedPreKeyPublic"), "signedPreKeyId");
-  const listed = element?.getChild("prekeys")?.getChildren("preKeyPublic").slice(0, PRE_KEYS_MAX) ?? [];
-  const preKeys = listed.flatMap((preKey) => readPreKey(preKey, "preKeyId") ?? []);
-  const isValid = isPublicKey(identity) && signature.length === SIGNATURE_BYTES && preKeys.length > 0;
-  return isValid && signedPreKey ? { identity, signature, signedPreKey, preKeys } : void 0;
-}
-function writeBundle({ identity, signature, signedPreKey, preKeys }) {
-  const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_RFGHASBJ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
-  );
-  return (0, import_chunk_RFGHASBJ.export_xml)(
-    "bundle",
-    { xmlns: OMEMO },
-    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_RFGHASBJ.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_RFGHASBJ.export_xml)("prekeys", {}, listed)
-  );
-}
-var Directory = class {
-  #tools;
-  /** @param {import('../src/cipher.js').Tools} tools */
-  constructor(tools) {
-    this.#tools = tools;
-  }
-  /** @param {Connection} connection @param {string} address */
-  async devices(connection, address) {
-    const list = await this.#read(connection, address, DEVICE_LIST, "list");
-    return [
-      ...new Set(list?.getChildren("device").flatMap(({ attrs }) => readId(attrs.id) || []))
-    ];
-  }
-  /** @param {Connection} connection @param {string} address @param {number} id */
-  async bundle(connection, address, id) {
-    return readBundle(await this.#read(connection, address, bundleNode(id), "bundle"));
-  }
-  /** @param {Connection} connection @param {number[]} ids */
-  setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_RFGHASBJ.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_RFGHASBJ.export_xml)("list", { xmlns: OMEMO }, devices));
-  }
-  /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
-  setBundle(connection, id, bundle) {
-    return this.#publish(connection, bundleNode(id), writeBundle(bundle));
-  }
-  /**
-   * The list changes last, because its event makes a device that is in use publish both again.
-   * @param {Connection} connection
-   * @param {number[]} ids
-   */
-  async removeDevices(connection, ids) {
-    for (const id of ids) await this.deleteBundle(connection, id);
-    const listed = await this.devices(connection, connection.account);
-    const others = listed.filter((id) => !ids.includes(id));
-    if (others.length < listed.length) await this.setDevices(connection, others);
-  }
-  /** @param {Connection} connection @param {number} id */
-  async deleteBundle(connection, id) {
-    await connection.request("set", asOwner((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
-  }
-  /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
-  async #read(connection, address, node, name) {
-    const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node, max_items: 1 }));
-    const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
-    return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
-  }
-  /**
-   * The members of a group need not be contacts, so everybody may read it.
-   * @param {Connection} connection
-   * @param {string} node
-   * @param {Element} payload
-   */
-  async #publish(connection, node, payload) {
-    const open = (type) => (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`, "pubsub#access_model": "open" });
-    const publication = (0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: "current" }, payload));
-    const request = (0, import_chunk_JGKO7X5Y.pubsub)(publication, (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, open("publish-options")));
-    await connection.request("set", request).catch(async (error) => {
-      if (error.code !== "conflict") throw error;
-      await connection.request(
-        "set",
-        asOwner((0, import_chunk_RFGHASBJ.export_xml)("configure", { node }, open("node_config")))
-      );
-      await connection.request("set", request);
-    });
-  }
-};
-var asOwner = (action) => (0, import_chunk_RFGHASBJ.export_xml)("pubsub", { xmlns: `${import_chunk_WYRSUOJD.PUBSUB}#owner` }, action);
 var KEY_BYTES2 = 32;
 var DETAILS_BYTES = 256;
 var DETAILS = (
@@ -407,6 +250,7 @@ function sendingSession({ restoredAt = 0 }, { identity, sessions }, now) {
   const session = sessions.find((one) => one.identity === identity);
   if (!session || session.hasSharedPreKey || (session.startedAt ?? 0) < restoredAt)
     return void 0;
+  if (Number(session.brokenAt) >= session.time) return void 0;
   return session.unanswered !== void 0 || now - session.time < UNCONFIRMED_MS ? session : void 0;
 }
 function encryptFor(picomemo, keys, device, key, { started, now }) {
@@ -820,11 +664,11 @@ var randomCode = () => toHex(randomBytes(CODE_BYTES)).toUpperCase().replace(/.{4
 function keyOf(code, account) {
   const digits = code.normalize("NFKC").toLowerCase().replace(/[\s\p{Pd}]/gu, "").replace(/o/g, "0").replace(/[il]/g, "1");
   if (!/^[\da-f]+$/.test(digits) || digits.length !== 2 * CODE_BYTES) return void 0;
-  return toBase64((0, import_chunk_JGKO7X5Y.hkdf)(import_chunk_JGKO7X5Y.sha256, fromHex(digits), (0, import_chunk_RFGHASBJ.utf8)(account), (0, import_chunk_RFGHASBJ.utf8)(BACKUP), KEY_BYTES3));
+  return toBase64((0, import_chunk_VDBM7BAH.hkdf)(import_chunk_VDBM7BAH.sha256, fromHex(digits), (0, import_chunk_RFGHASBJ.utf8)(account), (0, import_chunk_RFGHASBJ.utf8)(BACKUP), KEY_BYTES3));
 }
 async function readHeads(connection) {
   const reads = SLOTS.map(async (slot) => {
-    const request = (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: nodeOf(slot) }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: HEAD })));
+    const request = (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: nodeOf(slot) }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: HEAD })));
     const result = await connection.request("get", request).catch(ignoreMissing);
     const element = result?.getChild("items")?.getChild("item")?.getChild("batch", BACKUP);
     return element ? [{ slot, serial: Number(element.attrs.serial) || 0, element }] : [];
@@ -832,7 +676,7 @@ async function readHeads(connection) {
   return (await Promise.all(reads)).flat().sort((one, other) => other.serial - one.serial);
 }
 async function deleteSlot(connection, slot) {
-  await connection.request("set", asOwner((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: nodeOf(slot) }))).catch(ignoreMissing);
+  await connection.request("set", (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: nodeOf(slot) }))).catch(ignoreMissing);
 }
 async function findBackup(connection, tools, heads, key) {
   if (!key) return { serial: 0 };
@@ -877,8 +721,8 @@ var BackupNode = class {
   async create() {
     const node = this.#node;
     const configuration = (0, import_chunk_RFGHASBJ.export_xml)("configure", {}, settings("node_config"));
-    await this.#connection.request("set", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("create", { node }), configuration));
-    const result = await this.#connection.request("get", asOwner((0, import_chunk_RFGHASBJ.export_xml)("configure", { node })));
+    await this.#connection.request("set", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("create", { node }), configuration));
+    const result = await this.#connection.request("get", (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("configure", { node })));
     const fields = result?.getChild("configure")?.getChild("x")?.getChildren("field");
     const whenFull = fields?.find(({ attrs }) => attrs.var === "pubsub#publish_node_full");
     if (whenFull?.getChildText("value") !== "reject")
@@ -920,7 +764,7 @@ var BackupNode = class {
   /** @param {string[]} ids */
   async remove(ids) {
     const items = ids.map((id) => (0, import_chunk_RFGHASBJ.export_xml)("item", { id }));
-    await this.#connection.request("set", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: this.#node }, items))).catch(ignoreMissing);
+    await this.#connection.request("set", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: this.#node }, items))).catch(ignoreMissing);
   }
   /**
    * The batches after this one, or all, oldest first. Nothing if the server no longer has the place.
@@ -931,7 +775,7 @@ var BackupNode = class {
     const batches = [];
     for (let bytes = 0; bytes <= FILE_BYTES_MAX; ) {
       const set = (0, import_chunk_RFGHASBJ.export_xml)("set", { xmlns: import_chunk_WYRSUOJD.RSM }, after && (0, import_chunk_RFGHASBJ.export_xml)("after", {}, after));
-      const page = await this.#connection.request("get", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: this.#node }), set)).catch(ignoreMissing);
+      const page = await this.#connection.request("get", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: this.#node }), set)).catch(ignoreMissing);
       if (!page) return void 0;
       const items = page.getChild("items")?.getChildren("item") ?? [];
       for (const item of items) {
@@ -973,7 +817,7 @@ var BackupNode = class {
     const connection = this.#connection;
     const node = this.#node;
     const batch = (0, import_chunk_RFGHASBJ.export_xml)("batch", { xmlns: BACKUP, ...attributes }, text);
-    const request = (0, import_chunk_JGKO7X5Y.pubsub)(
+    const request = (0, import_chunk_VDBM7BAH.pubsub)(
       (0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }, batch)),
       (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, settings("publish-options"))
     );
@@ -984,14 +828,14 @@ var BackupNode = class {
     if (await isStored()) return;
     await connection.request(
       "set",
-      asOwner((0, import_chunk_RFGHASBJ.export_xml)("configure", { node }, settings("node_config")))
+      (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("configure", { node }, settings("node_config")))
     );
     if (!await isStored())
       throw new this.#tools.ChatError("backup-full", "The backup is full.");
   }
 };
 var PRECEDENCE = ["verified", "trusted", "distrusted"];
-var digestOf = (decision) => toBase64((0, import_chunk_JGKO7X5Y.sha256)((0, import_chunk_RFGHASBJ.utf8)(JSON.stringify(decision))).subarray(0, 12));
+var digestOf = (decision) => toBase64((0, import_chunk_VDBM7BAH.sha256)((0, import_chunk_RFGHASBJ.utf8)(JSON.stringify(decision))).subarray(0, 12));
 function decisionsOf(address, person) {
   const verification = verificationOf(person);
   const choices = person.devices.flatMap((device) => {
@@ -1560,6 +1404,220 @@ var Conversations = class {
     return this.#describing.get(group.address);
   }
 };
+var VERSION = 51;
+var MAC_BYTES = 8;
+var MESSAGE_BYTES_MAX = 256;
+var VARINT = 0;
+var WITH_LENGTH = 2;
+var KEY_TYPE = 5;
+function readFields(bytes) {
+  let offset = 0;
+  function readVarint() {
+    for (let value = 0, shift = 0; shift < 35 && offset < bytes.length; shift += 7) {
+      const byte = bytes[offset++];
+      value += (byte & 127) * 2 ** shift;
+      if (byte < 128) return value < 2 ** 32 ? value : void 0;
+    }
+  }
+  const fields = [];
+  while (offset < bytes.length) {
+    const tag = bytes[offset++];
+    const type = tag & 7;
+    const value = readVarint();
+    if (tag >= 128 || value === void 0) return void 0;
+    if (type !== VARINT && (type !== WITH_LENGTH || value > bytes.length - offset))
+      return void 0;
+    fields.push([tag >> 3, type === VARINT ? value : bytes.slice(offset, offset + value)]);
+    if (type === WITH_LENGTH) offset += value;
+  }
+  return fields;
+}
+function writePaddedFields(fields) {
+  const padded = (value) => [0, 7, 14, 21, 28].map((shift) => value >>> shift & 127 | (shift < 28 ? 128 : 0));
+  const parts = fields.flatMap(
+    ([number, value]) => typeof value === "number" ? [Uint8Array.of(number << 3 | VARINT, ...padded(value))] : [Uint8Array.of(number << 3 | WITH_LENGTH, ...padded(value.length)), value]
+  );
+  return concat(...parts);
+}
+var isPublicKey = (key) => key instanceof Uint8Array && key.length === 33 && key[0] === KEY_TYPE && key[32] < 128;
+function readVersioned(bytes) {
+  const fields = bytes[0] === VERSION && readFields(bytes.subarray(1)) || [];
+  const byNumber = new Map(fields);
+  return byNumber.size === fields.length ? byNumber : /* @__PURE__ */ new Map();
+}
+function readKeyMessage(bytes, isExchange) {
+  if (bytes.length > MESSAGE_BYTES_MAX) return void 0;
+  if (!isExchange) {
+    const fields2 = readVersioned(bytes.subarray(0, -MAC_BYTES));
+    const ratchetKey = fields2.get(1);
+    const previousCounter = fields2.get(3);
+    if (!isPublicKey(ratchetKey) || typeof previousCounter !== "number") return void 0;
+    return { bytes, ratchetKey: ratchetKey.subarray(1), previousCounter };
+  }
+  const fields = readVersioned(bytes);
+  const [preKeyId, baseKey, identity, inner] = [1, 2, 3, 4].map((number) => fields.get(number));
+  const message = inner instanceof Uint8Array && readKeyMessage(inner, false);
+  if (!message || !preKeyId || typeof preKeyId !== "number" || !isPublicKey(baseKey) || !isPublicKey(identity))
+    return void 0;
+  return { ...message, bytes, exchange: { identity, baseKey, preKeyId } };
+}
+var DEVICE_LIST = `${OMEMO}.devicelist`;
+var SIGNATURE_BYTES = 64;
+var PRE_KEYS_MAX = 200;
+var bundleNode = (id) => `${OMEMO}.bundles:${id}`;
+function readPreKey(element, attribute) {
+  const id = readId(element?.attrs[attribute]);
+  const key = fromBase64(element?.text());
+  return id !== void 0 && isPublicKey(key) ? { id, key } : void 0;
+}
+function readBundle(element) {
+  const identity = fromBase64(element?.getChildText("identityKey"));
+  const signature = fromBase64(element?.getChildText("signedPreKeySignature"));
+  const signedPreKey = readPreKey(element?.getChild("signedPreKeyPublic"), "signedPreKeyId");
+  const listed = element?.getChild("prekeys")?.getChildren("preKeyPublic").slice(0, PRE_KEYS_MAX) ?? [];
+  const preKeys = listed.flatMap((preKey) => readPreKey(preKey, "preKeyId") ?? []);
+  const isValid = isPublicKey(identity) && signature.length === SIGNATURE_BYTES && preKeys.length > 0;
+  return isValid && signedPreKey ? { identity, signature, signedPreKey, preKeys } : void 0;
+}
+function writeBundle({ identity, signature, signedPreKey, preKeys }) {
+  const listed = preKeys.map(
+    ({ id, key }) => (0, import_chunk_RFGHASBJ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+  );
+  return (0, import_chunk_RFGHASBJ.export_xml)(
+    "bundle",
+    { xmlns: OMEMO },
+    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_RFGHASBJ.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_RFGHASBJ.export_xml)("prekeys", {}, listed)
+  );
+}
+var Directory = class {
+  #tools;
+  /** @param {import('../src/cipher.js').Tools} tools */
+  constructor(tools) {
+    this.#tools = tools;
+  }
+  /** @param {Connection} connection @param {string} address */
+  async devices(connection, address) {
+    const list = await this.#read(connection, address, DEVICE_LIST, "list");
+    return [
+      ...new Set(list?.getChildren("device").flatMap(({ attrs }) => readId(attrs.id) || []))
+    ];
+  }
+  /** @param {Connection} connection @param {string} address @param {number} id */
+  async bundle(connection, address, id) {
+    return readBundle(await this.#read(connection, address, bundleNode(id), "bundle"));
+  }
+  /** @param {Connection} connection @param {number[]} ids */
+  setDevices(connection, ids) {
+    const devices = ids.map((id) => (0, import_chunk_RFGHASBJ.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_RFGHASBJ.export_xml)("list", { xmlns: OMEMO }, devices));
+  }
+  /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
+  setBundle(connection, id, bundle) {
+    return this.#publish(connection, bundleNode(id), writeBundle(bundle));
+  }
+  /**
+   * The list changes last, because its event makes a device that is in use publish both again.
+   * @param {Connection} connection
+   * @param {number[]} ids
+   */
+  async removeDevices(connection, ids) {
+    for (const id of ids) await this.deleteBundle(connection, id);
+    const listed = await this.devices(connection, connection.account);
+    const others = listed.filter((id) => !ids.includes(id));
+    if (others.length < listed.length) await this.setDevices(connection, others);
+  }
+  /** @param {Connection} connection @param {number} id */
+  async deleteBundle(connection, id) {
+    await connection.request("set", (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+  }
+  /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
+  async #read(connection, address, node, name) {
+    const { expectReturn, ignoreRefusal } = this.#tools;
+    const request = (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node, max_items: 1 }));
+    const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
+    return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
+  }
+  /**
+   * The members of a group need not be contacts, so everybody may read it.
+   * @param {Connection} connection
+   * @param {string} node
+   * @param {Element} payload
+   */
+  async #publish(connection, node, payload) {
+    const item = (0, import_chunk_RFGHASBJ.export_xml)("item", { id: "current" }, payload);
+    await (0, import_chunk_VDBM7BAH.publishWith)(connection, node, item, { "pubsub#access_model": "open" });
+  }
+};
+var SEARCHED_ROWS = 250;
+var SEARCHED_MAX = 1e3;
+var Acceptance = class {
+  /** The user may have accepted somebody. @type {Signal<void>} */
+  changed = new import_chunk_RFGHASBJ.Signal();
+  #base;
+  #conversations;
+  /** The conversations in which the user is known to have written. @type {Set<string>} */
+  #written = /* @__PURE__ */ new Set();
+  /** The conversations whose archive was searched on this connection. Later messages arrive live. @type {Set<string>} */
+  #searched = /* @__PURE__ */ new Set();
+  /** @param {import('./cipher.js').Base} base @param {import('./conversations.js').Conversations} conversations */
+  constructor(base, conversations) {
+    this.#base = base;
+    this.#conversations = conversations;
+    const { session, contacts, groups, feed } = base;
+    session.online.on(() => this.#searched.clear());
+    for (const { on } of [contacts.renamed, groups.changed, groups.listed])
+      on(() => this.changed.emit());
+    feed.arrived.on(({ record }) => {
+      if (!this.#isOwnMessage(record) || this.#written.has(record.conversation)) return;
+      this.#written.add(record.conversation);
+      this.changed.emit();
+    });
+  }
+  /**
+   * Whether the user has accepted a person or a group, or has written there.
+   * @param {Connection} connection
+   * @param {string} address
+   */
+  async has(connection, address) {
+    const group = this.#base.groups.find(address);
+    if (!group) return this.#isContact(address) || this.#hasWritten(connection, address);
+    if (!group.takesPart) return false;
+    const isImposed = group.membership === "subscriber" && !(group.bookmark && group.isLocal) && (!group.isListed || group.isAddedByUser);
+    return !isImposed || this.#hasWritten(connection, address);
+  }
+  /** It includes the user herself, and somebody whom she has added and who has not answered yet. @param {string} address */
+  #isContact(address) {
+    const { contacts, session } = this.#base;
+    const attrs = contacts.items.get(address)?.attrs;
+    const isAdded = attrs?.ask === "subscribe" || (0, import_chunk_RFGHASBJ.isTrue)(attrs?.approved);
+    return address === session.account || contacts.seesPresence(address) || isAdded;
+  }
+  /** @param {Connection} connection @param {string} address */
+  async #hasWritten(connection, address) {
+    const stored = this.#conversations.get(address);
+    if (stored?.hasWritten) return true;
+    if (!this.#written.has(address)) await this.#search(connection, address);
+    if (!this.#written.has(address)) return false;
+    if (stored) await this.#conversations.change(address, () => ({ hasWritten: true }));
+    return true;
+  }
+  /** @param {Connection} connection @param {string} address */
+  async #search(connection, address) {
+    const { tools, groups } = this.#base;
+    if (this.#searched.has(address)) return;
+    const page = await new tools.Archive(connection, groups, address).rawPage({ before: "", max: SEARCHED_ROWS }).catch(tools.ignoreRefusal);
+    if (page?.rows.some(({ record }) => this.#isOwnMessage(record))) this.#written.add(address);
+    if (this.#searched.size >= SEARCHED_MAX) this.#searched.clear();
+    this.#searched.add(address);
+  }
+  /** @param {MessageRecord | undefined} record */
+  #isOwnMessage(record) {
+    return record?.kind === "message" && record.sender === this.#base.session.account;
+  }
+};
 var AFFILIATIONS = ["owner", "admin", "member"];
 async function audienceOf({ groups, tools }, connection, address) {
   const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
@@ -2021,12 +2079,15 @@ var REPAIR_INTERVAL_MS = {
   "left-out": 864e5
 };
 var REQUESTS_MAX = 1e3;
+var WAITING_MAX = 100;
 var INTRODUCED_MAX = 200;
+var keyOf2 = ({ reason, person, device }) => `${reason} ${person} ${device}`;
 var EmptyMessages = class {
   #base;
   #people;
   #own;
   #conversations;
+  #acceptance;
   /** A request that is lost returns with the device's next message. @type {Map<string, Request>} */
   #requests = /* @__PURE__ */ new Map();
   /** The conversations whose people may not know this device. @type {Set<string>} */
@@ -2041,10 +2102,11 @@ var EmptyMessages = class {
     this.#people = people;
     this.#own = own;
     this.#conversations = conversations;
+    this.#acceptance = new Acceptance(base, conversations);
     if (base.isOff) return;
-    const { session, tools, groups } = base;
+    const { session, tools, vault } = base;
     const repairs = new tools.Job(session, async (connection) => {
-      if (this.#requests.size === 0) return;
+      if (this.#requests.size === 0 && vault.waiting.get().length === 0) return;
       await receiver.catchUp.attempted(connection);
       await this.#answerAll(connection);
     });
@@ -2052,10 +2114,12 @@ var EmptyMessages = class {
       session,
       (connection) => this.#introduceAll(connection)
     );
-    session.online.on(() => repairs.schedule());
-    for (const { on } of [session.online, groups.changed]) on(() => introductions.schedule());
+    for (const { on } of [session.online, this.#acceptance.changed]) {
+      on(() => repairs.schedule());
+      on(() => introductions.schedule());
+    }
     receiver.needsEmptyMessage.on((request) => {
-      const name = `${request.reason} ${request.person} ${request.device}`;
+      const name = keyOf2(request);
       const isOutdated = Number(this.#requests.get(name)?.time) > request.time;
       if (isOutdated || this.#requests.size >= REQUESTS_MAX) return;
       this.#requests.set(name, request);
@@ -2115,13 +2179,17 @@ var EmptyMessages = class {
   }
   /** @param {Connection} connection */
   async #answerAll(connection) {
+    const { tools, vault } = this.#base;
     for (const [name, request] of this.#requests) {
-      await this.#answer(connection, request).catch(this.#base.tools.skipFailure(connection));
+      await this.#answer(connection, request).catch(tools.skipFailure(connection));
       if (this.#requests.get(name) === request) this.#requests.delete(name);
     }
+    for (const request of vault.waiting.get())
+      await this.#resume(connection, request).catch(tools.skipFailure(connection));
   }
   /** @param {Connection} connection @param {Request} request */
-  async #answer(connection, { reason, person, device: id, conversation, time }) {
+  async #answer(connection, request) {
+    const { reason, person, device: id, time } = request;
     const { clock } = this.#base.session;
     const isDue = (device) => {
       const [current] = device?.sessions ?? [];
@@ -2130,27 +2198,62 @@ var EmptyMessages = class {
       return time >= (current?.time ?? 0) && isRested;
     };
     if ((0, import_chunk_RFGHASBJ.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
-    if (reason === "left-out" && !await this.#isAccepted(connection, conversation)) return;
+    if (!await this.#mayAnswer(connection, request)) return this.#postpone(request);
     await this.send(connection, person, {
       isDue: (device) => device.id === id && isDue(device),
       startsSession: reason !== "unanswered"
     });
+  }
+  /** @param {Connection} connection @param {Request} request */
+  async #mayAnswer(connection, { person, conversation }) {
+    return person === connection.account || await this.#acceptance.has(connection, conversation) || this.#acceptance.has(connection, person);
+  }
+  /** Stores a stranger's request until the user accepts him. @param {Request} request */
+  async #postpone(request) {
+    const { vault } = this.#base;
+    const { reason, person: address, device: id, time } = request;
+    const known = vault.waiting.get().find((one) => keyOf2(one) === keyOf2(request));
+    if (known && known.time >= time) return;
+    await vault.locked(async () => {
+      const person = await this.#people.get(address);
+      const device = deviceOf(person, id);
+      if (reason === "broken" && device) {
+        for (const session of device.sessions) session.brokenAt = time;
+        await vault.people.set(address, person);
+      }
+      await vault.waiting.update(
+        (all) => [...all.filter((one) => keyOf2(one) !== keyOf2(request)), request].slice(
+          -WAITING_MAX
+        )
+      );
+    });
+  }
+  /** @param {Connection} connection @param {Request} request One that was postponed. */
+  async #resume(connection, request) {
+    const { vault } = this.#base;
+    if (!await this.#mayAnswer(connection, request)) return;
+    await this.#answer(connection, request);
+    await vault.locked(
+      () => vault.waiting.update((all) => all.filter((one) => keyOf2(one) !== keyOf2(request)))
+    );
   }
   /**
    * Apps keep the first device list of somebody who is not a contact, until a device that it lacks writes to them.
    * @param {Connection} connection
    */
   async #introduceAll(connection) {
-    const { tools, groups } = this.#base;
+    const { tools } = this.#base;
     for (const address of this.#unintroduced) {
-      if (groups.find(address)?.takesPart === false) continue;
-      await this.#introduce(connection, address).catch(tools.skipFailure(connection));
-      this.#unintroduced.delete(address);
+      const outcome = await this.#introduce(connection, address).catch(
+        tools.skipFailure(connection)
+      );
+      if (outcome !== "waits") this.#unintroduced.delete(address);
     }
   }
-  /** @param {Connection} connection @param {string} address */
+  /** @param {Connection} connection @param {string} address @returns {Promise<'waits' | void>} */
   async #introduce(connection, address) {
-    const isAccepted2 = await this.#isAccepted(connection, address);
+    const isAccepted2 = await this.#acceptance.has(connection, address);
+    if (!isAccepted2 && this.#base.groups.find(address)) return "waits";
     const audience = isAccepted2 ? await audienceOf(this.#base, connection, address) : [connection.account];
     if (audience.length > INTRODUCED_MAX) return;
     const uninformed = audience.filter((person) => !this.#isToldByServer(address, person));
@@ -2171,23 +2274,6 @@ var EmptyMessages = class {
     const group = groups.find(conversation);
     const isLocal = group?.isLocal && (0, import_chunk_RFGHASBJ.domainOf)(person) === (0, import_chunk_RFGHASBJ.domainOf)(session.account);
     return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_RFGHASBJ.isTrue)(group.bookmark?.attrs.autojoin));
-  }
-  /**
-   * An empty message shows that the user is online, which neither a stranger nor a stranger's group may learn.
-   * @param {Connection} connection
-   * @param {string} address
-   */
-  async #isAccepted(connection, address) {
-    const { groups, contacts, tools } = this.#base;
-    const group = groups.find(address);
-    if (group) return group.takesPart;
-    if (address === connection.account || contacts.seesPresence(address)) return true;
-    const { rows } = await new tools.Archive(connection, groups, address).rawPage({
-      before: ""
-    });
-    return rows.some(
-      ({ record }) => record?.kind === "message" && record.sender === connection.account
-    );
   }
 };
 var LISTED_MAX = 50;
@@ -2213,7 +2299,7 @@ var People = class {
     this.#base = base;
     session.online.on(() => this.#lists.clear());
     session.stanzas.on((stanza) => {
-      if (!(0, import_chunk_JGKO7X5Y.eventOf)(stanza, DEVICE_LIST)) return;
+      if (!(0, import_chunk_VDBM7BAH.eventOf)(stanza, DEVICE_LIST)) return;
       const address = stanza.attrs.from ?? session.account;
       this.forgetList(address);
       this.listChanged.emit(address);
@@ -3170,12 +3256,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_JGKO7X5Y.hmac)(import_chunk_JGKO7X5Y.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_VDBM7BAH.hmac)(import_chunk_VDBM7BAH.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_JGKO7X5Y.hkdf)(
-          import_chunk_JGKO7X5Y.sha256,
+        (0, import_chunk_VDBM7BAH.hkdf)(
+          import_chunk_VDBM7BAH.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -3204,7 +3290,7 @@ var PROBE_AFTER_MS = 30 * DAY_MS;
 var ABANDONED_MS = 90 * DAY_MS;
 var NAME_CHARACTERS = 100;
 async function readUsage(connection) {
-  const items = await (0, import_chunk_JGKO7X5Y.itemsOf)(connection.request("get", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: NODE }))));
+  const items = await (0, import_chunk_VDBM7BAH.itemsOf)(connection.request("get", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: NODE }))));
   return new Map(
     items.map((item) => {
       const { name, bundle, ...times } = item.getChild("device", NODE)?.attrs ?? {};
@@ -3218,12 +3304,12 @@ async function readUsage(connection) {
     })
   );
 }
-var writeUsage = (connection, id, record) => (0, import_chunk_JGKO7X5Y.publishPrivate)(
+var writeUsage = (connection, id, record) => (0, import_chunk_VDBM7BAH.publishPrivate)(
   connection,
   NODE,
   (0, import_chunk_RFGHASBJ.export_xml)("item", { id }, (0, import_chunk_RFGHASBJ.export_xml)("device", { xmlns: NODE, ...record }))
 );
-var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: NODE }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }))));
+var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: NODE }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }))));
 var Usage = class {
   #base;
   #people;
@@ -3292,7 +3378,7 @@ var Usage = class {
     const { directory, session } = this.#base;
     const now = session.clock.now();
     const published = await directory.bundle(connection, session.account, id);
-    const bundle = published ? toBase64((0, import_chunk_JGKO7X5Y.sha256)((0, import_chunk_RFGHASBJ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
+    const bundle = published ? toBase64((0, import_chunk_VDBM7BAH.sha256)((0, import_chunk_RFGHASBJ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
     const { found = now, used = 0, probed } = record;
     const usedNow = Math.max(
       used,
@@ -3358,7 +3444,7 @@ var OwnDevice = class {
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_JGKO7X5Y.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_VDBM7BAH.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -3728,7 +3814,7 @@ var Table = class {
   }
   /** @param {string} key */
   #numberOf(key) {
-    return (0, import_chunk_JGKO7X5Y.sha256)((0, import_chunk_RFGHASBJ.utf8)(key))[0] % this.#parts;
+    return (0, import_chunk_VDBM7BAH.sha256)((0, import_chunk_RFGHASBJ.utf8)(key))[0] % this.#parts;
   }
   /** @param {string} key */
   #partOf(key) {
@@ -3756,7 +3842,7 @@ async function openVault(session, { ChatError }, onFailure) {
       return value;
     }
   }
-  const [keys, conversations, notices, revision, choices, backup] = await Promise.all([
+  const [keys, conversations, notices, revision, choices, backup, waiting] = await Promise.all([
     follow(
       "omemo/keys",
       /** @type {OwnKeys | null} */
@@ -3785,6 +3871,15 @@ async function openVault(session, { ChatError }, onFailure) {
       "omemo/backup",
       /** @type {import('./backup.js').StoredBackup | null} */
       null,
+      {
+        isReplaceable: true
+      }
+    ),
+    // The empty messages for people whom the user has not accepted.
+    follow(
+      "omemo/waiting",
+      /** @type {import('./empty-messages.js').Request[]} */
+      [],
       {
         isReplaceable: true
       }
@@ -3826,7 +3921,7 @@ async function openVault(session, { ChatError }, onFailure) {
   let hasHadKeys = Boolean(keys.get());
   keys.subscribe((own) => hasHadKeys ||= Boolean(own));
   async function clearSessions() {
-    await Promise.all([people.clear(), erase(positions)]);
+    await Promise.all([people.clear(), erase(positions), erase(waiting)]);
   }
   async function clearBackup() {
     await erase(backup);
@@ -3848,6 +3943,7 @@ async function openVault(session, { ChatError }, onFailure) {
     revision,
     choices,
     transfers,
+    waiting,
     people,
     messageKeys,
     backup,
@@ -3905,7 +4001,7 @@ async function features(own) {
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
-async function openBase({ session, groups, entries, contacts }, tools, options) {
+async function openBase({ session, groups, entries, contacts, feed }, tools, options) {
   if (!globalThis.WebAssembly || !crypto.subtle) {
     throw new tools.ChatError(
       "unsupported",
@@ -3950,7 +4046,7 @@ async function openBase({ session, groups, entries, contacts }, tools, options) 
     report,
     assertLoaded
   };
-  return { session, groups, entries, contacts, problem, ...resources };
+  return { session, groups, entries, contacts, feed, problem, ...resources };
 }
 function followRevisions({ feed, entries }, { vault }) {
   vault.revision.subscribe((revision) => {

@@ -25,8 +25,8 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_HZ6Q5LTE = require("./chunk-HZ6Q5LTE.js");
-var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+var import_chunk_LH3IHZCC = require("./chunk-LH3IHZCC.js");
+var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_HZ6Q5LTE.createChat)(
+      chat = (0, import_chunk_LH3IHZCC.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

@@ -16,21 +16,24 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_JGKO7X5Y_exports = {};
-__export(chunk_JGKO7X5Y_exports, {
+var chunk_VDBM7BAH_exports = {};
+__export(chunk_VDBM7BAH_exports, {
+  asOwner: () => asOwner,
   eventOf: () => eventOf,
   hkdf: () => hkdf,
   hmac: () => hmac,
   itemsOf: () => itemsOf,
   publishPrivate: () => publishPrivate,
+  publishWith: () => publishWith,
   pubsub: () => pubsub,
   readPrivate: () => readPrivate,
   sha256: () => sha256
 });
-module.exports = __toCommonJS(chunk_JGKO7X5Y_exports);
+module.exports = __toCommonJS(chunk_VDBM7BAH_exports);
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
 var pubsub = (...children) => (0, import_chunk_RFGHASBJ.export_xml)("pubsub", { xmlns: import_chunk_WYRSUOJD.PUBSUB }, children);
+var asOwner = (action) => (0, import_chunk_RFGHASBJ.export_xml)("pubsub", { xmlns: `${import_chunk_WYRSUOJD.PUBSUB}#owner` }, action);
 function eventOf(stanza, node) {
   const items = stanza.getChild("event", import_chunk_WYRSUOJD.EVENT)?.getChild("items");
   return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
@@ -44,19 +47,22 @@ async function readPrivate(connection, node, id) {
   );
   return items.find(({ attrs }) => attrs.id === id);
 }
-async function publishPrivate(connection, node, item) {
-  const options = (0, import_chunk_RFGHASBJ.form)({
-    FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#publish-options`,
-    "pubsub#persist_items": "true",
-    "pubsub#max_items": "max",
-    "pubsub#send_last_published_item": "never",
-    "pubsub#access_model": "whitelist"
+async function publishWith(connection, node, item, settings) {
+  const formOf = (type) => (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`, ...settings });
+  const options = (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, formOf("publish-options"));
+  const request = pubsub((0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, item), options);
+  await connection.request("set", request).catch(async (error) => {
+    if (error.code !== "conflict") throw error;
+    await connection.request("set", asOwner((0, import_chunk_RFGHASBJ.export_xml)("configure", { node }, formOf("node_config"))));
+    await connection.request("set", request);
   });
-  await connection.request(
-    "set",
-    pubsub((0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, item), (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, options))
-  );
 }
+var publishPrivate = (connection, node, item) => publishWith(connection, node, item, {
+  "pubsub#persist_items": "true",
+  "pubsub#max_items": "max",
+  "pubsub#send_last_published_item": "never",
+  "pubsub#access_model": "whitelist"
+});
 function isBytes(a) {
   return a instanceof Uint8Array || ArrayBuffer.isView(a) && a.constructor.name === "Uint8Array" && "BYTES_PER_ELEMENT" in a && a.BYTES_PER_ELEMENT === 1;
 }

@@ -16,15 +16,15 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_HZ6Q5LTE_exports = {};
-__export(chunk_HZ6Q5LTE_exports, {
+var chunk_LH3IHZCC_exports = {};
+__export(chunk_LH3IHZCC_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_HZ6Q5LTE_exports);
-var import_chunk_JGKO7X5Y = require("./chunk-JGKO7X5Y.js");
+module.exports = __toCommonJS(chunk_LH3IHZCC_exports);
+var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
 var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
@@ -613,7 +613,7 @@ async function marksFor({ groups, unlisted }, connection, group, { archived, mar
   };
 }
 async function storeMarks({ groups }, connection, { address }, changed) {
-  const stored = (await (0, import_chunk_JGKO7X5Y.readPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, address))?.getChild(
+  const stored = (await (0, import_chunk_VDBM7BAH.readPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, address))?.getChild(
     "conference",
     import_chunk_WYRSUOJD.BOOKMARKS
   );
@@ -629,7 +629,7 @@ async function storeMarks({ groups }, connection, { address }, changed) {
     settings,
     (0, import_chunk_RFGHASBJ.export_xml)("extensions", {}, otherExtensions, marks)
   );
-  await (0, import_chunk_JGKO7X5Y.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: address }, bookmark));
+  await (0, import_chunk_VDBM7BAH.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: address }, bookmark));
   groups.setBookmark(address, bookmark);
 }
 var ROWS_MAX = 1e3;
@@ -1934,7 +1934,7 @@ var GroupActions = class {
       secret && (0, import_chunk_RFGHASBJ.export_xml)("password", {}, secret),
       extensions.length > 0 && (0, import_chunk_RFGHASBJ.export_xml)("extensions", {}, extensions)
     );
-    await (0, import_chunk_JGKO7X5Y.publishPrivate)(
+    await (0, import_chunk_VDBM7BAH.publishPrivate)(
       connection,
       import_chunk_WYRSUOJD.BOOKMARKS,
       (0, import_chunk_RFGHASBJ.export_xml)("item", { id: group.address }, bookmark)
@@ -2475,7 +2475,7 @@ var Groups = class {
       bookmark.getChildElements().filter((child) => child !== extensions),
       (0, import_chunk_RFGHASBJ.export_xml)("extensions", {}, others, (0, import_chunk_RFGHASBJ.export_xml)("gone", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }))
     );
-    await (0, import_chunk_JGKO7X5Y.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: address }, marked));
+    await (0, import_chunk_VDBM7BAH.publishPrivate)(connection, import_chunk_WYRSUOJD.BOOKMARKS, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: address }, marked));
     this.setBookmark(address, marked);
   }
   /**
@@ -2503,8 +2503,8 @@ var Groups = class {
   }
   /** A group without a bookmark is joined only after the list has been compared. @param {Connection} connection */
   async #load(connection) {
-    const items = await (0, import_chunk_JGKO7X5Y.itemsOf)(
-      this.#session.cache.get(connection, (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: import_chunk_WYRSUOJD.BOOKMARKS })))
+    const items = await (0, import_chunk_VDBM7BAH.itemsOf)(
+      this.#session.cache.get(connection, (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: import_chunk_WYRSUOJD.BOOKMARKS })))
     );
     const bookmarks = new Map(
       items.map((item) => [
@@ -2528,7 +2528,7 @@ var Groups = class {
   }
   /** @param {Element} stanza */
   #receiveBookmarks(stanza) {
-    for (const change of (0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.BOOKMARKS)?.getChildElements() ?? []) {
+    for (const change of (0, import_chunk_VDBM7BAH.eventOf)(stanza, import_chunk_WYRSUOJD.BOOKMARKS)?.getChildElements() ?? []) {
       this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_WYRSUOJD.BOOKMARKS));
     }
   }
@@ -2536,7 +2536,7 @@ var Groups = class {
   #receiveNotice(stanza) {
     const group = this.find(stanza.attrs.from ?? "");
     if (!group) return;
-    const notice = (0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
+    const notice = (0, import_chunk_VDBM7BAH.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
     const isAboutMembers = notice?.getChild("members-changed", import_chunk_WYRSUOJD.EIDER_MEMBERSHIP);
     const source = isAboutMembers ? notice : stanza;
     const items = source?.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChildren("item") ?? [];
@@ -2545,7 +2545,7 @@ var Groups = class {
     if (isAboutMembers && items.length === 0) group.members.forget();
     if (isAboutMembers) return group.noteMembers();
     if (items.length > 0) group.noteMembers();
-    const change = (0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
+    const change = (0, import_chunk_VDBM7BAH.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
     if (change?.attrs.jid === this.account) {
       group.nickname = change.attrs.nick ?? group.nickname;
       group.learn({
@@ -2558,7 +2558,7 @@ var Groups = class {
     }
     const { connection } = this.#session;
     const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_WYRSUOJD.MUC_USER)?.getChild("status");
-    if (!isReconfigured && !(0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)) return;
+    if (!isReconfigured && !(0, import_chunk_VDBM7BAH.eventOf)(stanza, import_chunk_WYRSUOJD.MUCSUB_CONFIG)) return;
     group.members.forget();
     if (connection) group.describe(connection).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
@@ -3598,8 +3598,8 @@ var Profiles = class {
   async nickname(address) {
     if ((0, import_chunk_RFGHASBJ.domainOf)(address) === this.#session.services?.rooms) return void 0;
     this.#noteReading(address);
-    const items = await (0, import_chunk_JGKO7X5Y.itemsOf)(
-      this.#session.request("get", (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: import_chunk_WYRSUOJD.NICKNAME })), address)
+    const items = await (0, import_chunk_VDBM7BAH.itemsOf)(
+      this.#session.request("get", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: import_chunk_WYRSUOJD.NICKNAME })), address)
     );
     return nameIn(items.at(-1)) ?? this.#introductions.get(address);
   }
@@ -4646,7 +4646,7 @@ var Markers = class {
     );
     session.stanzas.on((stanza) => {
       if (session.isFromAccount(stanza))
-        this.#readPositions((0, import_chunk_JGKO7X5Y.eventOf)(stanza, import_chunk_WYRSUOJD.DISPLAYED)?.getChildren("item") ?? []);
+        this.#readPositions((0, import_chunk_VDBM7BAH.eventOf)(stanza, import_chunk_WYRSUOJD.DISPLAYED)?.getChildren("item") ?? []);
     });
     feed.arrived.on(({ record, stanza, isCarbon, isArchived }) => {
       const { conversation, ids } = record;
@@ -4690,7 +4690,7 @@ var Markers = class {
    * @param {string} address
    */
   async loadPosition(connection, address) {
-    const item = await (0, import_chunk_JGKO7X5Y.readPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, address);
+    const item = await (0, import_chunk_VDBM7BAH.readPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, address);
     if (item) this.#readPositions([item]);
   }
   /**
@@ -4810,7 +4810,7 @@ var Markers = class {
       { id: conversation },
       (0, import_chunk_RFGHASBJ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.DISPLAYED }, position)
     );
-    await (0, import_chunk_JGKO7X5Y.publishPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, item).catch((error) => {
+    await (0, import_chunk_VDBM7BAH.publishPrivate)(connection, import_chunk_WYRSUOJD.DISPLAYED, item).catch((error) => {
       (0, import_chunk_WYRSUOJD.ignoreRefusal)(error);
       this.lost.emit(conversation);
     });
@@ -6317,7 +6317,7 @@ var Pubsub = class {
         "pubsub#access_model": isPublic ? "open" : "whitelist"
       });
       const hasSettings = name && (isPublic || to !== this.#session.account);
-      const request = (0, import_chunk_JGKO7X5Y.pubsub)(action, hasSettings ? (0, import_chunk_RFGHASBJ.export_xml)(name, {}, settings) : []);
+      const request = (0, import_chunk_VDBM7BAH.pubsub)(action, hasSettings ? (0, import_chunk_RFGHASBJ.export_xml)(name, {}, settings) : []);
       return this.#session.request("set", request, to);
     };
     await send(item, "publish-options").catch(async (error) => {
@@ -6342,13 +6342,13 @@ var Pubsub = class {
       if (!this.#views.has(view)) return;
       await connection.request(
         "set",
-        (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("subscribe", { node, jid: connection.fullAddress })),
+        (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("subscribe", { node, jid: connection.fullAddress })),
         to
       );
       meanwhile = [];
       const result = await connection.request(
         "get",
-        (0, import_chunk_JGKO7X5Y.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node, max_items: ITEMS_MAX })),
+        (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node, max_items: ITEMS_MAX })),
         to
       );
       items.set(
@@ -6366,7 +6366,7 @@ var Pubsub = class {
         const event = stanza.getChild("event", import_chunk_WYRSUOJD.EVENT)?.getChildElements()[0];
         if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
           return;
-        const changes = (0, import_chunk_JGKO7X5Y.eventOf)(stanza, node)?.getChildElements() ?? [event];
+        const changes = (0, import_chunk_VDBM7BAH.eventOf)(stanza, node)?.getChildElements() ?? [event];
         meanwhile?.push(...changes);
         items.set(changes.reduce(applyChange, items.get()));
       })
@@ -6375,7 +6375,7 @@ var Pubsub = class {
       for (const unsubscribe of subscriptions) unsubscribe();
       this.#views.delete(view);
       if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-      const request = (0, import_chunk_JGKO7X5Y.pubsub)(
+      const request = (0, import_chunk_VDBM7BAH.pubsub)(
         (0, import_chunk_RFGHASBJ.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
       );
       await session.connection?.request("set", request, to).catch(import_chunk_WYRSUOJD.logUnexpected);
@@ -6783,7 +6783,7 @@ var Login = class {
     for (; ; ) {
       const token = (await this.#device.load())?.tokens.find((one) => !this.#ended.has(one));
       if (!token) return void 0;
-      const proofOf = (side) => (0, import_chunk_RFGHASBJ.binary)((0, import_chunk_JGKO7X5Y.hmac)(import_chunk_JGKO7X5Y.sha256, (0, import_chunk_RFGHASBJ.utf8)(token), (0, import_chunk_RFGHASBJ.utf8)(side)));
+      const proofOf = (side) => (0, import_chunk_RFGHASBJ.binary)((0, import_chunk_VDBM7BAH.hmac)(import_chunk_VDBM7BAH.sha256, (0, import_chunk_RFGHASBJ.utf8)(token), (0, import_chunk_RFGHASBJ.utf8)(side)));
       const response = `${(0, import_chunk_RFGHASBJ.binary)((0, import_chunk_RFGHASBJ.utf8)((0, import_chunk_RFGHASBJ.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
       const fast = (0, import_chunk_RFGHASBJ.export_xml)("fast", { xmlns: import_chunk_WYRSUOJD.FAST, invalidate });
       const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
