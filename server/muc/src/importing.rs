@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use aws_lc_rs::{hmac, rand};
 use eider_base::sealed_ids::KEY_LEN_BYTES;
 use eider_config::Host;
-use eider_storage::{AccountId, Error, Position, RoomSettings, Storage, Timestamp};
+use eider_storage::{
+    AccountId, Error, Position, RoomAffiliation, RoomSettings, Storage, Timestamp,
+};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -18,7 +20,7 @@ use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{Child, MessageType, Stanza};
 use tokio::sync::oneshot;
 
-use crate::affiliation::check_holder;
+use crate::affiliation::{Affiliations, check_holder};
 use crate::avatar::hashes;
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::creating::initial_config;
@@ -209,6 +211,28 @@ pub fn check_affiliation(jid: &BareJid, name: &str) -> Result<(), String> {
     let affiliation = Affiliation::from_name(name).filter(|one| *one != Affiliation::None);
     let affiliation = affiliation.ok_or_else(|| format!("{name:?} is not an affiliation"))?;
     check_holder(jid, affiliation).map_err(|error| error.text.unwrap_or_default())
+}
+
+/// The nicknames that are reserved in a room. A subscriber who loses her pseudonym must not get one of them.
+pub struct ReservedNicks(Affiliations);
+
+impl ReservedNicks {
+    pub fn new<'a>(rows: impl Iterator<Item = &'a RoomAffiliation>) -> ReservedNicks {
+        let mut all = Affiliations::default();
+        rows.for_each(|row| all.set(row));
+        ReservedNicks(all)
+    }
+
+    /// The row as a change to `whois=anyone` leaves it, or `None` if it reserves no pseudonym.
+    pub fn without_pseudonym(&self, row: &RoomAffiliation) -> Option<RoomAffiliation> {
+        let mut ended = Vec::new();
+        Affiliations::new(std::slice::from_ref(row)).end_pseudonyms(&mut ended, |account, key| {
+            self.0
+                .holder(key)
+                .is_none_or(|holder| holder == account.as_str())
+        });
+        ended.pop()
+    }
 }
 
 /// The tombstone that replaces a retracted message. `by` is the id of the retraction. Returns `None` if the message is itself a

@@ -249,6 +249,102 @@ async fn ask_room(server: &Server, user: &str, kind: &str, payload: &str) -> Res
     Ok(answer.to_string())
 }
 
+/// Imports a room from a server that keeps reservations when `whois` changes. Bert has written `texts` as "Owl".
+async fn import_room(
+    server: &Server,
+    whois: &str,
+    affiliations: &str,
+    texts: &[&str],
+) -> Result<()> {
+    let user = |name| format!("<user name='{name}' password='{PASSWORD}'/>");
+    let users = ["anna", "bert", "cleo"].map(user).concat();
+    let results = String::from_iter(texts.iter().map(|text| {
+        format!(
+            "<result xmlns='urn:xmpp:mam:2' id='{text}' sender='bert@localhost/desk'>\
+             <forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2024-05-02T09:00:00Z'/>\
+             <message xmlns='jabber:client' type='groupchat' from='{ROOM}/Owl'><body>{text}</body></message></forwarded></result>"
+        )
+    }));
+    let export = format!(
+        "<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'>{users}<muc xmlns='tigase:xep-0227:muc:0'><room jid='{ROOM}'>\
+         <config><x xmlns='jabber:x:data' type='form'>\
+         <field var='muc#roomconfig_whois'><value>{whois}</value></field></x></config>\
+         <affiliations><affiliation jid='anna@localhost' affiliation='owner'/>{affiliations}</affiliations>\
+         <archive xmlns='urn:xmpp:pie:0#mam'>{results}</archive></room></muc></host></server-data>"
+    );
+    let file = server.directory.join("room.xml");
+    std::fs::write(&file, export)?;
+    run(server, &["import", &file.to_string_lossy()]).await?;
+    Ok(())
+}
+
+fn member(user: &str, nick: &str) -> String {
+    format!("<affiliation jid='{user}@localhost' affiliation='member' nick='{nick}'/>")
+}
+
+/// The list of an affiliation as the owner sees it, with the reserved nicknames.
+async fn listed(server: &Server, affiliation: &str) -> Result<String> {
+    let query = format!(
+        "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{affiliation}'/></query>"
+    );
+    ask_room(server, "anna", "get", &query).await
+}
+
+#[tokio::test]
+async fn a_pass_that_shows_addresses_ends_reserved_pseudonyms() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let bert = member("bert", "Owl");
+    let both = bert.clone() + &member("cleo", "Lark");
+    import_room(&server, "moderators", &both, &["alpha"]).await?;
+    let register = "<query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>\
+        <field var='muc#register_roomnick'><value>Wren</value></field></x></query>";
+    ask_room(&server, "anna", "set", register).await?;
+    assert!(listed(&server, "owner").await?.contains("nick='Wren'"));
+    assert!(listed(&server, "member").await?.contains("nick='Owl'"));
+
+    // Cleo's removal applies, although the pass has first ended her reservation. The next pass does not bring Bert's back.
+    for _ in 0..2 {
+        import_room(&server, "anyone", &bert, &["alpha"]).await?;
+        let members = listed(&server, "member").await?;
+        assert!(
+            members.contains("jid='bert@") && !members.contains("cleo@"),
+            "{members}"
+        );
+        assert!(!members.contains("nick="), "{members}");
+    }
+    assert!(!listed(&server, "owner").await?.contains("nick="));
+    assert_eq!(say(&server, "bert", "Owl", "beta").await?, "bert@localhost");
+
+    let ban = "<affiliation jid='bert@localhost' affiliation='outcast'/>";
+    import_room(&server, "anyone", ban, &["alpha"]).await?;
+    assert!(listed(&server, "outcast").await?.contains("jid='bert@"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_pass_brings_no_pseudonym_into_a_room_that_shows_addresses() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    import_room(&server, "moderators", "", &["alpha"]).await?;
+    set_whois(&server, "anyone").await?;
+
+    let both = member("bert", "Owl") + &member("cleo", "cleo");
+    import_room(&server, "moderators", &both, &["alpha"]).await?;
+    let members = listed(&server, "member").await?;
+    assert!(
+        members.contains("jid='bert@") && members.contains("nick='cleo'"),
+        "{members}"
+    );
+    assert!(!members.contains("Owl"), "{members}");
+    assert_eq!(say(&server, "bert", "Owl", "beta").await?, "bert@localhost");
+
+    // Both servers now show addresses, but the new message may be older than the change on the old one.
+    import_room(&server, "anyone", &both, &["alpha", "gamma"]).await?;
+    assert_eq!(names_bert(&server, "cleo").await?, [false, false, true]);
+    assert_eq!(names_bert(&server, "anna").await?, [true; 3]);
+    assert!(!listed(&server, "member").await?.contains("Owl"));
+    Ok(())
+}
+
 #[tokio::test]
 async fn nobody_gets_a_nickname_from_a_fully_anonymous_room() -> Result<()> {
     let admin = |item: &str| {
@@ -269,17 +365,16 @@ async fn nobody_gets_a_nickname_from_a_fully_anonymous_room() -> Result<()> {
     let other = say(&server, "cleo", "Owl", "omega").await?;
     assert!(other.starts_with("User "), "{other}");
 
-    let members = admin("affiliation='member'");
-    let listed = ask_room(&server, "anna", "get", &members).await?;
+    let members = listed(&server, "member").await?;
     assert!(
-        listed.contains("bert@") && !listed.contains("Owl"),
-        "{listed}"
+        members.contains("bert@") && !members.contains("Owl"),
+        "{members}"
     );
     let register = "<query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>\
         <field var='muc#register_roomnick'><value>Owl</value></field></x></query>";
     ask_room(&server, "bert", "set", register).await?;
-    let listed = ask_room(&server, "anna", "get", &members).await?;
-    assert!(listed.contains(&format!("nick='{given}'")), "{listed}");
+    let members = listed(&server, "member").await?;
+    assert!(members.contains(&format!("nick='{given}'")), "{members}");
 
     let next = Server::start(Kind::Eider, "")?;
     transfer(&server, &next, "export").await?;

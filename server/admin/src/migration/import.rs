@@ -195,6 +195,7 @@ async fn store(
     outcome.awaited = holders::check(owner, erased, &mut values).await?;
     removals::protect_blocks(owner, batch.pass, &values).await?;
     whois::note(owner, &batch.records).await?;
+    whois::end_pseudonyms(owner, batch.pass, &mut values, outcome).await?;
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;
@@ -207,7 +208,7 @@ async fn store(
         removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
         starts::resolve(owner).await?;
         if batch.is_room {
-            whois::forget(owner).await?;
+            whois::finish(owner).await?;
             channels::set_importing(owner.storage, owner.id, false).await?;
         }
     }

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use eider_base::clock;
-use eider_muc::{PrivatePast, RetiredNicks, importing};
+use eider_muc::importing::{self, ReservedNicks};
+use eider_muc::{PrivatePast, RetiredNicks};
 use eider_storage::{
     AccountId, Error, Position, RoomAffiliation, RoomFound, RoomRecord, RoomSettings,
     RoomSubscription, Storage, Timestamp,
@@ -21,7 +22,7 @@ use eider_xmpp::payload::delay::Delay;
 use eider_xmpp::stanza::Stanza;
 
 use super::Problem;
-use super::merge::{Key, decode, encode};
+use super::merge::{Key, Value, decode, encode};
 
 const NONE: &str = "none";
 
@@ -45,6 +46,41 @@ impl Row {
             ..Row::default()
         }
     }
+
+    /// The row that replaces `old`. The fields that `Row` lacks, such as hats and archive positions, keep their values.
+    fn replacing(self, jid: &str, old: RoomAffiliation) -> RoomAffiliation {
+        RoomAffiliation {
+            jid: jid.to_owned(),
+            affiliation: self.affiliation,
+            nick: self.nick,
+            reason: self.reason,
+            subscription: self.nodes.map(|nodes| RoomSubscription {
+                nodes,
+                ..old.subscription.unwrap_or_default()
+            }),
+            ..old
+        }
+    }
+}
+
+/// The text of a stored row's value, or `None` if the row has neither an affiliation nor a nickname.
+fn text_of(row: &RoomAffiliation) -> Option<String> {
+    if row.affiliation == NONE && row.nick.is_none() {
+        return None;
+    }
+    Some(match row.subscription {
+        Some(RoomSubscription { nodes, .. }) => {
+            encode(&(&row.affiliation, &row.nick, &row.reason, nodes))
+        }
+        None => encode(&(&row.affiliation, &row.nick, &row.reason)),
+    })
+}
+
+/// The text of an affiliation before and after the end of its reserved pseudonym.
+pub(super) struct EndedPseudonym {
+    pub key: Key,
+    pub before: String,
+    pub after: Option<String>,
 }
 
 /// A room, with the changes that are not stored yet.
@@ -105,18 +141,7 @@ impl RoomValues {
                     Some(encode(&(message.from()?.as_str(), text)))
                 })
             }
-            Key::Affiliation(jid) => {
-                let found = self
-                    .affiliations
-                    .get(jid)
-                    .filter(|one| one.affiliation != NONE || one.nick.is_some());
-                found.map(|one| match one.subscription {
-                    Some(RoomSubscription { nodes, .. }) => {
-                        encode(&(&one.affiliation, &one.nick, &one.reason, nodes))
-                    }
-                    None => encode(&(&one.affiliation, &one.nick, &one.reason)),
-                })
-            }
+            Key::Affiliation(jid) => self.affiliations.get(jid).and_then(text_of),
             Key::VCard => storage.room_vcard(self.id).await?,
             _ => None,
         })
@@ -134,6 +159,11 @@ impl RoomValues {
         match (key, text) {
             (Key::Configuration, Some(text)) => {
                 let last = storage.archive_last_position(self.id).await?;
+                if self.shows_jids() == Some(false) && importing::shows_jids(text) {
+                    for row in self.rows_without_pseudonyms() {
+                        self.buffer(row);
+                    }
+                }
                 self.settings = importing::configured(&self.settings, text, last);
             }
             (Key::Subject, Some(text)) => {
@@ -172,22 +202,72 @@ impl RoomValues {
         Ok(())
     }
 
-    /// Buffers a changed affiliation. The fields that `Row` lacks, such as hats and archive positions, keep their values.
+    /// Buffers a changed affiliation.
     fn affiliate(&mut self, jid: &str, row: Row) {
         let old = self.affiliations.remove(jid).unwrap_or_default();
-        let new = RoomAffiliation {
-            jid: jid.to_owned(),
-            affiliation: row.affiliation,
-            nick: row.nick,
-            reason: row.reason,
-            subscription: row.nodes.map(|nodes| RoomSubscription {
-                nodes,
-                ..old.subscription.unwrap_or_default()
-            }),
-            ..old
+        self.buffer(row.replacing(jid, old));
+    }
+
+    fn buffer(&mut self, row: RoomAffiliation) {
+        self.affiliations.insert(row.jid.clone(), row.clone());
+        self.new_affiliations.push(row);
+    }
+
+    /// `None` while the room is locked.
+    pub fn shows_jids(&self) -> Option<bool> {
+        let configuration = importing::configuration_of(&self.settings)?;
+        Some(importing::shows_jids(&configuration))
+    }
+
+    /// The rows that end all reserved pseudonyms.
+    fn rows_without_pseudonyms(&self) -> Vec<RoomAffiliation> {
+        let reserved = ReservedNicks::new(self.affiliations.values());
+        let rows = self.affiliations.values();
+        rows.filter_map(|row| reserved.without_pseudonym(row))
+            .collect()
+    }
+
+    /// What a configuration that starts to show addresses does to the room's affiliations.
+    pub fn pseudonyms_to_end(&self) -> Vec<EndedPseudonym> {
+        let ended = |row: RoomAffiliation| {
+            Some(EndedPseudonym {
+                before: text_of(self.affiliations.get(&row.jid)?)?,
+                after: text_of(&row),
+                key: Key::Affiliation(row.jid),
+            })
         };
-        self.affiliations.insert(jid.to_owned(), new.clone());
-        self.new_affiliations.push(new);
+        self.rows_without_pseudonyms()
+            .into_iter()
+            .filter_map(ended)
+            .collect()
+    }
+
+    /// Takes the pseudonyms out of the old server's values, and drops the values that have nothing else. Returns the changes to
+    /// those that Eider does not have as they were.
+    pub fn strip_pseudonyms(&self, values: &mut Vec<Value>) -> Result<Vec<EndedPseudonym>, Error> {
+        let reserved = ReservedNicks::new(self.affiliations.values());
+        let mut changed_here = Vec::new();
+        for mut value in std::mem::take(values) {
+            if let Key::Affiliation(jid) = &value.key {
+                let given = decode::<Row>(&value.text)?.replacing(jid, RoomAffiliation::default());
+                if let Some(ended) = reserved.without_pseudonym(&given) {
+                    let current = self.affiliations.get(jid).and_then(text_of);
+                    if current.as_ref() != Some(&value.text) {
+                        changed_here.push(EndedPseudonym {
+                            key: value.key.clone(),
+                            before: value.text.clone(),
+                            after: text_of(&ended),
+                        });
+                    }
+                    let Some(text) = text_of(&ended) else {
+                        continue;
+                    };
+                    value.text = text;
+                }
+            }
+            values.push(value);
+        }
+        Ok(changed_here)
     }
 
     /// Stores the buffered changes, and reads the room again, because Eider-specific settings such as hats are written directly.

@@ -1,37 +1,56 @@
-//! Recognises the messages that a room may have received under another `whois` than it has now on Eider.
+//! Recognises the messages and reserved nicknames that a room may have received under another `whois` than it has now on Eider.
 //!
 //! Such a message must not show its sender, nor get her present occupant id, which would link her address to anonymous messages.
-//! The setting may have changed on either server since an earlier pass, and the data does not say when. So a mark lists the
-//! values that a pass has found on both sides, until the room's last batch is stored.
+//! A reserved pseudonym is such a link too. The setting may have changed on either server since an earlier pass, and the data
+//! does not say when. So a mark records what the passes have found.
 
-use std::collections::BTreeSet;
+use std::collections::HashMap;
 
 use eider_import::record::Record;
 use eider_muc::importing;
 use eider_storage::{Error, ImportMark, NO_OWNER};
 
+use super::merge::{self, Key, Value, digest_of};
 use super::owner::{Owner, Values};
-use super::room::RoomValues;
+use super::removals::PAGE_MARKS;
+use super::room::EndedPseudonym;
+use crate::operations::import::ImportOutcome;
+
+/// The content of a room's mark, with one byte for each field.
+#[derive(Clone, Copy)]
+struct Found {
+    /// The `whois` on the old server in the latest pass.
+    shows_jids: bool,
+    /// Whether the messages that are still to come may be from a time with another `whois`. It outlasts an interrupted pass.
+    has_changed: bool,
+    /// Whether any pass has found the room anonymous. Other servers keep their reservations when `whois` changes.
+    was_anonymous: bool,
+}
 
 /// The mark is stored under `NO_OWNER`, because an owner's marks are its values.
 fn key(owner: &Owner<'_>) -> String {
     format!("whois {}", owner.id.0)
 }
 
-/// The byte that stands for the `whois` of a configuration in the mark.
-fn whois(configuration: &str) -> u8 {
-    importing::shows_jids(configuration).into()
+async fn load(owner: &Owner<'_>) -> Result<Option<Found>, Error> {
+    let mut marks = owner.storage.import_marks(NO_OWNER, &[key(owner)]).await?;
+    let bytes = marks
+        .pop()
+        .and_then(|mark| <[u8; 3]>::try_from(mark.digest).ok());
+    Ok(bytes.map(|[shows_jids, has_changed, was_anonymous]| Found {
+        shows_jids: shows_jids != 0,
+        has_changed: has_changed != 0,
+        was_anonymous: was_anonymous != 0,
+    }))
 }
 
-/// `None` while the room is locked.
-fn stored_whois(room: &RoomValues) -> Option<u8> {
-    let configuration = importing::configuration_of(&room.settings)?;
-    Some(whois(&configuration))
-}
-
-async fn noted(owner: &Owner<'_>) -> Result<BTreeSet<u8>, Error> {
-    let marks = owner.storage.import_marks(NO_OWNER, &[key(owner)]).await?;
-    Ok(marks.into_iter().flat_map(|mark| mark.digest).collect())
+async fn save(owner: &Owner<'_>, found: Found) -> Result<(), Error> {
+    let flags = [found.shows_jids, found.has_changed, found.was_anonymous];
+    let mark = ImportMark {
+        key: key(owner),
+        digest: flags.map(u8::from).to_vec(),
+    };
+    owner.storage.import_mark(NO_OWNER, 0, &[mark]).await
 }
 
 /// Notes a room's `whois` on both servers. It must run before the batch's configuration is stored.
@@ -39,17 +58,22 @@ pub(super) async fn note(owner: &Owner<'_>, records: &[Record]) -> Result<(), Er
     let (Values::Room(room), Some(Record::Room(given))) = (&owner.values, records.first()) else {
         return Ok(());
     };
-    let given = importing::configuration(owner.host, &given.config, &mut Vec::new());
-
-    // The values of an interrupted pass stay, because its remaining messages are still to come.
-    let mut values = noted(owner).await?;
-    values.extend(given.ok().as_deref().map(whois));
-    values.extend(stored_whois(room));
-    let mark = ImportMark {
-        key: key(owner),
-        digest: Vec::from_iter(values),
+    let Ok(given) = importing::configuration(owner.host, &given.config, &mut Vec::new()) else {
+        return Ok(());
     };
-    owner.storage.import_mark(NO_OWNER, 0, &[mark]).await
+
+    let shows_jids = importing::shows_jids(&given);
+    let earlier = load(owner).await?;
+    let has_changed = room.shows_jids() == Some(!shows_jids)
+        || earlier.is_some_and(|earlier| earlier.has_changed || earlier.shows_jids != shows_jids);
+    let found = Found {
+        shows_jids,
+        has_changed,
+        was_anonymous: !shows_jids
+            || has_changed
+            || earlier.is_some_and(|earlier| earlier.was_anonymous),
+    };
+    save(owner, found).await
 }
 
 /// Whether the new messages of this pass may have been written under the other `whois`.
@@ -57,13 +81,84 @@ pub(super) async fn has_changed(owner: &Owner<'_>) -> Result<bool, Error> {
     let Values::Room(room) = &owner.values else {
         return Ok(false);
     };
-    let mut values = noted(owner).await?;
-    values.extend(stored_whois(room));
-    Ok(values.len() > 1)
+    let found = load(owner).await?;
+    Ok(
+        found
+            .is_some_and(|found| found.has_changed || room.shows_jids() == Some(!found.shows_jids)),
+    )
 }
 
-/// Deletes the mark, now that all messages of the room are stored.
-pub(super) async fn forget(owner: &Owner<'_>) -> Result<(), Error> {
-    let mark = ImportMark::cleared(key(owner));
-    owner.storage.import_mark(NO_OWNER, 0, &[mark]).await
+/// Records that all messages of the room are stored.
+pub(super) async fn finish(owner: &Owner<'_>) -> Result<(), Error> {
+    let Some(mut found) = load(owner).await? else {
+        return Ok(());
+    };
+    if !std::mem::take(&mut found.has_changed) {
+        return Ok(());
+    }
+    save(owner, found).await
+}
+
+/// Keeps pseudonyms from being reserved in a room that shows addresses and was anonymous. It must run after [`note`], and before
+/// `values` are merged. A configuration that changes `whois` is taken out and merged here, because the rest depends on it.
+pub(super) async fn end_pseudonyms(
+    owner: &mut Owner<'_>,
+    pass: i64,
+    values: &mut Vec<Value>,
+    outcome: &mut ImportOutcome,
+) -> Result<(), Error> {
+    let Values::Room(room) = &owner.values else {
+        return Ok(());
+    };
+    let showed_jids = room.shows_jids();
+    let change = values.iter().position(|value| {
+        value.key == Key::Configuration && showed_jids == Some(!importing::shows_jids(&value.text))
+    });
+    if let Some(index) = change {
+        let ended = room.pseudonyms_to_end();
+        merge::values(owner, pass, vec![values.remove(index)], outcome).await?;
+        if showed_jids == Some(false) && shows_jids(owner) {
+            update_marks(owner, &ended).await?;
+        }
+    }
+
+    if shows_jids(owner)
+        && load(owner).await?.is_some_and(|found| found.was_anonymous)
+        && let Values::Room(room) = &owner.values
+    {
+        let ended = room.strip_pseudonyms(values)?;
+        update_marks(owner, &ended).await?;
+    }
+    Ok(())
+}
+
+fn shows_jids(owner: &Owner<'_>) -> bool {
+    matches!(&owner.values, Values::Room(room) if room.shows_jids() == Some(true))
+}
+
+/// Makes the affiliations that were imported with a pseudonym count as imported without it. Otherwise its end would look like a
+/// change on one of the servers, and a later ban or removal on the old one would not be applied.
+async fn update_marks(owner: &Owner<'_>, ended: &[EndedPseudonym]) -> Result<(), Error> {
+    for page in ended.chunks(PAGE_MARKS as usize) {
+        let by_key: HashMap<String, &EndedPseudonym> = page
+            .iter()
+            .map(|one| (owner.mark_key(&one.key), one))
+            .collect();
+        let keys = Vec::from_iter(by_key.keys().cloned());
+
+        let mut marks = Vec::new();
+        for mut mark in owner.storage.import_marks(owner.id, &keys).await? {
+            if let Some(one) = by_key.get(&mark.key)
+                && mark.digest == digest_of(Some(&one.before))
+            {
+                mark.digest = digest_of(one.after.as_deref());
+                marks.push(mark);
+            }
+        }
+        // The marks are stale until this pass finds their values.
+        if !marks.is_empty() {
+            owner.storage.import_mark(owner.id, 0, &marks).await?;
+        }
+    }
+    Ok(())
 }
