@@ -13,6 +13,7 @@ use eider_config::sources::HttpSettings;
 use http_body_util::Full;
 use serde::Deserialize;
 
+use crate::change_time::change_time;
 use crate::{Checked, Fault, Found, Person, Source, Steps, authorities, permanent_id};
 
 pub(crate) struct Http {
@@ -28,6 +29,7 @@ struct Lookup {
     disabled: Option<bool>,
     display_name: Option<String>,
     permanent_id: Option<serde_json::Value>,
+    password_changed_at: Option<serde_json::Value>,
 }
 
 impl Http {
@@ -104,8 +106,13 @@ impl Source for Http {
                 "{url} did not respond with JSON such as {{\"exists\": true}}"
             )));
         };
+        // A service may return a field of this name for another purpose, which must not lock its users out.
+        let password_changed_at = change_time(lookup.password_changed_at)
+            .inspect_err(|fault| steps.note(|| format!("{fault}, so it is ignored")))
+            .unwrap_or_default();
         let person = Person {
             id: permanent_id(lookup.permanent_id)?,
+            password_changed_at,
             ..Person::named(lookup.display_name.as_deref())
         };
         Ok(match (lookup.exists, lookup.disabled) {

@@ -3,6 +3,7 @@
 //! Every query ends in an answer or a [`Fault`]. An answer is certain, and the server acts on it: it refuses a login, or logs
 //! somebody out. Everything else is a fault, for example a timeout, a search that hit a limit or a reply that cannot be read.
 
+mod change_time;
 mod command;
 mod http;
 pub mod jwt;

@@ -17,7 +17,7 @@ use eider_tests::harness::{Cluster, Kind, Server, free_port};
 use eider_tests::load::scram::Hash;
 use eider_tests::scripts::run::PASSWORD;
 use parking_lot::Mutex;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::unconfirmed::{Phone, backdate};
 use super::{ended, failure, is_disabled, online, token_login, until, with_token};
@@ -30,6 +30,7 @@ struct Service {
     gone: Vec<&'static str>,
     /// The user name in the query string of each request so far.
     lookups: Vec<String>,
+    password_changed_at: Value,
 }
 
 /// Returns the service, and the configuration of a server that uses it.
@@ -47,6 +48,9 @@ async fn start() -> Result<(Arc<Mutex<Service>>, String)> {
         let mut answer = json!({ "exists": service.gone.iter().all(|gone| *gone != user) });
         if user != "mia" {
             answer["permanent_id"] = json!(user);
+        }
+        if !service.password_changed_at.is_null() {
+            answer["password_changed_at"] = service.password_changed_at.clone();
         }
         std::future::ready(answer.to_string())
     });
@@ -331,6 +335,41 @@ async fn without_lookups_an_overdue_session_ends_but_not_during_an_outage() -> R
     assert_eq!(ended(&mut bert).await?, "reset");
     anna.barrier().await?;
     online(&server, "bert").await.map(drop)
+}
+
+/// The periodic check is too rare to find the changes, so each is found by the login that follows it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_password_in_the_service_ends_the_login_that_finds_it() -> Result<()> {
+    let (service, config) = start().await?;
+    let config = config.replace("recheck_seconds = 1", "recheck_seconds = 3600");
+    let server = Server::start(Kind::Eider, &config)?;
+    let change = |time: Value| service.lock().password_changed_at = time;
+
+    // A time in another format is no outage, which would fail the lookup of a new account.
+    change(json!({ "day": "Tuesday" }));
+    run(&server, "user add anna@localhost --from-source", "").await?;
+    let (_phone, token) = with_token(&server).await?;
+    for time in [json!("2020-05-05T00:00:00Z"), json!("05/06/2020")] {
+        change(time);
+        assert_eq!(token_login(&server, &token).await?, "success");
+    }
+
+    let mut desk = online(&server, "anna").await?;
+    change(json!(1_700_000_000));
+    assert_eq!(token_login(&server, &token).await?, "failure");
+    assert_eq!(ended(&mut desk).await?, "reset");
+
+    // An old login on the account page could otherwise create a device password that outlasts the change.
+    let page = crate::pages::log_in(&server, "anna", PASSWORD).await?;
+    change(json!(1_700_000_001));
+    crate::pages::act(&server, page.ticket()?, "add_password&name=thief")
+        .await?
+        .expect(403, &["has expired"]);
+
+    change(json!(1_700_000_002));
+    let (_phone, token) = with_token(&server).await?;
+    assert_eq!(token_login(&server, &token).await?, "success");
+    Ok(())
 }
 
 /// The service shows no time of a password's change.

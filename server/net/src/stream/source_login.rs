@@ -179,8 +179,14 @@ impl LoginCheck<'_> {
             .is_some_and(is_partly_polled)
             && !login.has_push
         {
+            let logins_ended_at = login.status.logins_ended_at;
             let confirmed = self.parts.accounts.confirm(self.account, login).await;
             confirmed.map_err(|overloaded| self.outage(&overloaded.into()))?;
+            if login.status.logins_ended_at != logins_ended_at {
+                let refusal = Refusal::malformed(Failure::CredentialsExpired);
+                let text = "the account's password has changed; log in with the new one";
+                return Err(refusal.text(text).account(self.account));
+            }
         }
         Ok(())
     }

@@ -146,6 +146,13 @@ impl SourcedAccounts {
         }
         login.disabled = answer != Answer::Allowed;
         login.status.disabled_by = login.disabled.then_some(DisabledBy::Source);
+
+        // The lookup may have shown a new password, which ends this login with all others.
+        if login.status.source_password_at.is_some()
+            && let Some(current) = self.read(account).await.map_err(Fault::new)?
+        {
+            login.status.logins_ended_at = current.status.logins_ended_at;
+        }
         Ok(())
     }
 }
