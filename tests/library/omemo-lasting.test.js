@@ -164,6 +164,43 @@ describe("lasting encryption", { concurrency: 3 }, () => {
     await equals(() => [repairs(), waitingIn(anna)], [[1, 1, 0], []]);
   });
 
+  test("a repair needs neither the user's message in the archive nor a mutual contact", async (t) => {
+    const [anna] = await people(t, "anna");
+    await anna.chat.request("set", {
+      name: "prefs",
+      attrs: { xmlns: "urn:xmpp:mam:2", default: "never" },
+    });
+    const backups = new Map();
+    for (const name of ["answered", "accepting"]) {
+      const puppet = (await new Puppet(server, await addUser(name), 7).publish()).meet(anna);
+      backups.set(puppet, puppet.session);
+      await puppet.say(anna.address, "before");
+      await anna.sees(puppet, "before");
+    }
+    const puppets = [...backups.keys()];
+    const [answered, accepting] = puppets;
+    await sendAs(server, anna.address, `<presence to='${accepting.address}' type='subscribe'/>`);
+    await sendAs(server, accepting.address, `<presence to='${anna.address}' type='subscribed'/>`);
+
+    // Only her first message is written to the store.
+    const key = `${anna.address}/omemo/conversations`;
+    const write = (text) => anna.with(answered).send({ text }, { waitUntilStored: true });
+    await write("Hi");
+    await eventually(() => Buffer.from(anna.browser.values.get(key)).includes("hasWritten"));
+    const writes = [];
+    anna.onWrite = (written) => writes.push(written);
+    for (const text of ["Who is it?", "Hello?"]) await write(text);
+    assert.ok(!writes.includes(key));
+
+    await reload(anna);
+    for (const [puppet, backup] of backups) {
+      puppet.session = backup;
+      await puppet.say(anna.address, "after");
+    }
+    const repairs = () => puppets.map((puppet) => emptyMessages(anna, puppet).length);
+    await equals(() => [repairs(), waitingIn(anna)], [[1, 1], []]);
+  });
+
   test("a long run of messages is answered once the user has written, on any device", async (t) => {
     const [anna] = await people(t, "anna");
     const puppetFor = async (name) =>

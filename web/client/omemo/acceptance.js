@@ -29,9 +29,13 @@ export class Acceptance {
         for (const { on } of [contacts.renamed, groups.changed, groups.listed])
             on(() => this.changed.emit());
         feed.arrived.on(({ record }) => {
-            if (!this.#isOwnMessage(record) || this.#written.has(record.conversation)) return;
-            this.#written.add(record.conversation);
-            this.changed.emit();
+            const address = record.conversation;
+            if (this.#isOwnMessage(record) && !this.#written.has(address)) {
+                this.#written.add(address);
+                this.changed.emit();
+            }
+            // Somebody else's message can be the one that turns encryption on.
+            if (this.#written.has(address)) conversations.noteWritten(address);
         });
     }
 
@@ -53,23 +57,22 @@ export class Acceptance {
         return !isImposed || this.#hasWritten(connection, address);
     }
 
-    /** It includes the user herself, and somebody whom she has added and who has not answered yet. @param {string} address */
+    /** It includes the user herself, and somebody whom she has added, unless he has refused. @param {string} address */
     #isContact(address) {
         const { contacts, session } = this.#base;
         const attrs = contacts.items.get(address)?.attrs;
-        const isAdded = attrs?.ask === 'subscribe' || isTrue(attrs?.approved);
+        const isAdded =
+            attrs?.ask === 'subscribe' || isTrue(attrs?.approved) || contacts.hasAccepted(address);
         return address === session.account || contacts.seesPresence(address) || isAdded;
     }
 
     /** @param {Connection} connection @param {string} address */
     async #hasWritten(connection, address) {
-        const stored = this.#conversations.get(address);
-        if (stored?.hasWritten) return true;
+        if (this.#conversations.get(address)?.hasWritten) return true;
         if (!this.#written.has(address)) await this.#search(connection, address);
         if (!this.#written.has(address)) return false;
 
-        // Her message can expire, or fall behind the rows that are searched.
-        if (stored) await this.#conversations.change(address, () => ({ hasWritten: true }));
+        this.#conversations.noteWritten(address);
         return true;
     }
 

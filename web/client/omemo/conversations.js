@@ -24,6 +24,8 @@ export class Conversations {
     #searched = new Map();
     /** By group. @type {Map<string, Promise<void>>} */
     #describing = new Map();
+    /** The conversations for which `hasWritten` is being stored. @type {Set<string>} */
+    #storingWritten = new Set();
 
     /** @param {import('./cipher.js').Base} base */
     constructor(base) {
@@ -71,13 +73,28 @@ export class Conversations {
     }
 
     /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
-    async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
-        const { vault } = this.#base;
+    async note({ conversation, kind, sender, time }, stanza, { includesOwn } = {}) {
+        const { session, vault } = this.#base;
         const encrypted = stanza.getChild('encrypted', OMEMO);
         const isFromThisDevice =
             encrypted?.getChild('header')?.attrs.sid === `${vault.keys.get()?.id}`;
         if (kind !== 'message' || !encrypted?.getChild('payload')) return;
         if (!isFromThisDevice || includesOwn) await this.#turnOn(conversation, time);
+        if (sender === session.account) this.noteWritten(conversation);
+    }
+
+    /**
+     * Stores that the user has written, because her message can expire or be in no archive. It does nothing for a conversation
+     * that was never encrypted.
+     * @param {string} address
+     */
+    noteWritten(address) {
+        const known = this.get(address);
+        if (!known || known.hasWritten || this.#storingWritten.has(address)) return;
+        this.#storingWritten.add(address);
+        this.change(address, () => ({ hasWritten: true }))
+            .catch(this.#base.tools.logUnexpected)
+            .finally(() => this.#storingWritten.delete(address));
     }
 
     /** For encrypted messages that the user cannot read. They count as older than any choice of hers. @param {string} address */
