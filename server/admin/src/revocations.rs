@@ -197,7 +197,7 @@ async fn apply_entries(
     let undone = Vec::from_iter(lost.extract_if(.., is_undone));
     applied.undone = undone.len();
     // Another copy of the file may have the revocation of a destroyed room's archive.
-    let mut given_up = Vec::from_iter(undone.iter().filter_map(Revocation::destroyed_history));
+    let mut given_up = deletions::destroyed_histories(storage, &undone).await?;
     given_up.extend_from_slice(&undone);
     storage.revocations_settle(&given_up).await?;
 
@@ -216,7 +216,7 @@ async fn repeat(
     superseded: &HashSet<String>,
 ) -> Result<Vec<String>, Error> {
     // The archive of a destroyed room gets a revocation of its own, so that a later start can repeat a deletion that fails.
-    let histories = Vec::from_iter(lost.iter().filter_map(Revocation::destroyed_history));
+    let histories = deletions::end_rooms(storage, &lost).await?;
     if !histories.is_empty() {
         let database = database_id(storage).await?;
         let entries = histories.clone().into_iter().map(move |revocation| Entry {

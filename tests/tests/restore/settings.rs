@@ -88,21 +88,22 @@ async fn ask(client: &mut Client, room: &str, payload: &str) -> Result<()> {
     Ok(())
 }
 
-/// Anna creates a temporary room, and writes a message in it.
-async fn create_temporary(anna: &mut Client, room: &str) -> Result<()> {
+/// Creates a temporary room, and writes a message in it.
+async fn create_temporary(owner: &mut Client, room: &str) -> Result<()> {
     let join = format!(
-        "<presence to='{room}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        "<presence to='{room}/owner'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
     );
-    anna.send(join.as_bytes()).await?;
+    owner.send(join.as_bytes()).await?;
     let form = "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
                 <field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>\
                 <field var='muc#roomconfig_persistentroom'><value>0</value></field>\
                 <field var='muc#roomconfig_enablearchiving'><value>1</value></field></x></query>";
-    ask(anna, room, form).await?;
+    ask(owner, room, form).await?;
     let message =
         format!("<message type='groupchat' to='{room}' id='m'><body>agenda</body></message>");
-    anna.send(message.as_bytes()).await?;
-    anna.until(|node| node.attr("id") == Some("m"))
+    owner.send(message.as_bytes()).await?;
+    owner
+        .until(|node| node.attr("id") == Some("m"))
         .await
         .map(drop)
 }
@@ -129,7 +130,11 @@ async fn temporary_rooms_stay_closed(
     ];
     run_all(server, &commands).await?;
     let destroy = "<query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query>";
-    ask(&mut anna, NEWS, destroy).await?;
+    let later = "later@conference.localhost";
+    create_temporary(&mut anna, later).await?;
+    for room in [later, NEWS] {
+        ask(&mut anna, room, destroy).await?;
+    }
     server.terminate()?;
     drop(anna);
 
@@ -143,8 +148,13 @@ async fn temporary_rooms_stay_closed(
     }
     ensure!(!said.contains(NEWS), "{said}");
     check_room(server, TEAM, "persistentroom=0 membersonly=1")?;
+    let recorded = std::fs::read_to_string(file(server))?;
+    ensure!(!recorded.contains("\"cleared "), "{recorded}");
+
     server.run()?;
     ensure!(!history(server, "anna", NEWS).await?.contains(">agenda<"));
+    // Only the creator of a room can configure it.
+    create_temporary(&mut log_in(server, "bert").await?, NEWS).await?;
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! Repeats the deletions of messages, chats, archives and vCard fields that a restore has undone.
+//! Repeats the deletions of messages, chats, archives, temporary rooms and vCard fields that a restore has undone.
 //!
 //! A row that was stored after a deletion is never touched, even if a restored database has given it the same position.
 
@@ -14,6 +14,47 @@ use eider_storage::{
 };
 
 const PEERS_PER_QUERY: u32 = 1_000;
+
+/// Ends the temporary rooms again whose ends are among `lost`, so that their names are free. Returns the deletions of the
+/// archives of destroyed persistent rooms, which stay.
+pub(super) async fn end_rooms(
+    storage: &dyn Storage,
+    lost: &[Revocation],
+) -> Result<Vec<Revocation>, Error> {
+    let mut histories = Vec::new();
+    for history in destroyed_histories(storage, lost).await? {
+        match storage.revocation_deletion(&history).await? {
+            Some(LostDeletion::History {
+                owner,
+                is_temporary_room: true,
+                ..
+            }) => {
+                storage
+                    .room_destroy(owner, None, &[], Cause::Consequence)
+                    .await?;
+            }
+            _ => histories.push(history),
+        }
+    }
+    Ok(histories)
+}
+
+/// The deletions of the archives of destroyed rooms. Rooms that the database lacks are left out, because their records would
+/// displace those of retractions.
+pub(super) async fn destroyed_histories(
+    storage: &dyn Storage,
+    lost: &[Revocation],
+) -> Result<Vec<Revocation>, Error> {
+    let mut histories = Vec::new();
+    for revocation in lost {
+        if let Some(history) = revocation.destroyed_history()
+            && storage.revocation_deletion(&history).await?.is_some()
+        {
+            histories.push(history);
+        }
+    }
+    Ok(histories)
+}
 
 /// Repeats the deletions, and returns a sentence about them if there were any.
 pub(super) async fn repeat(

@@ -28,6 +28,7 @@ pub enum LostDeletion {
         owner: AccountId,
         address: String,
         is_account: bool,
+        is_temporary_room: bool,
     },
     VCardField {
         account: AccountId,
@@ -148,14 +149,16 @@ pub(super) async fn deletion<S: Sql + ?Sized>(
             },
         ),
         (Some(Subject::Cleared(owner, Clearing::History)), Access::Nothing) => {
-            let text = "SELECT localpart || '@' || host, true FROM account WHERE id = $1 AND created_at = $2
-                        UNION ALL SELECT name || '@' || service, false FROM room WHERE id = $1 AND created_at = $2";
+            let text = "SELECT localpart || '@' || host, true, false FROM account WHERE id = $1 AND created_at = $2
+                        UNION ALL SELECT name || '@' || service, false, persistent = 0 FROM room
+                        WHERE id = $1 AND created_at = $2";
             let query = statement!(text, owner.id, owner.created_at);
             return sql.select(query).await?.first(|row| {
                 Ok(LostDeletion::History {
                     owner: owner.id,
                     address: row.get(0)?,
                     is_account: row.get(1)?,
+                    is_temporary_room: row.get(2)?,
                 })
             });
         }

@@ -174,14 +174,13 @@ impl StoredRoom {
         is_changed
     }
 
-    /// `None` for a temporary room that has ended. Without occupants it ends again, so the operator has nothing to do.
-    fn report(self, access: &Access, has_new_password: bool) -> Option<Revoked> {
+    fn report(self, access: &Access, has_new_password: bool) -> Revoked {
         match access {
-            Access::Room { .. } => Some(Revoked::RoomSettings {
+            Access::Room { .. } => Revoked::RoomSettings {
                 room: self.address,
                 has_new_password,
-            }),
-            _ => self.is_persistent.then_some(Revoked::Room(self.address)),
+            },
+            _ => Revoked::Room(self.address),
         }
     }
 
@@ -204,7 +203,8 @@ pub(super) async fn read_room<S: Sql + ?Sized>(sql: &S, room: Stamp) -> Result<A
     })
 }
 
-/// Plans to make a room as strict as `access`. A password that is not known is replaced with a random one.
+/// Plans to make a room as strict as `access`. A password that is not known is replaced with a random one. A temporary room
+/// that has ended is left to [`crate::Rooms::room_destroy`].
 pub(super) async fn reduce_room<S: Sql + ?Sized>(
     sql: &S,
     room: Stamp,
@@ -212,7 +212,8 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
     plan: &mut Plan,
 ) -> Result<(), Error> {
     let found = StoredRoom::read(sql, room).await?;
-    let Some(mut found) = found.filter(|found| found.config.is_object()) else {
+    let stays = |found: &StoredRoom| found.is_persistent || *access != Access::Destroyed;
+    let Some(mut found) = found.filter(|found| found.config.is_object() && stays(found)) else {
         return Ok(());
     };
     let had_avatar = found.config[AVATARS].get(0).is_some();
@@ -267,7 +268,7 @@ pub(super) async fn reduce_room<S: Sql + ?Sized>(
             room.id
         ));
     }
-    plan.revoked.extend(found.report(access, needs_password));
+    plan.revoked.push(found.report(access, needs_password));
     Ok(())
 }
 
