@@ -91,7 +91,8 @@ impl Engine {
             let id = item.id.as_str();
             result = result.with_child(Element::new("item", ns::PUBSUB).with_attr("id", id));
         }
-        let outcome = if is_stored {
+        let outcome = if is_stored && let Some(item) = &item {
+            self.record_withdrawal(call, &node, item).await;
             Some(FIRST_ITEM)
         } else {
             let may_replace = rights.may_change_any_item();

@@ -1,10 +1,13 @@
 //! The steps of `removals.rs` for deleted pubsub nodes and items, bookmarks and OMEMO devices.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Result, ensure};
 use eider_tests::harness::Server;
-use eider_tests::scripts::client::Client;
+use eider_tests::scripts::client::{Client, TIMEOUT};
 
 use super::contacts::pubsub;
+use super::file;
 use super::removals::{log_in, run_all};
 
 /// Bert's nodes, each with the ids of its items after the restore, or `None` if it is gone.
@@ -23,6 +26,8 @@ const ROOMS: [(&str, bool); 4] = [
     ("retracted@rooms.test", false),
     ("stopped@rooms.test", false),
 ];
+/// The room of Dora's only bookmark, which she adds again after deleting the node.
+const AGAIN: &str = "again@rooms.test";
 const OMEMO: &str = "eu.siacs.conversations.axolotl";
 
 fn form(var: &str, value: &str) -> String {
@@ -67,12 +72,28 @@ async fn leave_rooms_and_remove_device(bert: &mut Client) -> Result<()> {
     bookmark(bert, "rejoined@rooms.test", true).await?;
 
     list_devices(bert, "<device id='47110'/>").await?;
+    delete_node(bert, &format!("{OMEMO}.bundles:4711")).await
+}
+
+async fn delete_node(owner: &mut Client, node: &str) -> Result<()> {
     let delete = format!(
-        "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><delete node='{OMEMO}.bundles:4711'/></pubsub>"
+        "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><delete node='{node}'/></pubsub>"
     );
-    let answer = bert.ask("set", "pep", &delete).await?;
+    let answer = owner.ask("set", "pep", &delete).await?;
     ensure!(answer.attr("type") == Some("result"), "{answer}");
     Ok(())
+}
+
+/// Dora's new bookmark must replace the server's copy of the deletion, in which she joins no room.
+async fn recreate_bookmarks(server: &Server) -> Result<()> {
+    let mut dora = log_in(server, "dora").await?;
+    delete_node(&mut dora, BOOKMARKS).await?;
+    let deadline = Instant::now() + 3 * TIMEOUT;
+    while !std::fs::read_to_string(file(server))?.contains("\"autojoin ") {
+        ensure!(Instant::now() < deadline, "the deletion is not recorded");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    bookmark(&mut dora, AGAIN, true).await
 }
 
 async fn check_bookmarks_and_devices(bert: &mut Client) -> Result<()> {
@@ -95,6 +116,7 @@ async fn check_bookmarks_and_devices(bert: &mut Client) -> Result<()> {
 }
 
 pub(super) async fn fill(server: &Server) -> Result<()> {
+    bookmark(&mut log_in(server, "dora").await?, AGAIN, true).await?;
     let mut bert = log_in(server, "bert").await?;
     for (node, _) in NODES {
         let create = format!(
@@ -124,6 +146,7 @@ pub(super) async fn fill(server: &Server) -> Result<()> {
 }
 
 pub(super) async fn take_away(server: &Server) -> Result<()> {
+    recreate_bookmarks(server).await?;
     let mut bert = log_in(server, "bert").await?;
     let narrow = format!(
         "<configure node='blog'>{}</configure>",
@@ -162,6 +185,11 @@ pub(super) async fn check(server: &Server, said: &str) -> Result<()> {
             }
         }
     }
+
+    let mut dora = log_in(server, "dora").await?;
+    let found = pep(&mut dora, "get", &format!("<items node='{BOOKMARKS}'/>")).await?;
+    let entry = found.split("<item ").find(|entry| entry.contains(AGAIN));
+    ensure!(entry.is_some_and(|entry| entry.contains("true")), "{found}");
     check_bookmarks_and_devices(&mut bert).await
 }
 
