@@ -18,6 +18,13 @@ async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
         "user add dagmar@localhost",
         "user add removed@localhost",
         "user remove removed@localhost",
+        "user add released@localhost",
+        "user remove released@localhost",
+        "user release released@localhost",
+        "user add reused@localhost",
+        "user remove reused@localhost",
+        "user release reused@localhost",
+        "user add reused@localhost",
     ] {
         run(&server, command, PASSWORD).await?;
     }
@@ -26,10 +33,16 @@ async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
     // Undoing an accident brings no account back that the backup lacks, so it frees no name either.
     std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
     let said = restore(&server, &backup, &["--undo-since", "2020-01-01T00:00:00Z"])?;
-    ensure!(said.contains("names that are held: 3"), "{said}");
+    ensure!(said.contains("names that are held: 4"), "{said}");
     server.run()?;
-    let token = invite(&server, "5")?;
-    for (name, is_free) in [("carla", false), ("removed", false), ("unused", true)] {
+    let token = invite(&server, "9")?;
+    for (name, is_free) in [
+        ("carla", false),
+        ("removed", false),
+        ("reused", false),
+        ("released", true),
+        ("unused", true),
+    ] {
         assert_eq!(register(&server, &token, name).await?, is_free, "{name}");
     }
 
@@ -40,5 +53,15 @@ async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
     server.run()?;
     refused(&server, "user release carla@localhost", "not held back").await?;
     ensure!(register(&server, &token, "carla").await?);
+
+    // A release also outlasts the restore of a backup that holds the lost name.
+    let backup = back_up(&server, "second").await?;
+    server.terminate()?;
+    run(&server, "user release reused@localhost", "").await?;
+    std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
+    let said = restore(&server, &backup, &[])?;
+    ensure!(!said.contains("names that are held"), "{said}");
+    server.run()?;
+    ensure!(register(&server, &token, "reused").await?);
     Ok(())
 }

@@ -7,7 +7,8 @@ use eider_base::{clock, random};
 use eider_config::Config;
 use eider_net::stream::{Confirmation, Kick, PausedPasswords};
 use eider_storage::{
-    AccountId, DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, StatusUpdate, Storage, Timestamp,
+    Access, AccountId, DisabledBy, Error, NAME_SALT_KEY as SALT_KEY, Revocation, RevocationKind,
+    StatusUpdate, Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
@@ -46,6 +47,9 @@ pub enum Mark<'a> {
 }
 
 pub(super) const SALT_BYTES: usize = 16;
+/// Follows the time of a cancelled mark, so that the value is no longer read as a time. A restore keeps the greater of two
+/// values, and this one sorts after the time that it cancels, and before any later time.
+const CANCELLED: u8 = 0;
 
 async fn own_salt(storage: &dyn Storage) -> Result<Vec<u8>, Error> {
     if let Some(salt) = storage.meta_get(SALT_KEY).await? {
@@ -228,16 +232,38 @@ impl<'a> Mark<'a> {
         Ok(marks.iter().map(latest).collect())
     }
 
-    /// Deletes the mark, and returns whether it existed.
+    /// Unsets the mark, and returns whether it was set.
     ///
     /// # Errors
     /// If the database fails.
     pub async fn clear(self, storage: &dyn Storage) -> Result<bool, Error> {
+        if matches!(self, Mark::Taken(_)) {
+            return self.cancel(storage).await;
+        }
         let mut has_existed = false;
         for key in self.keys(storage).await? {
             has_existed |= storage.meta_remove(&key).await?;
         }
         Ok(has_existed)
+    }
+
+    /// Unsets the mark in a way that outlasts a restore, which would set a deleted one again.
+    async fn cancel(self, storage: &dyn Storage) -> Result<bool, Error> {
+        let Some(at) = self.get(storage).await? else {
+            return Ok(false);
+        };
+        let key = self.key(&own_salt(storage).await?);
+        let mut value = at.0.to_be_bytes().to_vec();
+        value.push(CANCELLED);
+        storage.meta_set(&key, &value).await?;
+        storage.revocation_of_jwts(&key).await?;
+        Ok(true)
+    }
+
+    /// Whether this revocation sets a [`Mark::Taken`]. That of a released name unsets it.
+    pub fn holds_name(revocation: &Revocation) -> bool {
+        RevocationKind::of(&revocation.subject) == RevocationKind::Names
+            && matches!(&revocation.access, Access::Jwts { until, .. } if time_of(until.clone()).is_some())
     }
 }
 
