@@ -59,6 +59,9 @@ pub struct Import {
     /// How the URLs of uploaded files start, if their path is not the old server's default
     #[arg(long, value_name = "URL")]
     upload_url: Option<String>,
+    /// Prosody keeps some stores in files beside its SQL database: also read the files of the stores that have no rows
+    #[arg(long)]
+    mixed_storage: bool,
 }
 
 impl Import {
@@ -154,6 +157,7 @@ fn read_source(
     let source = Source {
         uploads: import.uploads.clone(),
         upload_url: import.upload_url.clone(),
+        has_mixed_storage: import.mixed_storage,
         is_one_of_several: import.path.len() > 1,
         ..Source::new(path, import.host.as_deref())
     };

@@ -21,6 +21,8 @@ pub struct Source {
     pub uploads: Option<PathBuf>,
     /// The value of `--upload-url`: how the old server's upload URLs start. Only its path counts.
     pub upload_url: Option<String>,
+    /// The value of `--mixed-storage`: Prosody's files are current, unless its database has rows of the same store.
+    pub has_mixed_storage: bool,
     /// Whether the command reads other paths too.
     pub is_one_of_several: bool,
     pub progress: Progress,

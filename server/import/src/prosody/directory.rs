@@ -198,20 +198,32 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Whether the file was left behind by a move to SQL storage. Reading it would bring back deleted data.
+    /// Whether the file may have been left behind by a move to SQL storage. Reading it would bring back deleted data.
     fn is_superseded(&mut self, at: ReadLocation<'_>) -> Result<bool, Error> {
         let has = |store: &str| (self.in_database).contains(&(at.host.into(), store.into()));
-        // If the database has a host's accounts or rooms (`config`), all its stores count as moved, even those without rows. The
-        // exception is mod_http_upload, which writes files whatever the storage is.
-        let all = (has("accounts") || has("config")) && at.store != "http_upload";
-        // Metronome does the same for offline messages.
-        let superseded = has(at.store) || all && !(at.store == "offline" && self.is_metronome);
-        if superseded {
+        if has(at.store) {
             let host = at.host;
             let text = format!("a file of {host} is ignored, because the database replaces it");
             self.sink.warn(at.place, &text)?;
+            return Ok(true);
         }
-        Ok(superseded)
+
+        // mod_http_upload writes files whatever the storage is, and so does Metronome for offline messages.
+        let is_current = self.source.has_mixed_storage
+            || at.store == "http_upload"
+            || at.store == "offline" && self.is_metronome;
+        // If a host's accounts or rooms (`config`) have moved, a store without rows may have moved too, and been emptied since.
+        let has_moved = has("accounts") || has("config");
+        if is_current || !has_moved {
+            return Ok(false);
+        }
+        let reason = format!(
+            "the file may be outdated, because its host uses the database; if the old server keeps the store {:?} in files, \
+             add --mixed-storage, and otherwise delete the store's files from your copy",
+            at.store
+        );
+        self.skip(at, stores::kind(at.store), &reason)?;
+        Ok(true)
     }
 }
 

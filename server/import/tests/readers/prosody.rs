@@ -244,6 +244,37 @@ example.org	romeo	vcard	attr	json	{"xmlns":"vcard-temp"}
 }
 
 #[test]
+fn files_of_a_store_without_rows_are_skipped_unless_the_storage_is_mixed() {
+    let dump = "INSERT INTO prosody (host, user, store, key, type, value) VALUES
+        ('example.org', 'romeo', 'accounts', 'password', 'string', 'pencil');";
+    let root = directory(
+        "mixed",
+        &[
+            ("prosody.sql", dump),
+            ("~/accounts/deleted.dat", "return { password = 'p' }"),
+            (
+                "~/blocklist/romeo.dat",
+                "return { ['tybalt@example.net'] = true }",
+            ),
+            ("~/cron.dat", "return {}"),
+        ],
+    );
+    let found = read(&root);
+    assert_skips(&found, &["\"blocklist\" in files, add --mixed-storage"]);
+    assert_eq!(found.records.len(), 1, "{found:?}");
+
+    let source = Source {
+        has_mixed_storage: true,
+        ..Source::new(root, None)
+    };
+    let mut found = Collected::default();
+    prosody::read(&source, &mut found).unwrap();
+    assert_skips(&found, &[]);
+    assert_has(&found, ROMEO, Kind::Blocked, "tybalt@example.net");
+    assert!(found.of("deleted@example.org", Kind::Account).is_empty());
+}
+
+#[test]
 fn the_placeholder_of_mod_bookmarks_is_left_out() {
     let nodes =
         "return { ['storage:bookmarks'] = { config = { persist_items = false } }, older = true }";
