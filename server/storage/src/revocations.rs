@@ -3,31 +3,7 @@
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
 //! except for the subjects `meta`, `host`, `message`, `chat`, `cleared`, `viewers`, `autojoin` and `trust`, those of deleted
-//! files, details and pubsub content, and changes of roster groups.
-//!
-//! | Subject | Stands for |
-//! |---|---|
-//! | `account ACCOUNT`, `token ID` | An account's logins, and an API token |
-//! | `meta KEY` | The time up to which an account's JWTs are revoked, or a mark of a name or of a declared account or room |
-//! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
-//! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
-//! | `host DIGEST` | The erasure of a host |
-//! | `groups ACCOUNT` | An account's shared groups |
-//! | `viewers HOST ID` | Who sees a shared group |
-//! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's privacy choices with its roster groups, and its former contacts |
-//! | `room ROOM`, `temporary ROOM` | A persistent or a temporary room, and its settings |
-//! | `autojoin ACCOUNT` | The rooms that an account's bookmarks join |
-//! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
-//! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
-//! | `policy ACCOUNT`, `default HOST`, `default HOST GROUP`, `access NODE` | A contact policy, and a node's access rules |
-//! | `trust ACCOUNT` | The limits of an account's messages to strangers |
-//! | `deleted NODE`, `purged NODE`, `item NODE DIGEST` | A deleted node, the purge of its items, and a retracted item |
-//! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
-//! | `cleared OWNER`, `cleared ACCOUNT FIELD` | A cleared archive, and a field that was removed from a vCard |
-//! | `profile ACCOUNT COLUMN`, `subject ROOM`, `report ID` | A cleared field of a profile, a cleared subject, and a closed report |
-//! | `file OWNER CREATED DIGEST`, `purged-file …`, `files ACCOUNT` | A deleted upload, and a mark that a user deletes all with her account |
-//!
-//! An account, room or node is written as `ID CREATED`. Its id alone would not do, because a restored database assigns ids again.
+//! files, details and pubsub content, and changes of roster groups. `subjects.rs` lists them all.
 
 mod access;
 mod accounts;
@@ -46,6 +22,7 @@ mod privacy_lists;
 mod replaced;
 mod rooms;
 mod roster_groups;
+mod subjects;
 mod viewers;
 
 use std::collections::BTreeMap;
@@ -55,27 +32,22 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 pub use self::access::{Access, AccountAccess, Devices, FormerContacts, Logout, Revoked};
-use self::details::Detail;
 pub(crate) use self::details::{record_profile, record_report};
-use self::files::DeletedFile;
 pub(crate) use self::files::{delete_file, mark_files};
 pub(crate) use self::hosts::record_host_erasure;
-use self::items::Content;
 pub use self::items::PubsubDeletion;
-use self::lists::List;
 pub use self::messages::{Clearing, DeletedPeers, LostDeletion};
 pub(crate) use self::messages::{record_chat, record_tombstones};
-use self::policies::Holder;
 pub(crate) use self::policies::record_trust;
 pub use self::replaced::{Replaced, read_replaced};
-use self::rooms::Member;
 pub use self::rooms::VOID_PASSWORD_PREFIX;
 pub(crate) use self::roster_groups::GroupChanges;
-use self::viewers::Shown;
+pub use self::subjects::RevocationKind;
+use self::subjects::Subject;
 pub(crate) use self::viewers::record_viewers;
 use crate::postgres::NOW_US;
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
-use crate::{AccountId, Cause, Error, HOSTS_VERSION_KEY, Position, Timestamp, short_digest};
+use crate::{AccountId, Cause, Error, Timestamp, short_digest};
 
 /// The key of `meta` with the salt for the keys that stand for names.
 pub const NAME_SALT_KEY: &str = "name_salt";
@@ -101,42 +73,6 @@ pub struct Revocation {
     pub access: Access,
 }
 
-/// The kinds of subjects. Each has its own limit, so that the frequent ones cannot displace the others.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RevocationKind {
-    Rights,
-    /// Rooms, shared groups and pubsub nodes.
-    Memberships,
-    TemporaryRooms,
-    /// Block lists and rosters.
-    Contacts,
-    Messages,
-    /// Deleted pubsub nodes and items, and other details.
-    Items,
-    Files,
-    /// The names of new accounts, which a restore holds if it loses these.
-    Names,
-}
-
-impl RevocationKind {
-    pub fn of(subject: &str) -> RevocationKind {
-        match subject.split(' ').next() {
-            Some("room" | "member" | "groups" | "viewers" | "node" | "access" | "autojoin") => {
-                RevocationKind::Memberships
-            }
-            Some("temporary") => RevocationKind::TemporaryRooms,
-            Some("blocks" | "contacts") => RevocationKind::Contacts,
-            Some("message" | "chat" | "cleared") => RevocationKind::Messages,
-            Some("deleted" | "purged" | "item" | "profile" | "subject" | "report") => {
-                RevocationKind::Items
-            }
-            Some("file" | "purged-file" | "files") => RevocationKind::Files,
-            _ if subject.starts_with("meta name_taken/") => RevocationKind::Names,
-            _ => RevocationKind::Rights,
-        }
-    }
-}
-
 /// Identifies an account, a room or a pubsub node in any copy of the database.
 #[derive(Clone, Copy)]
 struct Stamp {
@@ -159,93 +95,6 @@ impl Stamp {
             .select(statement!(text, self.id, self.created_at))
             .await?;
         rows.first(|row| row.get(0))
-    }
-}
-
-enum Subject<'a> {
-    Account(Stamp),
-    Token(&'a str),
-    Meta(&'a str),
-    Link(&'a str),
-    List(List),
-    Hosts,
-    ErasedHost,
-    Room(Stamp),
-    Autojoin(Stamp),
-    Member(Stamp, Member<'a>),
-    Affiliate(Stamp, Member<'a>),
-    Blocks(Stamp),
-    Contacts(Stamp),
-    Policy(Holder<'a>),
-    Content(Stamp, Content),
-    Message(Stamp, Position),
-    Chats(Stamp, Position),
-    Cleared(Stamp, Clearing<'a>),
-    File(DeletedFile),
-    Detail(Detail<'a>),
-    Viewers(Shown<'a>),
-}
-
-impl Subject<'_> {
-    fn parse(text: &str) -> Option<Subject<'_>> {
-        if let Some(key) = text.strip_prefix("meta ") {
-            return Some(Subject::Meta(key));
-        }
-        if let Some(group) = text.strip_prefix("viewers ") {
-            let (host, id) = group.split_once(' ')?;
-            return Some(Subject::Viewers(Shown { host, id }));
-        }
-        let stamp = Stamp::parse;
-        let position = |text: &str| text.parse().ok().map(Position);
-        Some(match Vec::from_iter(text.split(' '))[..] {
-            ["account", id, at] => Subject::Account(stamp(id, at)?),
-            ["token", id] => Subject::Token(id),
-            ["link", id] => Subject::Link(id),
-            ["links", id, at] => Subject::List(List::Links(stamp(id, at)?)),
-            ["groups", id, at] => Subject::List(List::Groups(stamp(id, at)?)),
-            ["list", HOOKS_KEY] => Subject::List(List::Hooks),
-            ["list", COMPONENTS_KEY] => Subject::List(List::Components),
-            ["list", HOSTS_VERSION_KEY] => Subject::Hosts,
-            ["host", _] => Subject::ErasedHost,
-            ["room" | "temporary", id, at] => Subject::Room(stamp(id, at)?),
-            ["autojoin", id, at] => Subject::Autojoin(stamp(id, at)?),
-            ["member", room, at, address] => {
-                Subject::Member(stamp(room, at)?, Member::Address(address))
-            }
-            ["member", room, at, id, created_at] => {
-                Subject::Member(stamp(room, at)?, Member::Account(stamp(id, created_at)?))
-            }
-            ["node", node, at, address] => {
-                Subject::Affiliate(stamp(node, at)?, Member::Address(address))
-            }
-            ["node", node, at, id, created_at] => {
-                Subject::Affiliate(stamp(node, at)?, Member::Account(stamp(id, created_at)?))
-            }
-            ["blocks", id, at] => Subject::Blocks(stamp(id, at)?),
-            ["contacts", id, at] => Subject::Contacts(stamp(id, at)?),
-            ["deleted", id, at] => Subject::Content(stamp(id, at)?, Content::Node),
-            ["purged", id, at] => Subject::Content(stamp(id, at)?, Content::AllItems),
-            ["item", id, at, digest] => {
-                Subject::Content(stamp(id, at)?, Content::Item(digest.parse().ok()?))
-            }
-            ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
-            ["cleared", id, at] => Subject::Cleared(stamp(id, at)?, Clearing::History),
-            ["cleared", id, at, name] => {
-                Subject::Cleared(stamp(id, at)?, Clearing::VCardField(name))
-            }
-            ["profile", id, at, column] => {
-                Subject::Detail(Detail::of_profile(stamp(id, at)?, column)?)
-            }
-            ["subject", id, at] => Subject::Detail(Detail::RoomSubject(stamp(id, at)?)),
-            ["report", id] => Subject::Detail(Detail::Report(id)),
-            ["chat", id, at, pos] => Subject::Chats(stamp(id, at)?, position(pos)?),
-            [word @ ("file" | "purged-file"), id, at, digest] => Subject::File(DeletedFile {
-                made: stamp(id, at)?,
-                digest: digest.parse().ok()?,
-                is_purged: word != "file",
-            }),
-            _ => Subject::Policy(Holder::parse(text)?),
-        })
     }
 }
 
