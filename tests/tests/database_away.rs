@@ -7,9 +7,9 @@ use anyhow::{Context as _, Result, ensure};
 use eider_tests::federation::certificates::{Authority, Certificate};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Kind, Server, free_port};
-use eider_tests::scripts::client::{Client, Received};
+use eider_tests::scripts::client::{Client, Received, Transport};
 use eider_tests::scripts::elsewhere;
-use eider_tests::scripts::xml::Node;
+use eider_tests::scripts::xml::{self, Node};
 
 /// A generous timeout for each wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -96,6 +96,54 @@ async fn what_is_stored_already_and_sent_again_is_not_refused() -> Result<()> {
     // Flag 4 marks the sender's row, so this counts the recipient's.
     let stored = database.sql("eider", "SELECT count(*) FROM archive WHERE flags & 4 = 0")?;
     ensure!(stored.trim() == "1", "stored {stored} times");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumption_waits_to_learn_what_was_deleted() -> Result<()> {
+    let mut database = Postgres::start(&["fsync=off"])?;
+    let url = database.database("eider")?;
+    let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{url}'");
+    let server = Server::start(Kind::Eider, &storage)?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, "pencil").await?;
+    let (mut anna, mut bert) = (login(&server, "anna").await?, login(&server, "bert").await?);
+    anna.enable_sm(true, false).await?;
+    let mut write = async |text: &str| {
+        let to = "anna@localhost/phone";
+        let message =
+            format!("<message type='chat' to='{to}' id='{text}'><body>{text}</body></message>");
+        bert.send(message.as_bytes()).await?;
+        anna.until(|node| node.attr("id") == Some(text)).await
+    };
+    write("secret").await?;
+    let mut laptop =
+        Client::log_in(Transport::Starttls, &server, ("anna", "pencil"), "laptop").await?;
+    let deletion =
+        "<conversation xmlns='urn:eider:conversations:0' jid='bert@localhost' deleted='true'/>";
+    let answer = laptop.ask("set", "delete", deletion).await?;
+    ensure!(answer.attr("type") == Some("result"), "{answer}");
+    write("later").await?;
+    anna.cut();
+
+    let mut again = Client::connect(&server, "anna", false).await?;
+    again.open().await?;
+    again.start_tls().await?;
+    again.authenticate("pencil").await?;
+    database.kill();
+    let id = xml::escape(&anna.management.id);
+    let resume = format!("<resume xmlns='urn:xmpp:sm:3' previd='{id}' h='0'/>");
+    again.send(resume.as_bytes()).await?;
+    let received = again.read(Duration::from_secs(7)).await?;
+    ensure!(matches!(received, Received::Silence), "{received:?}");
+
+    database.run()?;
+    again.until(|node| node.name == "resumed").await?;
+    again
+        .until(|node| node.to_string().contains("later</body>"))
+        .await?;
+    let has_text = |node: &Node| node.to_string().contains("secret</body>");
+    ensure!(!again.queue.iter().any(has_text), "{:?}", again.queue);
     Ok(())
 }
 

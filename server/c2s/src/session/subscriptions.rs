@@ -14,13 +14,14 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::muc::sub;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Session;
 use crate::withdrawn::{self, Archived};
 
-/// How long a resumption waits to learn which queued messages were deleted. After that, they are sent as they are.
-const DELETION_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a resumption waits to learn which queued messages were deleted. After that, the client has to log in again.
+const DELETION_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
+const DELETION_CHECK_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Session {
     fn has_subscriptions(&self) -> bool {
@@ -66,9 +67,15 @@ impl Session {
                     return (false, deleted);
                 }
             }
-            // A failure of the database must not cost a client its session.
-            let search = withdrawn::find(&parts, &account, &archived, &mut deleted);
-            let _ = timeout(DELETION_CHECK_TIMEOUT, search).await;
+            // A short outage of the database must not cost a client its session.
+            let search = async {
+                while (withdrawn::find(&parts, &account, &archived, &mut deleted).await).is_err() {
+                    sleep(DELETION_CHECK_RETRY_INTERVAL).await;
+                }
+            };
+            if timeout(DELETION_CHECK_TIMEOUT, search).await.is_err() {
+                return (false, deleted);
+            }
             match replay {
                 Some(replay) => (replay.await.unwrap_or_default(), deleted),
                 None => (true, deleted),
