@@ -4,6 +4,7 @@
 //! unread messages in all conversations that are not muted.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server, WEBHOOK_SECRET, Webhook};
@@ -13,6 +14,8 @@ use tokio::task::block_in_place;
 
 const PASSWORD: &str = "first-password";
 const ANNA: &str = "anna@localhost";
+/// The server checks a notification against the archive once it has waited this long.
+const CHECK_AFTER: Duration = Duration::from_secs(1);
 const MENTION: &str =
     "<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:anna@localhost'/>";
 const REGISTER: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
@@ -239,6 +242,7 @@ async fn a_waiting_notification_shows_no_text_that_its_room_has_lost() -> Result
     let first = service.call().await?;
     run("room clear-history cleared@conference.localhost".to_owned()).await?;
     run("room destroy ended@conference.localhost".to_owned()).await?;
+    tokio::time::sleep(CHECK_AFTER).await;
     first.answer(200, "");
 
     loop {
@@ -248,6 +252,28 @@ async fn a_waiting_notification_shows_no_text_that_its_room_has_lost() -> Result
             "{push}"
         );
         if push.contains("text-kept") {
+            break;
+        }
+    }
+
+    // If the database fails, nobody knows whether a room has lost the text.
+    run("send first@conference.localhost text-again".to_owned()).await?;
+    let again = loop {
+        let call = service.call().await?;
+        if call.event.to_string().contains("text-again") {
+            break call;
+        }
+        call.answer(200, "");
+    };
+    run("send kept@conference.localhost text-unknown".to_owned()).await?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    database.execute_batch("ALTER TABLE room RENAME TO unreadable")?;
+    tokio::time::sleep(CHECK_AFTER).await;
+    again.answer(200, "");
+    loop {
+        let push = accept(&mut service).await?.to_string();
+        ensure!(!push.contains("text-unknown"), "{push}");
+        if push.contains("kept@") {
             return Ok(());
         }
     }

@@ -43,7 +43,7 @@ impl DeletionChecks {
 }
 
 impl Push {
-    /// Like [`Push::up_to_date`], but without a text that has been deleted. If the database fails, the text stays.
+    /// Like [`Push::up_to_date`], but without a text that has been deleted, or may have been if the database fails.
     pub(super) async fn summary_to_send(
         self: &Arc<Self>,
         account: &Arc<CachedAccount>,
@@ -67,10 +67,10 @@ impl Push {
         let key = (row.owner, row.position, clock::timestamp().0 / 1_000_000);
         let query = Box::pin(async {
             let is_deleted = self.is_deleted(account.id, row).await;
-            Ok::<bool, Infallible>(is_deleted == Some(true))
+            Ok::<bool, Infallible>(is_deleted != Some(false))
         });
         let answer = self.deletions.answers.get_or_insert_async(&key, query);
-        if matches!(timeout(CHECK_TIMEOUT, answer).await, Ok(Ok(true))) {
+        if !matches!(timeout(CHECK_TIMEOUT, answer).await, Ok(Ok(false))) {
             Arc::make_mut(&mut summary).forget_content();
         }
         Some(summary)
