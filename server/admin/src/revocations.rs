@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use eider_base::clock;
 use eider_config::Config;
+use eider_core::account::changes::Mark;
 use eider_core::account::profile::restrict_name;
 use eider_storage::{
     Access, Cause, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Revocation, RevocationKind,
@@ -191,7 +192,7 @@ async fn apply_entries(
     let erasures = LostErasures::find(storage, config, erasures, &times).await?;
 
     let is_name = |one: &Revocation| RevocationKind::of(&one.subject) == RevocationKind::Names;
-    let names = lost.iter().filter(|one| is_name(one)).count();
+    let names = lost.iter().filter(|one| Mark::holds_name(one)).count();
     let is_undone =
         |one: &mut Revocation| !is_name(one) && undo_since.is_some_and(|since| one.at >= since);
     let undone = Vec::from_iter(lost.extract_if(.., is_undone));

@@ -70,7 +70,7 @@ fn edited(
             Event::Eof => return Ok(writer.into_inner()),
             Event::Start(tag) => match edit(tag.borrow()) {
                 Some(new) => writer.write_event(Event::Start(new))?,
-                None => drop(reader.read_to_end(tag.name())?),
+                None => _ = reader.read_to_end(tag.name())?,
             },
             Event::Empty(tag) => {
                 if let Some(new) = edit(tag) {
