@@ -1319,6 +1319,8 @@ var Conversations = class {
   #searched = /* @__PURE__ */ new Map();
   /** By group. @type {Map<string, Promise<void>>} */
   #describing = /* @__PURE__ */ new Map();
+  /** The conversations for which `hasWritten` is being stored. @type {Set<string>} */
+  #storingWritten = /* @__PURE__ */ new Set();
   /** @param {import('./cipher.js').Base} base */
   constructor(base) {
     this.#base = base;
@@ -1355,12 +1357,24 @@ var Conversations = class {
     return this.isEncrypted(address);
   }
   /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
-  async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
-    const { vault } = this.#base;
+  async note({ conversation, kind, sender, time }, stanza, { includesOwn } = {}) {
+    const { session, vault } = this.#base;
     const encrypted = stanza.getChild("encrypted", OMEMO);
     const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
     if (kind !== "message" || !encrypted?.getChild("payload")) return;
     if (!isFromThisDevice || includesOwn) await this.#turnOn(conversation, time);
+    if (sender === session.account) this.noteWritten(conversation);
+  }
+  /**
+   * Stores that the user has written, because her message can expire or be in no archive. It does nothing for a conversation
+   * that was never encrypted.
+   * @param {string} address
+   */
+  noteWritten(address) {
+    const known = this.get(address);
+    if (!known || known.hasWritten || this.#storingWritten.has(address)) return;
+    this.#storingWritten.add(address);
+    this.change(address, () => ({ hasWritten: true })).catch(this.#base.tools.logUnexpected).finally(() => this.#storingWritten.delete(address));
   }
   /** For encrypted messages that the user cannot read. They count as older than any choice of hers. @param {string} address */
   noteHidden(address) {
@@ -1571,9 +1585,12 @@ var Acceptance = class {
     for (const { on } of [contacts.renamed, groups.changed, groups.listed])
       on(() => this.changed.emit());
     feed.arrived.on(({ record }) => {
-      if (!this.#isOwnMessage(record) || this.#written.has(record.conversation)) return;
-      this.#written.add(record.conversation);
-      this.changed.emit();
+      const address = record.conversation;
+      if (this.#isOwnMessage(record) && !this.#written.has(address)) {
+        this.#written.add(address);
+        this.changed.emit();
+      }
+      if (this.#written.has(address)) conversations.noteWritten(address);
     });
   }
   /**
@@ -1588,20 +1605,19 @@ var Acceptance = class {
     const isImposed = group.membership === "subscriber" && !(group.bookmark && group.isLocal) && (!group.isListed || group.isAddedByUser);
     return !isImposed || this.#hasWritten(connection, address);
   }
-  /** It includes the user herself, and somebody whom she has added and who has not answered yet. @param {string} address */
+  /** It includes the user herself, and somebody whom she has added, unless he has refused. @param {string} address */
   #isContact(address) {
     const { contacts, session } = this.#base;
     const attrs = contacts.items.get(address)?.attrs;
-    const isAdded = attrs?.ask === "subscribe" || (0, import_chunk_RFGHASBJ.isTrue)(attrs?.approved);
+    const isAdded = attrs?.ask === "subscribe" || (0, import_chunk_RFGHASBJ.isTrue)(attrs?.approved) || contacts.hasAccepted(address);
     return address === session.account || contacts.seesPresence(address) || isAdded;
   }
   /** @param {Connection} connection @param {string} address */
   async #hasWritten(connection, address) {
-    const stored = this.#conversations.get(address);
-    if (stored?.hasWritten) return true;
+    if (this.#conversations.get(address)?.hasWritten) return true;
     if (!this.#written.has(address)) await this.#search(connection, address);
     if (!this.#written.has(address)) return false;
-    if (stored) await this.#conversations.change(address, () => ({ hasWritten: true }));
+    this.#conversations.noteWritten(address);
     return true;
   }
   /** @param {Connection} connection @param {string} address */
