@@ -121,7 +121,7 @@ async fn temporary_rooms_stay_closed(
     anna.send(b"<enable xmlns='urn:xmpp:sm:3' resume='true'/>")
         .await?;
     anna.until(|node| node.name == "enabled").await?;
-    ensure!(history(server, "bert", NEWS).await?.contains(">agenda<"));
+    ensure!(history(server, "anna", NEWS).await?.contains(">agenda<"));
 
     let backup = back_up(server, "backup").await?;
     let commands = [
@@ -154,7 +154,10 @@ async fn temporary_rooms_stay_closed(
     server.run()?;
     ensure!(!history(server, "anna", NEWS).await?.contains(">agenda<"));
     // Only the creator of a room can configure it.
-    create_temporary(&mut log_in(server, "bert").await?, NEWS).await?;
+    let mut bert = log_in(server, "bert").await?;
+    create_temporary(&mut bert, NEWS).await?;
+    let messages = history(server, "bert", NEWS).await?;
+    ensure!(messages.matches(">agenda<").count() == 1, "{messages}");
     Ok(())
 }
 
