@@ -245,16 +245,17 @@ async fn a_waiting_notification_shows_no_text_that_its_room_has_lost() -> Result
     tokio::time::sleep(CHECK_AFTER).await;
     first.answer(200, "");
 
-    loop {
-        let push = accept(&mut service).await?.to_string();
+    let kept = loop {
+        let push = accept(&mut service).await?;
+        let text = push.to_string();
         ensure!(
-            !push.contains("text-cleared") && !push.contains("text-ended"),
-            "{push}"
+            !text.contains("text-cleared") && !text.contains("text-ended"),
+            "{text}"
         );
-        if push.contains("text-kept") {
-            break;
+        if text.contains("text-kept") {
+            break push;
         }
-    }
+    };
 
     // If the database fails, nobody knows whether a room has lost the text.
     run("send first@conference.localhost text-again".to_owned()).await?;
@@ -271,9 +272,9 @@ async fn a_waiting_notification_shows_no_text_that_its_room_has_lost() -> Result
     tokio::time::sleep(CHECK_AFTER).await;
     again.answer(200, "");
     loop {
-        let push = accept(&mut service).await?.to_string();
-        ensure!(!push.contains("text-unknown"), "{push}");
-        if push.contains("kept@") {
+        let push = accept(&mut service).await?;
+        ensure!(!push.to_string().contains("text-unknown"), "{push}");
+        if push["tag"] == kept["tag"] {
             return Ok(());
         }
     }

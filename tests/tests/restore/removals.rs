@@ -15,7 +15,7 @@ use crate::commands::run;
 pub(super) const TEAM: &str = "team@conference.localhost";
 const LOBBY: &str = "lobby@conference.localhost";
 const GONE: &str = "gone@conference.localhost";
-const HISTORY: &str = "<query xmlns='urn:xmpp:mam:2'/>";
+pub(super) const HISTORY: &str = "<query xmlns='urn:xmpp:mam:2'/>";
 const SECRET: &str = "a-long-enough-secret\n";
 
 pub(super) async fn log_in(server: &Server, user: &str) -> Result<Client> {
@@ -23,7 +23,7 @@ pub(super) async fn log_in(server: &Server, user: &str) -> Result<Client> {
 }
 
 /// Sends a request, and returns its answer with the stanzas that precede it.
-async fn ask(client: &mut Client, to: &str, payload: &str) -> Result<String> {
+pub(super) async fn ask(client: &mut Client, to: &str, payload: &str) -> Result<String> {
     let request = format!("<iq type='set' id='q' to='{to}'>{payload}</iq>");
     client.send(request.as_bytes()).await?;
     let answer = client.until(|node| node.attr("id") == Some("q")).await?;

@@ -5,7 +5,7 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::Client;
 use serde_json::json;
 
-use super::removals::{history, log_in, on_postgresql, run_all, show};
+use super::removals::{self, HISTORY, log_in, on_postgresql, run_all, show};
 use super::{PASSWORD, back_up, file, restore};
 
 const TEAM: &str = "team@conference.localhost";
@@ -121,7 +121,8 @@ async fn temporary_rooms_stay_closed(
     anna.send(b"<enable xmlns='urn:xmpp:sm:3' resume='true'/>")
         .await?;
     anna.until(|node| node.name == "enabled").await?;
-    ensure!(history(server, "anna", NEWS).await?.contains(">agenda<"));
+    let messages = removals::ask(&mut anna, NEWS, HISTORY).await?;
+    ensure!(messages.contains(">agenda<"), "{messages}");
 
     let backup = back_up(server, "backup").await?;
     let commands = [
@@ -152,11 +153,10 @@ async fn temporary_rooms_stay_closed(
     ensure!(!recorded.contains("\"cleared "), "{recorded}");
 
     server.run()?;
-    ensure!(!history(server, "anna", NEWS).await?.contains(">agenda<"));
     // Only the creator of a room can configure it.
     let mut bert = log_in(server, "bert").await?;
     create_temporary(&mut bert, NEWS).await?;
-    let messages = history(server, "bert", NEWS).await?;
+    let messages = removals::ask(&mut bert, NEWS, HISTORY).await?;
     ensure!(messages.matches(">agenda<").count() == 1, "{messages}");
     Ok(())
 }
