@@ -100,6 +100,41 @@ async fn an_export_is_private_audited_and_the_same_without_a_server() -> Result<
 }
 
 #[tokio::test]
+async fn prosody_gets_the_waiting_messages_that_no_archive_has() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    // Bert sends no presence, so his messages wait.
+    let mut bert = Client::log_in(Transport::Direct, &server, ("bert", PASSWORD), "desk").await?;
+    let never = "<prefs xmlns='urn:xmpp:mam:2' default='never'><always/><never/></prefs>";
+    let answer = bert.ask("set", "prefs", never).await?;
+    assert_eq!(answer.attr("type"), Some("result"), "{answer}");
+    let mut anna = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    let messages = r#"<message type='chat' to='bert@localhost'><body>a"});\ü</body><x xmlns='urn:x'/></message>
+        <message type='chat' to='cleo@localhost'><body>archived</body></message>"#;
+    anna.send(messages.as_bytes()).await?;
+    anna.barrier().await?;
+
+    let export = server.directory.join("export");
+    let path = export.to_string_lossy();
+    run(&server, &["export", "--for", "prosody", &path]).await?;
+    let store = export.join("internal/localhost/offline");
+    assert!(!store.join("cleo.list").exists());
+    assert_eq!(mode(&store.join("bert.list"))?, 0o600);
+    let list = std::fs::read_to_string(store.join("bert.list"))?;
+    assert_eq!(list.lines().count(), 1, "{list}");
+    for part in [
+        r#"item({ ["key"] = "#,
+        r#"["to"] = "bert\064localhost"; "#,
+        r#"{ ["name"] = "body"; ["attr"] = { }; "a\034\125\041\059\092\195\188"; }; "#,
+        r#"{ ["name"] = "x"; ["attr"] = { ["xmlns"] = "urn\058x"; }; }; "#,
+    ] {
+        assert!(list.contains(part), "{part} is not in {list}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_waiting_mention_leaves_the_export_with_its_original() -> Result<()> {
     const ROOM: &str = "lounge@conference.localhost";
     let server = Server::start(Kind::Eider, "")?;

@@ -20,6 +20,7 @@ use eider_xmpp::sasl::scram::ScramHash;
 use eider_xmpp::{datetime, ns};
 
 use super::output::Output;
+use super::prosody::OfflineList;
 use super::uploads::Copier;
 use super::{Error, Export, Reader, settings};
 
@@ -37,8 +38,14 @@ impl Export {
         match self.storage.account_by_id(id).await? {
             None => self.skip(format!("{jid} was removed during the export")),
             Some(record) => {
+                let prosody = match (self.reader, files) {
+                    (Reader::Prosody, Some(copier)) => {
+                        Some(OfflineList::new(&copier.root, account))
+                    }
+                    _ => None,
+                };
                 // The XEP's schema puts offline messages first.
-                self.offline_messages(out, &record, &jid).await?;
+                self.offline_messages(out, &record, &jid, prosody).await?;
                 self.login(out, account, &record);
                 if self.reader != Reader::User {
                     self.settings(out, &jid, id, settings::OF_ACCOUNT).await?;

@@ -16,6 +16,7 @@ use eider_xmpp::payload::{forwarding, stanza_id};
 use eider_xmpp::stanza::{Child, Stanza};
 
 use super::output::Output;
+use super::prosody::OfflineList;
 use super::{Error, Export, PAGE_ROWS, Reader};
 
 /// The bytes of stanzas that one query reads, beyond the first stanza.
@@ -131,12 +132,14 @@ impl Export {
         }))
     }
 
-    /// Writes the messages that none of the account's clients has acknowledged.
+    /// Writes the messages that none of the account's clients has acknowledged. Those that are not archived also go to `prosody`,
+    /// which gets the others with the archive.
     pub(super) async fn offline_messages(
         &mut self,
         out: &mut Output,
         account: &LoginRecord,
         jid: &str,
+        mut prosody: Option<OfflineList<'_>>,
     ) -> Result<(), Error> {
         let host = jid.rsplit('@').next().unwrap_or(jid);
         let mut after = account.watermark.acked_up_to;
@@ -164,6 +167,17 @@ impl Export {
                 }
                 let delay = delay::fragment(host, message.at);
                 let id = stanza_id::fragment(jid, &message.id);
+                if !row.flags.archived
+                    && let Some(list) = &mut prosody
+                {
+                    let element = if message.is_imported {
+                        message.stanza.rewrite().append(&id).build().element()
+                    } else {
+                        message.stanza.element()
+                    };
+                    self.prosody_offline(list, &element, &message.id, message.at)
+                        .await?;
+                }
                 let mut stanza = message.stanza.rewrite().append(&delay);
                 // Only a message that is also in the archive gets a stanza-id.
                 if row.flags.archived || message.is_imported {
