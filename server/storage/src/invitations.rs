@@ -459,6 +459,16 @@ pub trait Invitations: Sql {
         Ok(!self.select(query).await?.is_empty())
     }
 
+    /// The hosts and localparts of a room's members whose account source has disabled them.
+    async fn invitation_suspended_members(
+        &self,
+        room: AccountId,
+    ) -> Result<Vec<(String, String)>, Error> {
+        let query = pauses::suspended_members(self.dialect(), room);
+        let rows = self.select(query).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
     /// Records that somebody has tried a paused link. Returns true only for the first attempt.
     async fn invitation_note_refusal(&self, id: &str) -> Result<bool, Error> {
         let sql = "UPDATE invitation SET note = 'refused' WHERE id = $1 AND note IS NULL";

@@ -170,27 +170,42 @@ async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_keeps_invitations
 }
 
 #[tokio::test]
-async fn an_invitation_for_an_administrator_is_paused_when_its_token_expires() -> Result<()> {
+async fn only_an_invitation_for_one_ordinary_account_outlasts_its_token() -> Result<()> {
     let server = start().await?;
     set_admins(&server, "'root@localhost', 'deputy@localhost'", "").await?;
     let token = server.token("app --scope all").await?;
-    let invite = async |name: &str| {
-        let answer = server.api(&token, "invitation-create", json!({ "name": name }));
+    let room = "team@conference.localhost";
+    let create = format!("room create {room} --owner anna@localhost");
+    eider(&server, &create).await?;
+    let invite = async |arguments: Value| {
+        let answer = server.api(&token, "invitation-create", arguments);
         link(&answer.await?.body)
     };
-    let (deputy, bert) = (invite("deputy").await?, invite("bert").await?);
-    get(&server, &deputy, "").await?.expect(200, &[]);
+    let bert = invite(json!({ "name": "bert" })).await?;
+    let others = [
+        invite(json!({ "name": "deputy" })).await?,
+        invite(json!({ "uses": 2 })).await?,
+        invite(json!({ "from": "anna@localhost", "room": room })).await?,
+    ];
+    for path in &others {
+        get(&server, path, "").await?.expect(200, &[]);
+    }
 
     let file = server.directory.join("data/eider.sqlite");
     rusqlite::Connection::open(file)?.execute_batch("UPDATE api_token SET expires_at = 1")?;
-    get(&server, &deputy, "").await?.expect(404, &[]);
+    for path in &others {
+        get(&server, path, "").await?.expect(404, &[]);
+    }
     get(&server, &bert, "").await?.expect(200, &[]);
 
     let links = server.json_rows(&["invite", "list"])?;
-    let paused = links.iter().find(|one| one["paused"].is_string());
-    let id = paused.and_then(|one| one["id"].as_str()).context("no id")?;
-    eider(&server, &format!("invite adopt -- {id}")).await?;
-    get(&server, &deputy, "").await?.expect(200, &[]);
+    for paused in links.iter().filter(|one| one["paused"].is_string()) {
+        let id = paused["id"].as_str().context("no id")?;
+        eider(&server, &format!("invite adopt -- {id}")).await?;
+    }
+    for path in &others {
+        get(&server, path, "").await?.expect(200, &[]);
+    }
     Ok(())
 }
 

@@ -190,7 +190,7 @@ async fn the_absence_of_an_inactive_user_without_an_id_is_recorded() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn removing_a_suspended_account_closes_the_links_from_before_its_suspension() -> Result<()> {
+async fn a_suspension_pauses_earlier_links_into_a_room_and_a_removal_closes_them() -> Result<()> {
     const ROOM: &str = "team@conference.other.localhost";
     let (service, config) = start().await?;
     // Only a host without a source has invitations.
@@ -222,9 +222,17 @@ async fn removing_a_suspended_account_closes_the_links_from_before_its_suspensio
             listed.iter().map(|link| link["room"] == ROOM),
         ))
     };
+    let are_paused = || {
+        let listed = server.json_rows(&["invite", "list"])?;
+        anyhow::Ok(Vec::from_iter(
+            listed.iter().map(|link| link["paused"].is_string()),
+        ))
+    };
     assert_eq!(have_room()?, [true, true]);
+    assert_eq!(are_paused()?, [false, true]);
     run(&server, "user remove mia@localhost", "").await?;
     assert_eq!(have_room()?, [true, false]);
+    assert_eq!(are_paused()?, [false, false]);
     Ok(())
 }
 

@@ -67,6 +67,8 @@ pub enum GrantProblem {
     Narrowed,
     #[error("somebody who may have the link was removed from its group")]
     MemberRemoved,
+    #[error("a member of its room is suspended by her account source, so create a new link")]
+    MemberSuspended,
 }
 
 /// What the database says about a creator now.
@@ -243,7 +245,7 @@ impl<'a> Grants<'a> {
     }
 
     /// Checks that a creator can still act at all: an account can log in, and a token is not paused. An expired token counts:
-    /// programs replace their tokens regularly, and that must not end the invitations that they have handed out.
+    /// programs replace their tokens regularly, and that must not end the plain invitations that they have handed out.
     ///
     /// # Errors
     /// Why the creator cannot.

@@ -68,6 +68,22 @@ pub(super) fn of_room_members(dialect: Dialect, room: AccountId, jids: &[String]
     statement!(pause(&joins, &condition), room, jids)
 }
 
+/// Splits each member's address, so that the index of accounts finds her.
+pub(super) fn suspended_members(dialect: Dialect, room: AccountId) -> Statement {
+    let (localpart, host) = match dialect {
+        Dialect::Sqlite => (
+            "substr(r.jid, 1, instr(r.jid, '@') - 1)",
+            "substr(r.jid, instr(r.jid, '@') + 1)",
+        ),
+        Dialect::Postgres => ("split_part(r.jid, '@', 1)", "split_part(r.jid, '@', 2)"),
+    };
+    let sql = format!(
+        "SELECT a.host, a.localpart FROM room_affiliation r JOIN account a ON a.host = {host} AND a.localpart = {localpart}
+         WHERE r.room = $1 AND r.affiliation IN ('member', 'admin', 'owner') AND a.disabled = 2"
+    );
+    statement!(sql, room)
+}
+
 /// The statements of [`super::Invitations::invitation_exclude_account`].
 pub(crate) async fn account_exclusion<S: Sql + ?Sized>(
     sql: &S,

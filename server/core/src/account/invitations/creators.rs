@@ -1,4 +1,4 @@
-//! Decides whether a link is paused, because its creator could no longer create it, or a removed member may have it.
+//! Decides whether a link is paused, because its creator could no longer create it, or a former member may have it.
 
 use std::collections::HashMap;
 
@@ -40,7 +40,29 @@ impl<'a> LinkCheck<'a> {
         if !link.terms.groups.is_empty() && self.storage.invitation_is_paused(&link.id).await? {
             return Ok(Some(GrantProblem::MemberRemoved));
         }
+        if self.precedes_suspension(link).await? {
+            return Ok(Some(GrantProblem::MemberSuspended));
+        }
         self.creator_problem(link).await
+    }
+
+    /// Whether a member of the link's room has been suspended since the link was created. A suspension closes no link, because
+    /// the source may be mistaken. Groups need no such check: a host with a source has no invitations.
+    async fn precedes_suspension(&self, link: &InvitationRecord) -> Result<bool, Error> {
+        let Some(room) = link.terms.room else {
+            return Ok(false);
+        };
+        let mut members = Vec::new();
+        for (host, localpart) in self.storage.invitation_suspended_members(room).await? {
+            members.push(Account { localpart, host });
+        }
+        if members.is_empty() {
+            return Ok(false);
+        }
+
+        let marks = Vec::from_iter(members.iter().map(Mark::Disabled));
+        let times = Mark::times(&marks, self.storage).await?;
+        Ok(times.into_iter().flatten().any(|at| at >= link.created_at))
     }
 
     /// Why a link's creator has no right to it, if that is so.
@@ -80,11 +102,13 @@ impl<'a> LinkCheck<'a> {
         {
             return Ok(Some(GrantProblem::Demoted));
         }
-        // An invitation for a name with special rights would let an expired token regain rights, as a reset link would.
+        // Only an invitation for one ordinary account outlasts its token. Any other would let the token's holder keep rights.
+        let is_plain = link.terms.groups.is_empty()
+            && link.terms.room.is_none()
+            && link.terms.extra_uses == 0
+            && !named.is_some_and(|account| account.is_privileged(self.config));
         let now = clock::timestamp();
-        if matches!(rights, Rights::Token { expires_at, .. } if *expires_at <= now)
-            && named.is_some_and(|account| account.is_privileged(self.config))
-        {
+        if !is_plain && matches!(rights, Rights::Token { expires_at, .. } if *expires_at <= now) {
             return Ok(Some(GrantProblem::Expired));
         }
         Ok(self.grants.check_link(rights, link, now).err())

@@ -155,6 +155,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("invitation_note_refusal", "by token"),
     ("invitation_pause_for_group", "administrators only"),
     ("invitation_pause_for_room", "takes a room's key"),
+    ("invitation_suspended_members", "takes a room's key"),
     ("invitation_sweep", "internal"),
     ("archive_resolve", "by the commit's own ticket"),
     ("sessions_saved", "internal, at startup"),
