@@ -118,13 +118,14 @@ let provider = newProvider();
 async function interact(request, response) {
   const { params } = await provider.interactionDetails(request, response);
   if (request.method === "GET") return response.setHeader("content-type", "text/html").end(FORM);
-  const accountId = new URLSearchParams(await text(request)).get("user");
+  const form = new URLSearchParams(await text(request));
+  const accountId = form.get("user");
   if (disabled.has(accountId))
     return provider.interactionFinished(request, response, { error: "access_denied" });
   const grant = new provider.Grant({ accountId, clientId: "eider" });
   grant.addOIDCScope(params.scope);
   return provider.interactionFinished(request, response, {
-    login: { accountId },
+    login: { accountId, ts: Math.floor(Date.now() / 1000) - Number(form.get("age")) },
     consent: { grantId: await grant.save() },
   });
 }
@@ -188,12 +189,12 @@ const commands = {
       .setProtectedHeader({ alg: "ES256", kid: key.kid, ...header })
       .sign(secret);
   },
-  /** Does what a browser does at the provider, and returns the URL to which it is sent back. */
-  async browse({ url, subject }) {
+  /** Does what a browser does at the provider, with a login `age` seconds ago. Returns the URL to which it is sent back. */
+  async browse({ url, subject, age = 0 }) {
     const cookies = new Map();
     while (url.startsWith(ISSUER)) {
       const form = url.includes("/interaction/")
-        ? { method: "POST", body: new URLSearchParams({ user: subject }) }
+        ? { method: "POST", body: new URLSearchParams({ user: subject, age }) }
         : {};
       const headers = { cookie: [...cookies.values()].join("; ") };
       const response = await fetch(url, { ...form, headers, redirect: "manual" });

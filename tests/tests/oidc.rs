@@ -3,6 +3,7 @@
 mod bearer;
 mod company;
 mod ended_sessions;
+mod logout;
 mod sign_in;
 
 use std::time::{Duration, Instant};

@@ -65,7 +65,8 @@ pub async fn show(
     let query = Form::parse(query.unwrap_or_default().as_bytes());
     let named = config.host(query.get("sign_in"));
     if let Some(host) = named.filter(|host| sign_in::has_provider(host)) {
-        let begun = sign_in::begin(&pages, texts, &host.name, query.get("then") == "chat").await;
+        let opens_chat = query.get("then") == "chat";
+        let begun = sign_in::begin(&pages, texts, &headers, &host.name, opens_chat).await;
         return begun
             .unwrap_or_else(|problem| login_page(texts, &config, Some(host), "", Some(problem)));
     }
@@ -83,7 +84,9 @@ pub async fn show(
         let expired = Problem::new(StatusCode::FORBIDDEN, &texts.login_expired);
         return login_page(texts, &config, host, "", Some(expired));
     };
-    let response = match Session::sign_in(&pages, &visitor, &pending, &query).await {
+    let session = Session::sign_in(&pages, &visitor, &pending, &query).await;
+    let has_succeeded = session.is_ok();
+    let response = match session {
         Ok(session) if opens_chat => match session.open_chat().await {
             Ok(redirect) => redirect,
             Err(problem) => session.overview(Err(problem)).await,
@@ -97,8 +100,7 @@ pub async fn show(
             Some(problem),
         ),
     };
-    // The sign-in is over, whether or not it has succeeded, so its cookie is cleared.
-    sign_in::set_cookie(response, "")
+    sign_in::end(response, &pending, has_succeeded)
 }
 
 /// Handles all forms of the page. Each names its `action`, and all but the login form carry a ticket.

@@ -35,7 +35,8 @@ pub fn precedes(form: &Form, time: Timestamp) -> bool {
 /// Ends the validity of the forms that the browser has been shown, except those of `next_page`.
 pub fn log_out(next_page: impl FnOnce() -> Response) -> Response {
     let now = clock::timestamp().0.to_string();
-    layout::with_cookie(next_page(), LOGOUT_COOKIE, &now, LOGOUT_SECONDS)
+    let response = layout::with_cookie(next_page(), LOGOUT_COOKIE, &now, LOGOUT_SECONDS);
+    sign_in::note_logout(response)
 }
 
 /// Whether the user has logged out in this browser since the form was shown.

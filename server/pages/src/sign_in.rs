@@ -2,13 +2,13 @@
 //!
 //! An encrypted cookie ties the provider's response to the browser that began the sign-in. The server keeps no state.
 
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use eider_base::clock;
 use eider_config::sources::SourceKind;
 use eider_config::{Config, Host};
 use eider_sources::Fault;
-use eider_sources::oidc::{AuthenticatedUser, PendingSignIn, Rejected};
+use eider_sources::oidc::{AuthenticatedUser, Logout, PendingSignIn, Rejected};
 use serde::{Deserialize, Serialize};
 
 use crate::Pages;
@@ -19,6 +19,7 @@ use crate::request::{Form, Visitor};
 
 /// The cookie's name. Because of the prefix `__Host-`, browsers let no other domain set it, not even a subdomain.
 const COOKIE: &str = "__Host-eider-sign-in";
+const COOKIE_SECONDS: u32 = 900;
 /// Finishing a sign-in takes up to this many requests to the provider, so it gets this many times the source's `timeout_ms`.
 const REQUESTS: u32 = 4;
 
@@ -52,16 +53,31 @@ pub fn button(texts: &Texts, config: &Config, host: &str) -> Html {
     )
 }
 
-/// Sets the cookie, or deletes it if `value` is empty.
-pub fn set_cookie(response: Response, value: &str) -> Response {
-    let seconds = if value.is_empty() { 0 } else { 900 };
-    with_cookie(response, COOKIE, value, seconds)
+/// Makes the browser's next sign-in ask the provider to authenticate the user again.
+pub fn note_logout(response: Response) -> Response {
+    with_header(response, Logout::set_cookie())
+}
+
+/// Deletes the cookie of a sign-in that is over. That of a logout before it stays until a sign-in succeeds.
+pub fn end(response: Response, pending: &PendingSignIn, has_succeeded: bool) -> Response {
+    let response = with_cookie(response, COOKIE, "", 0);
+    if has_succeeded && pending.logout.is_some() {
+        return with_header(response, Logout::delete_cookie());
+    }
+    response
+}
+
+fn with_header(mut response: Response, set_cookie: String) -> Response {
+    let value = HeaderValue::try_from(set_cookie).expect("the value is ASCII");
+    response.headers_mut().append(header::SET_COOKIE, value);
+    response
 }
 
 /// Sends the browser to the provider.
 pub async fn begin(
     pages: &Pages,
     texts: &Texts,
+    headers: &HeaderMap,
     host: &str,
     opens_chat: bool,
 ) -> Result<Response, Problem> {
@@ -69,7 +85,9 @@ pub async fn begin(
     let source = streams.accounts.sources().of(host);
     let oidc = source.as_ref().and_then(|source| source.oidc());
     let oidc = oidc.ok_or_else(|| Problem::unavailable(texts, &"the source cannot be opened"))?;
-    let begun = oidc.begin_sign_in(&page, &*streams.random).await;
+    let cookies = headers.get_all(header::COOKIE).into_iter();
+    let logout = Logout::from_cookies(cookies.map(HeaderValue::as_bytes));
+    let begun = oidc.begin_sign_in(&page, logout, &*streams.random).await;
     let (url, pending) = begun.map_err(|error| Problem::unavailable(texts, &error))?;
     let response = (StatusCode::SEE_OTHER, [(header::LOCATION, url)]).into_response();
     let sealed = pages.tickets.seal(
@@ -79,7 +97,7 @@ pub async fn begin(
         },
         clock::timestamp(),
     );
-    Ok(set_cookie(response, &sealed))
+    Ok(with_cookie(response, COOKIE, &sealed, COOKIE_SECONDS))
 }
 
 /// The value of a request's cookie.

@@ -6,6 +6,7 @@
 
 mod claims;
 mod grant;
+mod logout;
 mod provider;
 mod sign_in;
 
@@ -16,6 +17,7 @@ use async_trait::async_trait;
 use eider_config::Host;
 use eider_xmpp::jid::BareJid;
 pub use grant::{GrantStatus, Grants, Recorded, ReplacedToken};
+pub use logout::Logout;
 use serde_json::Value;
 pub use sign_in::PendingSignIn;
 

@@ -162,6 +162,8 @@ export async function logOut() {
     // An untrusted login has not warned of the keys and messages that an earlier, trusted one has left.
     const owner = session.get()?.isTrusted ? client().address : undefined;
     isLoggingOut = true;
+    // The next sign-in at a provider then asks for the password: server/sources/src/oidc/logout.rs.
+    document.cookie = `eider_logout=${Date.now()}; Max-Age=34560000; Path=/; SameSite=Lax`;
     logouts.postMessage(client().address);
     forgetEmoji();
     localStorage.removeItem(ACCOUNT);

@@ -118,6 +118,8 @@ export function clearAtLogout(converse) {
     };
 
     api.listen.on('logout', () => {
+        // The next sign-in at a provider then asks for the password: server/sources/src/oidc/logout.rs.
+        document.cookie = `eider_logout=${Date.now()}; Max-Age=34560000; Path=/; SameSite=Lax`;
         // The next user must find neither the password in the form nor the recent chats.
         Promise.all([clearAll(converse, KEPT), clearOwnPage(owner)]).finally(() =>
             location.replace(location.pathname),

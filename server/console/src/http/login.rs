@@ -14,7 +14,7 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::middleware::Next;
-use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::response::{AppendHeaders, IntoResponse as _, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use eider_admin::audit;
@@ -22,6 +22,7 @@ use eider_admin::operations::{Caller, Limit};
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::clock;
 use eider_net::stream::{StreamParts, WebLogin, WebRefusal, password_fingerprint};
+use eider_sources::oidc::Logout;
 use eider_storage::{AuditEntry, LoginRecord};
 use eider_xmpp::jid::BareJid;
 use serde_json::{Value, json};
@@ -162,6 +163,10 @@ fn redirect(
     (cookie, Redirect::to(target)).into_response()
 }
 
+fn with_cookie(response: Response, set_cookie: String) -> Response {
+    (AppendHeaders([(header::SET_COOKIE, set_cookie)]), response).into_response()
+}
+
 async fn log_in(
     State(internal): State<Arc<Internal>>,
     Extension(peer): Extension<Peer>,
@@ -184,13 +189,17 @@ async fn log_in(
             .or_insert_with(|| begun.next.clone());
     }
     match begin_session(&internal, &form, begun.as_ref(), peer).await {
-        Ok(ticket) => redirect(
-            &internal,
-            Some(&ticket),
-            peer,
-            &headers,
-            own_page(form.get("next").map(String::as_str)),
-        ),
+        Ok(ticket) => {
+            let target = own_page(form.get("next").map(String::as_str));
+            let response = redirect(&internal, Some(&ticket), peer, &headers, target);
+
+            // A link or a password leaves the old session at the provider as it is.
+            let used_provider = form.contains_key("response") && !form.contains_key("link");
+            if used_provider && begun.is_some_and(|begun| begun.follows_logout()) {
+                return with_cookie(response, Logout::delete_cookie());
+            }
+            response
+        }
         Err(failure) => refusal(&internal, &failure, form),
     }
 }
@@ -368,5 +377,6 @@ async fn log_out(
         let entry = entry_of(&caller, "console-logout", Value::Null);
         internal.audit.record(&parts.storage, entry).await;
     }
-    redirect(&internal, None, peer, &headers, PATH)
+    let response = redirect(&internal, None, peer, &headers, PATH);
+    with_cookie(response, Logout::set_cookie())
 }

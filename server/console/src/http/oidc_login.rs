@@ -3,14 +3,14 @@
 //! The provider sends the browser back to the login page, which posts the response to itself: the console's cookies are only sent
 //! with its own requests. An encrypted cookie ties that response to the browser that began the sign-in.
 
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
 use eider_admin::grant::later;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::clock;
 use eider_config::sources::SourceKind;
 use eider_config::{Config, Host};
-use eider_sources::oidc::{AuthenticatedUser, PendingSignIn, Rejected};
+use eider_sources::oidc::{AuthenticatedUser, Logout, PendingSignIn, Rejected};
 use serde::{Deserialize, Serialize};
 
 use super::login::{PATH, parse};
@@ -29,6 +29,12 @@ pub(super) struct SignInState {
     pub next: String,
     /// In microseconds.
     expires: i64,
+}
+
+impl SignInState {
+    pub(super) fn follows_logout(&self) -> bool {
+        self.pending.logout.is_some()
+    }
 }
 
 /// The hosts whose provider the login page offers.
@@ -94,8 +100,10 @@ pub(super) async fn begin(
     let origin = origin
         .ok_or_else(|| Failure::new(FailureKind::Usage, "the request has no Origin header"))?;
     let redirect_uri = format!("{origin}{PATH}");
+    let cookies = headers.get_all(header::COOKIE).into_iter();
+    let logout = Logout::from_cookies(cookies.map(HeaderValue::as_bytes));
     let (url, pending) = oidc
-        .begin_sign_in(&redirect_uri, &*parts.random)
+        .begin_sign_in(&redirect_uri, logout, &*parts.random)
         .await
         .map_err(failure)?;
     let expires = later(clock::timestamp(), VALID_SECONDS).0;

@@ -13,7 +13,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eider_base::random;
 use serde::{Deserialize, Serialize};
 
-use super::{AuthenticatedUser, Evidence, Oidc, Rejected, claims};
+use super::{AuthenticatedUser, Evidence, Logout, Oidc, Rejected, claims};
 use crate::tokens::claim;
 
 /// The secrets of one sign-in. The browser stores them, encrypted, until it returns from the provider.
@@ -27,6 +27,21 @@ pub struct PendingSignIn {
     nonce: String,
     /// The PKCE secret. The login URL has only its hash, and the code cannot be redeemed without it.
     verifier: String,
+    /// The logout because of which the provider must authenticate the user again.
+    pub logout: Option<Logout>,
+}
+
+/// The value of the parameter `prompt`.
+fn prompt(issuer: &str, asks_consent: bool, follows_logout: bool) -> Option<&'static str> {
+    // Google rejects `login`, and Microsoft Entra ID rejects a list.
+    let asks_login = follows_logout && !issuer.starts_with("https://accounts.google.com");
+    let accepts_list = !issuer.starts_with("https://login.microsoftonline.");
+    match (asks_login, asks_consent) {
+        (true, true) if accepts_list => Some("login consent"),
+        (true, _) => Some("login"),
+        (false, true) => Some("consent"),
+        (false, false) => None,
+    }
 }
 
 impl Oidc {
@@ -35,6 +50,7 @@ impl Oidc {
     pub async fn begin_sign_in(
         &self,
         page: &str,
+        logout: Option<Logout>,
         source: &(dyn SecureRandom + Send + Sync),
     ) -> Result<(String, PendingSignIn), Rejected> {
         // The provider's published metadata has the addresses of its endpoints.
@@ -50,7 +66,9 @@ impl Oidc {
             state: random::token::<16>(source),
             nonce: random::token::<16>(source),
             verifier: random::token::<32>(source),
+            logout,
         };
+        let prompt = prompt(&settings.issuer, settings.prompt_consent, logout.is_some());
         let challenge = URL_SAFE_NO_PAD.encode(digest(&SHA256, pending.verifier.as_bytes()));
         let query = form_urlencoded::Serializer::new(String::new())
             .append_pair("response_type", "code")
@@ -63,7 +81,9 @@ impl Oidc {
             .append_pair("code_challenge_method", "S256")
             // Google's replacement for the scope `offline_access`. Other providers ignore it (RFC 6749 §3.1).
             .append_pair("access_type", "offline")
-            .extend_pairs(settings.prompt_consent.then_some(("prompt", "consent")))
+            .extend_pairs(prompt.map(|value| ("prompt", value)))
+            // Some providers know only one of `prompt=login` and `max_age`. The latter also requests the claim `auth_time`.
+            .extend_pairs(logout.is_some().then_some(("max_age", "0")))
             .finish();
         let endpoint = published.endpoints.authorization_endpoint.as_deref();
         let endpoint = endpoint
@@ -98,6 +118,9 @@ impl Oidc {
         let party = claims["azp"].as_str().unwrap_or(&settings.client_id);
         if claims["nonce"] != pending.nonce.as_str() || party != settings.client_id {
             return Err(Rejected::invalid("the ID token is for another sign-in"));
+        }
+        if let Some(logout) = pending.logout {
+            logout.check(&claims)?;
         }
         // Some providers put the user name (the claim that `name_claim` selects) or the groups only into the userinfo. It is
         // requested in any case, but a failure matters only if the ID token lacks something that is needed.
