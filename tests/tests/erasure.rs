@@ -30,6 +30,19 @@ const AGAIN: &str = "erased an account again";
 /// Anna's nickname, resource and text.
 const TRACES: [&str; 3] = ["nightingale", "annas-desk", "unmistakable"];
 
+/// Logs anna in, and lets her join a room and write `text`, which is also the message's id.
+async fn write_as_anna(server: &Server, room: &str, text: &str) -> Result<()> {
+    let [nick, resource, _] = TRACES;
+    let mut anna = Client::log_in(Transport::Direct, server, ("anna", PASSWORD), resource).await?;
+    let stanzas = format!(
+        "<presence to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
+         <message type='groupchat' to='{room}' id='{text}'><body>{text}</body></message>"
+    );
+    anna.send(stanzas.as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some(text)).await?;
+    Ok(())
+}
+
 /// Lets anna write in bert's room, and returns a backup of that.
 async fn backup_with_anna(server: &Server) -> Result<PathBuf> {
     let users = ["anna", "bert"].map(str::to_owned);
@@ -40,14 +53,7 @@ async fn backup_with_anna(server: &Server) -> Result<PathBuf> {
         "",
     )
     .await?;
-    let [nick, resource, text] = TRACES;
-    let mut anna = Client::log_in(Transport::Direct, server, ("anna", PASSWORD), resource).await?;
-    let stanzas = format!(
-        "<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
-         <message type='groupchat' to='{ROOM}' id='m'><body>{text}</body></message>"
-    );
-    anna.send(stanzas.as_bytes()).await?;
-    anna.until(|node| node.attr("id") == Some("m")).await?;
+    write_as_anna(server, ROOM, TRACES[2]).await?;
     let backup = server.directory.join("backup");
     run(server, &format!("backup {}", backup.display()), "").await?;
     Ok(backup)
@@ -158,7 +164,44 @@ async fn an_erasure_is_repeated_for_a_host_that_is_not_served_after_the_restore(
     let left = run(&server, "user list --names", "").await?;
     ensure!(left == "bert@localhost\n", "{left}");
     server.terminate()?;
-    has_no_traces(&server.directory.join("data/eider.sqlite"))
+    has_no_traces(&server.directory.join("data/eider.sqlite"))?;
+    erase_while_a_host_is_removed(&server).await
+}
+
+/// Anna is erased while a room with her message is not served. When its host returns, her name has a new holder.
+async fn erase_while_a_host_is_removed(server: &Server) -> Result<()> {
+    const OTHER_ROOM: &str = "r@conference.other.localhost";
+    let one_host = std::fs::read_to_string(server.config_file())?;
+    let both_hosts = format!("{one_host}\n[[hosts]]\nname = 'other.localhost'\n");
+    std::fs::write(server.config_file(), &both_hosts)?;
+    server.run()?;
+    let anna = ["anna".to_owned()];
+    server.add_accounts(&anna, PASSWORD).await?;
+    let create = format!("room create {OTHER_ROOM} membersonly=0 --owner bert@localhost");
+    run(server, &create, "").await?;
+    write_as_anna(server, OTHER_ROOM, "former-holder").await?;
+
+    std::fs::write(server.config_file(), one_host)?;
+    run(server, "reload", "").await?;
+    let said = run(server, "user erase anna@localhost --room-messages", "").await?;
+    ensure!(said.contains("(messages: 0, rooms: 0)"), "{said}");
+    server.add_accounts(&anna, PASSWORD).await?;
+    write_as_anna(server, ROOM, "new-holder").await?;
+
+    std::fs::write(server.config_file(), both_hosts)?;
+    run(server, "reload", "").await?;
+    logged(server, "erased the room messages of a removed account", 1).await?;
+    let mut bert = Client::log_in(Transport::Direct, server, ("bert", PASSWORD), "desk").await?;
+    let (ids, all) = history(&mut bert, OTHER_ROOM, "").await?;
+    ensure!(!ids.is_empty(), "{all}");
+    ensure!(
+        !all.contains("former-holder") && !all.contains(TRACES[0]),
+        "{all}"
+    );
+    let (_, all) = history(&mut bert, ROOM, "").await?;
+    ensure!(all.contains("new-holder"), "{all}");
+    Client::log_in(Transport::Direct, server, ("anna", PASSWORD), "desk").await?;
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -15,6 +15,7 @@ mod files;
 pub mod list;
 pub(crate) mod lookup;
 mod senders;
+mod waiting;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -41,9 +42,6 @@ use crate::protocol::Failure;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The accounts that are read at once in the search after a restore.
 const PAGE: u32 = 1_000;
-/// The key of `meta` with the entries whose messages are in rooms that are not served. They do not stay due, because a starting
-/// member waits for the due ones.
-const WAITING_KEY: &str = "erasures_waiting";
 
 /// The rooms in which an account's messages are erased.
 #[derive(
@@ -78,7 +76,7 @@ impl Eraser {
         let done = self.delete(config, account, scope).await?;
         // The entry is added after the deletion, so that no backup contains both the entry and the account.
         let jid = account.jid();
-        let added = list::add(&*self.storage, &config.data_directory, &jid, scope).await;
+        let added = list::add(&*self.storage, config, &jid, scope).await;
         added.map_err(|failure| {
             failure.hint(
                 "the account is gone, but a restore could bring it back; run the command again",
@@ -120,6 +118,7 @@ impl Eraser {
                 config,
                 sender: &sender,
                 host: (scope == RoomScope::Host).then_some(account.host.as_str()),
+                until: None,
             };
             // Retract the messages without a reason, and also remove the sender from their tombstones.
             messages = retraction.run(None, true).await?;
@@ -157,10 +156,14 @@ impl Eraser {
             .upload_end_kept(&account.jid(), Timestamp(i64::MAX), Cause::Request)
             .await?;
         while self.storage.sweep(Timestamp::default()).await? > 0 {}
+        self.forget_deleted_words().await;
+        Ok(())
+    }
+
+    async fn forget_deleted_words(&self) {
         if let Err(error) = self.storage.forget_deleted_words(IndexSize::Small).await {
             tracing::warn!(%error, "the search index keeps an erased account's words until maintenance rebuilds it");
         }
-        Ok(())
     }
 
     /// Returns false if there is no such account.
@@ -188,7 +191,7 @@ impl Eraser {
                 tokio::select! {
                     () = changes.next(&*self.storage) => {}
                     Ok(()) = config.changed() => {
-                        if matches!(self.storage.meta_get(WAITING_KEY).await, Ok(None)) {
+                        if waiting::read(&*self.storage).await.is_ok_and(|entries| entries.is_empty()) {
                             continue;
                         }
                     }
@@ -225,49 +228,82 @@ impl Eraser {
         Ok(())
     }
 
-    /// Erases the room messages of senders without an account, and stores the entries that have to wait for a room to be served.
+    /// Erases the room messages of the due and the waiting entries, and stores those that have to wait for a room to be served.
     async fn erase_room_messages(
         &self,
         config: &Arc<Config>,
         due: &[String],
     ) -> Result<(), Failure> {
-        let stored = self
-            .storage
-            .meta_get(WAITING_KEY)
-            .await?
-            .unwrap_or_default();
-        let stored = String::from_utf8_lossy(&stored);
-        let mut entries = Vec::from_iter(stored.lines().map(str::to_owned));
+        let mut entries = Vec::from_iter(waiting::read(&*self.storage).await?);
         entries.extend_from_slice(due);
         let erasures = DueErasures::parse(&entries);
         if !erasures.include_rooms() {
             return Ok(());
         }
 
-        let found = senders::find(&*self.storage, config, &erasures).await?;
-        for (account, scope) in found.removed {
-            self.delete(config, &account, Some(scope)).await?;
-            tracing::warn!(
-                account = account.jid(),
-                "erased the room messages of a removed account again after a restore"
-            );
+        let restored = DueErasures::parse(due);
+        let mut digests = BTreeSet::new();
+        for (jid, sender) in senders::find(&*self.storage, config, &erasures).await? {
+            let Ok(address) = BareJid::parse(&jid) else {
+                continue;
+            };
+            let account = Account::of(&address);
+            let mut messages = 0;
+            // A restore also brings back the other leftovers of a removed account. They are found by the address alone, so they
+            // are deleted only if the name has had no later holder.
+            if let Some(Some(scope)) = restored.widest_since(&jid, sender.wrote_at) {
+                let holder = self
+                    .storage
+                    .account_login(&account.host, &account.localpart);
+                if holder.await?.is_none() {
+                    messages += self.delete(config, &account, Some(scope)).await?.1.messages;
+                }
+            }
+            for (at, scope) in erasures.of(&jid) {
+                if let Some(scope) = scope {
+                    messages += self.retract_until(config, &address, scope, at).await?;
+                }
+            }
+            if messages > 0 {
+                self.forget_deleted_words().await;
+                tracing::warn!(
+                    account = jid,
+                    messages,
+                    "erased the room messages of a removed account"
+                );
+            }
+            if sender.is_waiting {
+                digests.extend(erasures.salts.iter().map(|salt| list::digest(salt, &jid)));
+            }
         }
 
-        let mut digests = BTreeSet::new();
-        for salt in &erasures.salts {
-            digests.extend(found.waiting.iter().map(|jid| list::digest(salt, jid)));
-        }
-        let mut waiting = BTreeSet::from_iter(entries.iter().map(String::as_str));
-        waiting.retain(|text| {
-            list::Entry::parse(text).is_some_and(|entry| digests.contains(entry.digest))
-        });
-        if waiting.is_empty() {
-            self.storage.meta_remove(WAITING_KEY).await?;
-        } else {
-            let lines = Vec::from_iter(waiting).join("\n");
-            self.storage.meta_set(WAITING_KEY, lines.as_bytes()).await?;
-        }
-        Ok(())
+        let (unfinished, finished): (Vec<String>, Vec<String>) =
+            entries.iter().cloned().partition(|text| {
+                list::Entry::parse(text).is_some_and(|entry| digests.contains(entry.digest))
+            });
+        waiting::update(&*self.storage, &unfinished, &finished).await
+    }
+
+    /// Erases a sender's messages in the served rooms up to the time of its erasure, and returns their number.
+    async fn retract_until(
+        &self,
+        config: &Config,
+        sender: &BareJid,
+        scope: RoomScope,
+        until: Timestamp,
+    ) -> Result<u64, Failure> {
+        let retraction = Retraction {
+            rooms: self
+                .rooms
+                .as_ref()
+                .ok_or_else(crate::commands::not_running)?,
+            storage: &*self.storage,
+            config,
+            sender,
+            host: (scope == RoomScope::Host).then_some(sender.domain()),
+            until: Some(until),
+        };
+        Ok(retraction.run(None, true).await?.messages)
     }
 }
 

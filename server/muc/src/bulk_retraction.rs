@@ -4,8 +4,8 @@
 //! repeated, and no progress is stored.
 
 use eider_base::{clock, tasks};
-use eider_core::peers::messages::{RetractMessage, RetractPage};
-use eider_storage::{ArchiveFilter, Position};
+use eider_core::peers::messages::{RetractMessage, RetractPage, RetractPageUntil};
+use eider_storage::{ArchiveFilter, ArchivedRow, Position, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::retraction::Moderated;
@@ -24,6 +24,8 @@ pub(crate) type Outcome = (u32, Option<i64>);
 /// A job for the room's task: retract the messages in one page of the archive. If that fails, `reply` is dropped.
 pub struct RetractJob {
     filter: ArchiveFilter,
+    /// The job stops at the first row after this time. A filter would skip such rows, but erasing works on a range of positions.
+    until: Option<Timestamp>,
     reason: Option<String>,
     /// The sender to remove from the messages, instead of retracting them.
     erase: Option<BareJid>,
@@ -42,13 +44,21 @@ fn has_content(message: &Stanza) -> bool {
         })
 }
 
+/// The number of rows before the first one that is newer than `until`.
+pub(crate) fn count_until(rows: &[ArchivedRow], until: Option<Timestamp>) -> usize {
+    let is_included = |row: &&ArchivedRow| until.is_none_or(|until| row.at <= until);
+    rows.iter().take_while(is_included).count()
+}
+
 impl Rooms {
     /// Retracts the messages of `sender` in a room on any cluster member, and adds their number to `count`. Returns false if it
-    /// was interrupted. With `erase`, the sender's identity is removed from the archive too, and no message is named.
+    /// was interrupted. With `erase`, the sender's identity is removed from the archive too, and no message is named. Messages
+    /// after `until` stay.
     pub async fn retract_all(
         &self,
         room: &BareJid,
         sender: &BareJid,
+        until: Option<Timestamp>,
         reason: Option<&str>,
         erase: bool,
         count: &mut u64,
@@ -62,9 +72,20 @@ impl Rooms {
                 after,
                 erase,
             };
-            let outcome = match peers.remote_slot(&room.to_jid()) {
-                Some(slot) => peers.ask(slot, &page).get().await,
-                None => self.retract_page(page).await,
+            let outcome = match (peers.remote_slot(&room.to_jid()), until) {
+                (Some(slot), None) => peers.ask(slot, &page).get().await,
+                (Some(slot), Some(until)) => {
+                    let page = RetractPageUntil {
+                        room: page.room,
+                        sender: page.sender,
+                        reason: page.reason,
+                        after,
+                        erase,
+                        until: until.0,
+                    };
+                    peers.ask(slot, &page).get().await
+                }
+                (None, _) => self.retract_page(page, until).await,
             };
             let Some((retracted, last)) = outcome else {
                 return false;
@@ -76,14 +97,34 @@ impl Rooms {
     }
 
     /// Retracts one page in a room whose home is this member. Returns `None` unless all of it is known to be stored.
-    pub async fn retract_page(&self, page: RetractPage) -> Option<(u32, Option<i64>)> {
+    pub async fn retract_page(
+        &self,
+        page: RetractPage,
+        until: Option<Timestamp>,
+    ) -> Option<(u32, Option<i64>)> {
         let filter = ArchiveFilter {
             with: Some((page.sender.as_str().to_owned(), None)),
             after: (page.after > 0).then_some(Position(page.after)),
             ..ArchiveFilter::default()
         };
         let erase = page.erase.then_some(page.sender);
-        self.retract_selected(&page.room, filter, page.reason, erase)
+        self.retract_selected(&page.room, filter, until, page.reason, erase)
+            .await
+    }
+
+    /// Like [`Rooms::retract_page`], for another member's request with a time limit.
+    pub async fn retract_page_until(
+        &self,
+        request: RetractPageUntil,
+    ) -> Option<(u32, Option<i64>)> {
+        let page = RetractPage {
+            room: request.room,
+            sender: request.sender,
+            reason: request.reason,
+            after: request.after,
+            erase: request.erase,
+        };
+        self.retract_page(page, Some(Timestamp(request.until)))
             .await
     }
 
@@ -106,7 +147,7 @@ impl Rooms {
             ids: Some(vec![Position(message.position)]),
             ..ArchiveFilter::default()
         };
-        self.retract_selected(&message.room, filter, message.reason, None)
+        self.retract_selected(&message.room, filter, None, message.reason, None)
             .await
     }
 
@@ -114,12 +155,14 @@ impl Rooms {
         &self,
         room: &BareJid,
         filter: ArchiveFilter,
+        until: Option<Timestamp>,
         reason: Option<String>,
         erase: Option<BareJid>,
     ) -> Option<Outcome> {
         let (reply, outcome) = oneshot::channel();
         let work = Work::RetractPage(Box::new(RetractJob {
             filter,
+            until,
             reason,
             erase,
             reply,
@@ -135,6 +178,7 @@ impl Task {
     pub(crate) async fn retract_page(&mut self, order: RetractJob) {
         let RetractJob {
             filter,
+            until,
             reason,
             erase,
             reply,
@@ -144,11 +188,12 @@ impl Task {
             let _ = reply.send((0, None));
             return;
         };
-        let Ok(rows) = self.rows(room.id(), &filter, PAGE_ROWS).await else {
+        let Ok(mut rows) = self.rows(room.id(), &filter, PAGE_ROWS).await else {
             return;
         };
+        rows.truncate(count_until(&rows, until));
         if let Some(sender) = erase {
-            self.erase_page(sender, &rows, reply).await;
+            self.erase_page(sender, &rows, until, reply).await;
             return;
         }
         let (occupant_id, to_archive) = (room.occupant_id(&room.jid), room.may_archive());

@@ -17,16 +17,17 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use eider_base::{clock, tasks};
 use eider_core::messages::selection;
 use eider_core::messages::stanza_ids::imported_id;
-use eider_storage::{ArchiveFilter, ArchivedRow, Commit, Position, Tombstone};
+use eider_storage::{ArchiveFilter, ArchivedRow, Commit, Position, Timestamp, Tombstone};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::delay::Delay;
 use eider_xmpp::payload::retraction::{self, Moderated};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::{Child, Stanza};
 use tokio::sync::oneshot;
 
-use crate::bulk_retraction::Outcome;
+use crate::bulk_retraction::{Outcome, count_until};
 use crate::change::{Change, Update};
 use crate::moderation::{Redaction, has_occupant_id};
 use crate::room::{Effect, Effects, Room, occupant_id};
@@ -54,6 +55,15 @@ fn announced(message: &Stanza) -> Option<(Mark, String)> {
     Some(((by, message.id().unwrap_or_default().into_owned()), target))
 }
 
+/// When a subject was set. A client can add a `<delay/>` to the room's own, so the latest one counts.
+fn set_at(subject: &Stanza) -> Option<Timestamp> {
+    let delays = subject
+        .children()
+        .filter(|child| child.is("delay", ns::DELAY));
+    let delays = delays.filter_map(|child| Delay::parse(&child.element()));
+    delays.map(|delay| Timestamp(delay.unix_micros)).max()
+}
+
 impl Room {
     /// The subject, if this account has set it. Its occupant id may be from before a change of `whois`.
     fn subject_by(&self, account: &BareJid) -> Option<&Stanza> {
@@ -72,13 +82,14 @@ impl Task {
         &mut self,
         sender: BareJid,
         rows: &[ArchivedRow],
+        until: Option<Timestamp>,
         reply: oneshot::Sender<Outcome>,
     ) -> Option<()> {
         let Some(last) = rows.last().map(|row| row.pos) else {
             return reply.send((0, None)).ok();
         };
         self.erase_rows(&sender, rows).await?;
-        self.erase_subject_author(&sender).await?;
+        self.erase_subject_author(&sender, until).await?;
 
         let room = self.room()?;
         let (owner, to_archive, notice) = (room.id(), room.may_archive(), room.history_notice());
@@ -88,7 +99,8 @@ impl Task {
             ..ArchiveFilter::default()
         };
         let mut announcement = None;
-        if self.rows(owner, &later, 1).await.ok()?.is_empty() {
+        let next = self.rows(owner, &later, 1).await.ok()?;
+        if count_until(&next, until) == 0 {
             let (done, committed) = oneshot::channel();
             let from = self.jid.to_jid();
             self.commit(notice, from, to_archive, Redaction::default(), Some(done))
@@ -115,12 +127,20 @@ impl Task {
         Some(())
     }
 
-    /// Makes the room the author of a subject that `sender` has set. Returns `None` unless that is known to be stored.
-    async fn erase_subject_author(&mut self, sender: &BareJid) -> Option<()> {
+    /// Makes the room the author of a subject that `sender` has set by `until`. Returns `None` unless that is known to be stored.
+    async fn erase_subject_author(
+        &mut self,
+        sender: &BareJid,
+        until: Option<Timestamp>,
+    ) -> Option<()> {
         let room = self.room()?;
         let Some(subject) = room.subject_by(sender) else {
             return Some(());
         };
+        // A later holder of the name has the same occupant id.
+        if until.is_some_and(|until| set_at(subject).is_none_or(|at| at > until)) {
+            return Some(());
+        }
         let is_id = |child: &Child<'_>| child.is("occupant-id", ns::OCCUPANT_ID);
         let subject = subject.rewrite().from(room.jid.clone());
         let subject = subject.strip(&is_id).build();

@@ -10,11 +10,12 @@ use std::path::Path;
 
 use aws_lc_rs::hmac;
 use eider_base::{clock, random};
+use eider_config::Config;
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::payload::vcard::hex;
 use tokio::sync::Mutex;
 
-use super::RoomScope;
+use super::{RoomScope, waiting};
 use crate::backups::blocking;
 use crate::protocol::{Failure, FailureKind};
 
@@ -83,10 +84,10 @@ pub(super) async fn read(storage: &dyn Storage, only_due: bool) -> Result<Vec<St
     }
 }
 
-/// Records that an account has just been erased, in the database and in `directory`.
+/// Records that an account has just been erased, in the database and in the data directory.
 pub(super) async fn add(
     storage: &dyn Storage,
-    directory: &Path,
+    config: &Config,
     account: &str,
     rooms: Option<RoomScope>,
 ) -> Result<(), Failure> {
@@ -100,6 +101,9 @@ pub(super) async fn add(
         Some(first) => first.salt.to_owned(),
         None => hex(&random::bytes::<16>()),
     };
+    // The account's own host is served, so only an erasure in all rooms can have to wait.
+    let is_waiting =
+        rooms == Some(RoomScope::All) && waiting::has_messages(storage, config, account).await?;
     let rooms = match rooms {
         None => "none",
         Some(RoomScope::Host) => "host",
@@ -110,10 +114,14 @@ pub(super) async fn add(
         clock::timestamp().0,
         digest(&salt, account)
     )];
+    // This comes before the new version, which makes the keeper look again in case the host has been added meanwhile.
+    if is_waiting {
+        waiting::update(storage, &entry, &[]).await?;
+    }
     // The entry is not due (`false`), because the account has just been erased.
     storage.erasure_add(&entry, false).await?;
     bump_version(storage).await?;
-    merge(storage, directory).await.map(drop)
+    merge(storage, &config.data_directory).await.map(drop)
 }
 
 async fn bump_version(storage: &dyn Storage) -> Result<(), Failure> {

@@ -17,12 +17,11 @@ const DELETED_DATA: [&str; 4] = [
     "its room memberships and pubsub subscriptions, and the rooms and nodes that only it could use",
 ];
 /// The report's list of the data that an erasure never deletes.
-const REMAINING_DATA: [&str; 13] = [
+const REMAINING_DATA: [&str; 12] = [
     "its messages in other people's archives, and its address in their rosters, block lists and settings",
     "what other people have written to it or about it, such as quotations and mentions",
     "subjects, settings and ban reasons that it has set in rooms, and its posts and settings in pubsub nodes that others use",
     "what it has set up as an administrator, such as a welcome message",
-    "its messages in the rooms of hosts that have been removed but not erased",
     "after an import: room messages that came without their sender's address, and its address in the import's records of contacts and rooms",
     "abuse reports, file transfer records, the audit log (including this erasure) and the server's log",
     "for a week, its room nicknames in the spam counters of people who have written to them",

@@ -4,7 +4,7 @@ use eider_base::text::is_printable;
 use eider_config::Config;
 use eider_core::peers::messages::RetractMessage;
 use eider_muc::Rooms;
-use eider_storage::Storage;
+use eider_storage::{Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -150,6 +150,7 @@ impl Operation for RoomRetract {
             config: &context.config,
             sender: &sender,
             host: self.host.as_deref(),
+            until: None,
         };
         let done = messages.run(self.reason.as_deref(), false).await?;
         tracing::info!(%sender, messages = done.messages, "room messages retracted by command");
@@ -164,6 +165,8 @@ pub(crate) struct Retraction<'a> {
     pub config: &'a Config,
     pub sender: &'a BareJid,
     pub host: Option<&'a str>,
+    /// Leaves the messages after this time, which are from a later holder of the name.
+    pub until: Option<Timestamp>,
 }
 
 impl Retraction<'_> {
@@ -203,11 +206,11 @@ impl Retraction<'_> {
                     // The flag is `erase`. The first pass announces the retractions. The second announces nothing, and removes
                     // the sender's identity from the archive. Each returns false if it was interrupted.
                     let mut is_done = rooms
-                        .retract_all(&room, sender, reason, false, &mut retracted)
+                        .retract_all(&room, sender, self.until, reason, false, &mut retracted)
                         .await;
                     if is_done && erase {
                         is_done = rooms
-                            .retract_all(&room, sender, None, true, &mut erased)
+                            .retract_all(&room, sender, self.until, None, true, &mut erased)
                             .await;
                     }
                     // The erased rows include those that have just been retracted.

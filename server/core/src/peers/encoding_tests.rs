@@ -244,6 +244,7 @@ fn rooms(lines: &mut Lines) {
         after: 1,
         erase: false,
     };
+    lines.add(retract_page_until(), [(2, Some(3))]);
     lines.add(page, [(2, Some(3))]);
     let one = messages::RetractMessage {
         room: bare("r@c"),

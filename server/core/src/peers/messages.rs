@@ -477,6 +477,10 @@ protocol::messages! {
     /// A client has read a large room up to the message with this stanza-id. The reply is false if it should say so again. It
     /// needs `FeatureLevel::V0_7`.
     87 => MarkRead { client: Jid, room: BareJid, id: String } -> Json<bool>;
+
+    /// Like [`RetractPage`], but stops at the first message after `until`, in Unix microseconds. It needs `FeatureLevel::V0_7`.
+    94 => RetractPageUntil { room: BareJid, sender: BareJid, reason: Option<String>, after: i64, erase: bool, until: i64 }
+        -> Json<(u32, Option<i64>)>;
 }
 
 /// Encodes a message or a reply with postcard.

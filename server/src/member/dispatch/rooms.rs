@@ -140,7 +140,14 @@ impl Handle<Dispatcher> for messages::OccupantCounts {
 impl Handle<Dispatcher> for messages::RetractPage {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let rooms = home.parts.router.rooms().clone();
-        spawn_handler(receipt, async move { rooms.retract_page(self).await });
+        spawn_handler(receipt, async move { rooms.retract_page(self, None).await });
+    }
+}
+
+impl Handle<Dispatcher> for messages::RetractPageUntil {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let rooms = home.parts.router.rooms().clone();
+        spawn_handler(receipt, async move { rooms.retract_page_until(self).await });
     }
 }
 

@@ -10,7 +10,7 @@ use eider_xmpp::stanza::Stanza;
 
 use crate::peers::messages::{
     DepartedSession, Handover, MirrorState, MirrorUpdate, PaidPositions, PossibleResend,
-    SenderCopy, SentStanza, SessionDescriptor,
+    RetractPageUntil, SenderCopy, SentStanza, SessionDescriptor,
 };
 use crate::peers::payload::*;
 
@@ -178,4 +178,15 @@ pub fn change_results() -> impl Iterator<Item = Result<usize, ChangeError>> {
         .into_iter()
         .map(|error| Err(error("why".into())))
         .chain([Ok(2)])
+}
+
+pub fn retract_page_until() -> RetractPageUntil {
+    RetractPageUntil {
+        room: bare("r@c"),
+        sender: bare("a@h"),
+        reason: None,
+        after: 1,
+        erase: false,
+        until: 2,
+    }
 }
