@@ -287,9 +287,9 @@ async fn hooks_and_links_follow_the_scopes_of_their_token() -> Result<()> {
     assert_eq!(working(some).await?, [true, true, false, false]);
     assert_eq!(working("['all']").await?, [true; 4]);
 
-    // An earlier value has expired, but its hook and its plain invitation follow the entry.
+    // An earlier value has expired, but what it has created follows the entry.
     declare(&server, "declared-one", SECOND)?;
-    assert_eq!(working("['all']").await?, [true, true, false, false]);
+    assert_eq!(working("['all']").await?, [true, true, true, false]);
     assert_eq!(working("['all:read']").await?, [false; 4]);
     let expired = "['all'], expires = '2020-01-01T00:00:00Z'";
     assert_eq!(working(expired).await?, [false, true, false, false]);

@@ -103,12 +103,17 @@ impl<'a> LinkCheck<'a> {
             return Ok(Some(GrantProblem::Demoted));
         }
         // Only an invitation for one ordinary account outlasts its token. Any other would let the token's holder keep rights.
-        let is_plain = link.terms.groups.is_empty()
-            && link.terms.room.is_none()
-            && link.terms.extra_uses == 0
-            && !named.is_some_and(|account| account.is_privileged(self.config));
+        let terms = &link.terms;
+        let is_plain = terms.groups.is_empty() && terms.room.is_none() && terms.extra_uses == 0;
+        let is_privileged = named.is_some_and(|account| account.is_privileged(self.config));
         let now = clock::timestamp();
-        if !is_plain && matches!(rights, Rights::Token { expires_at, .. } if *expires_at <= now) {
+        if let Rights::Token {
+            expires_at,
+            integrations_until,
+            ..
+        } = rights
+            && ((is_privileged && *expires_at <= now) || (!is_plain && *integrations_until <= now))
+        {
             return Ok(Some(GrantProblem::Expired));
         }
         Ok(self.grants.check_link(rights, link, now).err())
