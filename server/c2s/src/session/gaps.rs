@@ -19,7 +19,7 @@ use std::task::{Context, Poll};
 
 use eider_core::sessions::mailbox::{Delivery, Gap, Queued};
 use eider_xmpp::ns;
-use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{Progress, Session};
 use crate::archive_check::ArchiveCheck;
@@ -35,7 +35,7 @@ pub(super) struct Gaps {
     /// Started when a client asks to resume, and the resumption waits for it. It returns true if the rooms that the account
     /// subscribes to (MUC/Sub) can resend all that the session has missed, and if no queued notification of a mention in a room
     /// has been withdrawn since. It also returns the stanza-ids of the queued messages that have been deleted.
-    pub replay_check: Option<JoinHandle<(bool, HashSet<String>)>>,
+    pub replay_check: Option<AbortOnDropHandle<(bool, HashSet<String>)>>,
     /// Whether the stanzas that client state indication holds back include one that a failover would lose. It is not cleared when
     /// they are released, so it counts only while `held_bytes` is above 0.
     holds_back: bool,

@@ -10,18 +10,37 @@ use std::time::Duration;
 use eider_base::tasks;
 use eider_core::sessions::control::Resume;
 use eider_core::sessions::mailbox::{Delivery, Queued};
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::sub;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::time::{sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
 
-use super::Session;
+use super::{Session, SessionParts};
 use crate::withdrawn::{self, Archived};
 
 /// How long a resumption waits to learn which queued messages were deleted. After that, the client has to log in again.
 const DELETION_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 const DELETION_CHECK_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Returns false if a mention is withdrawn. Otherwise it adds the stanza-ids of the deleted messages to `deleted`.
+async fn check_queue(
+    parts: &SessionParts,
+    account: &BareJid,
+    mentions: &[Stanza],
+    archived: &[Archived],
+    deleted: &mut HashSet<String>,
+) -> Result<bool, eider_storage::Error> {
+    for mention in mentions {
+        if parts.catch_up.is_withdrawn(mention).await? {
+            return Ok(false);
+        }
+    }
+    withdrawn::find(parts, account, archived, deleted).await?;
+    Ok(true)
+}
 
 impl Session {
     fn has_subscriptions(&self) -> bool {
@@ -60,27 +79,26 @@ impl Session {
         }
 
         let (parts, account) = (self.parts.clone(), self.handle.bare.clone());
-        self.gaps.replay_check = Some(tasks::spawn(async move {
+        let check = tasks::spawn(async move {
             let mut deleted = HashSet::new();
-            for mention in &mentions {
-                if parts.catch_up.is_withdrawn(mention).await.unwrap_or(true) {
-                    return (false, deleted);
-                }
-            }
             // A short outage of the database must not cost a client its session.
             let search = async {
-                while (withdrawn::find(&parts, &account, &archived, &mut deleted).await).is_err() {
-                    sleep(DELETION_CHECK_RETRY_INTERVAL).await;
+                loop {
+                    match check_queue(&parts, &account, &mentions, &archived, &mut deleted).await {
+                        Ok(is_sendable) => return is_sendable,
+                        Err(_) => sleep(DELETION_CHECK_RETRY_INTERVAL).await,
+                    }
                 }
             };
-            if timeout(DELETION_CHECK_TIMEOUT, search).await.is_err() {
+            if timeout(DELETION_CHECK_TIMEOUT, search).await != Ok(true) {
                 return (false, deleted);
             }
             match replay {
                 Some(replay) => (replay.await.unwrap_or_default(), deleted),
                 None => (true, deleted),
             }
-        }));
+        });
+        self.gaps.replay_check = Some(AbortOnDropHandle::new(check));
     }
 
     /// The archived messages that a client would get by resuming. A stream that has stayed connected needs no check.
