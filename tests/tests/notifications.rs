@@ -257,20 +257,19 @@ async fn a_waiting_notification_shows_no_text_that_its_room_has_lost() -> Result
         }
     };
 
-    // If the database fails, nobody knows whether a room has lost the text.
-    run("send first@conference.localhost text-again".to_owned()).await?;
-    let again = loop {
+    // If the database fails before a retry, nobody knows whether the room has lost the text.
+    run("send kept@conference.localhost text-unknown".to_owned()).await?;
+    let attempt = loop {
         let call = service.call().await?;
-        if call.event.to_string().contains("text-again") {
+        if call.event.to_string().contains("text-unknown") {
             break call;
         }
         call.answer(200, "");
     };
-    run("send kept@conference.localhost text-unknown".to_owned()).await?;
     let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
     database.execute_batch("ALTER TABLE room RENAME TO unreadable")?;
     tokio::time::sleep(CHECK_AFTER).await;
-    again.answer(200, "");
+    attempt.answer(500, "");
     loop {
         let push = accept(&mut service).await?;
         ensure!(!push.to_string().contains("text-unknown"), "{push}");
