@@ -30,7 +30,7 @@ use self::create::create;
 pub use self::hashed_marks::HashedMark;
 pub(super) use self::names::time_of;
 pub use self::names::{Mark, declared_password_key, keep_room_claim};
-pub use self::rooms::{ChangedRoom, exclude_from_links};
+pub use self::rooms::{ChangedRoom, exclude_account_from_links, exclude_from_links};
 use crate::account::cache::AccountCache;
 use crate::account::{leftovers, stored_admins};
 use crate::hooks::account_events;
@@ -562,8 +562,7 @@ async fn change_stored(
                 }
                 crate::account::clients::forget_device_passwords(storage, config, account, id)
                     .await?;
-                let links = eider_storage::KnownLinks::All;
-                storage.invitation_exclude_account(id, links).await?;
+                exclude_account_from_links(storage, account).await?;
             }
             let is_applied = storage.account_update(id, update, events).await?;
             // The account is already bound to another person's id in its source.

@@ -7,11 +7,12 @@ use std::collections::HashMap;
 
 use eider_config::Config;
 use eider_storage::{
-    AccountId, Cause, Position, RoomAffiliation, RoomGone, RoomSettings, Storage, Timestamp,
+    AccountId, Cause, DisabledBy, KnownLinks, Position, RoomAffiliation, RoomGone, RoomSettings,
+    Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 
-use super::{AccountChanges, ROOM_HELD_MICROS};
+use super::{Account, AccountChanges, Mark, ROOM_HELD_MICROS};
 use crate::hooks::room_members;
 use crate::presence::{RoomChange, RoomOrder};
 
@@ -59,6 +60,33 @@ pub async fn exclude_from_links(
         .invitation_pause_for_room(room, &jids, has_ban)
         .await?;
     storage.invitation_exclude(room, &removed).await
+}
+
+/// Closes the links that the owner of an account may have, before the account is disabled for good or removed.
+///
+/// The owner of a disabled account was not given the links that were created since. The earlier ones may still be open if its
+/// source has disabled it, because a suspension closes none.
+///
+/// # Errors
+/// If the database fails.
+pub async fn exclude_account_from_links(
+    storage: &dyn Storage,
+    account: &Account,
+) -> Result<(), eider_storage::Error> {
+    let found = storage.account_show(&account.host, &account.localpart);
+    let Some(found) = found.await? else {
+        return Ok(());
+    };
+
+    let links = match found.status.disabled_by {
+        Some(DisabledBy::Administrator | DisabledBy::Approval) => return Ok(()),
+        Some(DisabledBy::Source) => {
+            let since = Mark::Disabled(account).get(storage).await?;
+            since.map_or(KnownLinks::All, KnownLinks::UpTo)
+        }
+        None => KnownLinks::All,
+    };
+    storage.invitation_exclude_account(found.id, links).await
 }
 
 impl AccountChanges {
