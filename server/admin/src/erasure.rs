@@ -26,6 +26,7 @@ use eider_config::{Config, ConfigWatch};
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges, Change, Mark};
 use eider_core::account::clients::log_out_for_erasure;
+use eider_core::peers::FeatureLevel;
 use eider_muc::Rooms;
 use eider_storage::{AccountId, Cause, ErasedRooms, IndexSize, Storage, Timestamp};
 use eider_xmpp::error::ErrorType;
@@ -38,7 +39,7 @@ use crate::operations::components;
 use crate::operations::retraction::{Retracted, Retraction};
 use crate::protocol::Failure;
 
-/// How often the version of the list is read.
+/// How often the version of the list and the feature level are read.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The accounts that are read at once in the search after a restore.
 const PAGE: u32 = 1_000;
@@ -183,19 +184,34 @@ impl Eraser {
         }
     }
 
-    /// Applies the entries that are due, whenever the list or the hosts may have changed. In a cluster, the keeper runs this.
+    /// Whether all members can retract messages up to a time.
+    fn is_upgraded(&self) -> bool {
+        self.changes.sessions.peers.all_support(FeatureLevel::V0_7)
+    }
+
+    async fn level_changes(&self, was_upgraded: bool) {
+        while self.is_upgraded() == was_upgraded {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Applies the entries that are due, whenever the list, the hosts or the feature level may have changed. In a cluster, the
+    /// keeper runs this.
     pub fn run(self, mut config: ConfigWatch) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let mut changes = ListWatcher::default();
+            let mut was_upgraded = self.is_upgraded();
             loop {
                 tokio::select! {
                     () = changes.next(&*self.storage) => {}
+                    () = self.level_changes(was_upgraded) => {}
                     Ok(()) = config.changed() => {
                         if waiting::read(&*self.storage).await.is_ok_and(|entries| entries.is_empty()) {
                             continue;
                         }
                     }
                 }
+                was_upgraded = self.is_upgraded();
                 let current = config.borrow().clone();
                 if let Err(failure) = self.apply_due(&current).await {
                     tracing::warn!(
@@ -228,7 +244,8 @@ impl Eraser {
         Ok(())
     }
 
-    /// Erases the room messages of the due and the waiting entries, and stores those that have to wait for a room to be served.
+    /// Erases the room messages of the due and the waiting entries, and stores those that have to wait for a room to be served
+    /// or for an upgrade to end.
     async fn erase_room_messages(
         &self,
         config: &Arc<Config>,
@@ -241,9 +258,15 @@ impl Eraser {
             return Ok(());
         }
 
+        // The pass reads every room, so it is repeated only if it can have another result.
+        let is_upgraded = self.is_upgraded();
+        if due.is_empty() && entries.contains(&waiting::pass_line(config, is_upgraded, &entries)) {
+            return Ok(());
+        }
+
         let restored = DueErasures::parse(due);
         let mut digests = BTreeSet::new();
-        for (jid, sender) in senders::find(&*self.storage, config, &erasures).await? {
+        for (jid, mut sender) in senders::find(&*self.storage, config, &erasures).await? {
             let Ok(address) = BareJid::parse(&jid) else {
                 continue;
             };
@@ -260,8 +283,11 @@ impl Eraser {
                 }
             }
             for (at, scope) in erasures.of(&jid) {
-                if let Some(scope) = scope {
+                let Some(scope) = scope else { continue };
+                if is_upgraded {
                     messages += self.retract_until(config, &address, scope, at).await?;
+                } else {
+                    sender.is_waiting = true;
                 }
             }
             if messages > 0 {
@@ -277,10 +303,14 @@ impl Eraser {
             }
         }
 
-        let (unfinished, finished): (Vec<String>, Vec<String>) =
+        let (mut unfinished, finished): (Vec<String>, Vec<String>) =
             entries.iter().cloned().partition(|text| {
                 list::Entry::parse(text).is_some_and(|entry| digests.contains(entry.digest))
             });
+        if !unfinished.is_empty() {
+            let line = waiting::pass_line(config, is_upgraded, &unfinished);
+            unfinished.push(line);
+        }
         waiting::update(&*self.storage, &unfinished, &finished).await
     }
 

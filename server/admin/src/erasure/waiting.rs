@@ -1,4 +1,5 @@
-//! The entries of the list whose messages are in rooms that are not served. Only a running room can retract a message.
+//! The entries of the list whose messages cannot be erased yet. Only a room that is served can retract a message, and a member
+//! below `FeatureLevel::V0_7` cannot stop at the time of the erasure.
 //!
 //! These entries do not stay due, because a starting member waits for the due ones.
 
@@ -7,9 +8,10 @@ use std::collections::BTreeSet;
 use eider_config::Config;
 use eider_storage::Storage;
 
+use super::list;
 use crate::protocol::Failure;
 
-/// The key of `meta`, with one entry per line.
+/// The key of `meta`, with one entry per line. While there are entries, it also has the [`pass_line`] of the last pass.
 const KEY: &str = "erasures_waiting";
 
 fn parse(stored: &[u8]) -> BTreeSet<String> {
@@ -21,7 +23,17 @@ pub(super) async fn read(storage: &dyn Storage) -> Result<BTreeSet<String>, Fail
     Ok(parse(&storage.meta_get(KEY).await?.unwrap_or_default()))
 }
 
-/// Adds and removes entries, and keeps those that a concurrent erasure adds.
+/// The line that records a successful pass over the rooms, as a hash of all that its result depends on. It is not a valid
+/// entry, so the next pass removes it with the finished ones.
+pub(super) fn pass_line(config: &Config, is_upgraded: bool, lines: &[String]) -> String {
+    let served = BTreeSet::from_iter(config.hosts.iter().map(|host| host.rooms_domain()));
+    let is_entry = |line: &&String| list::Entry::parse(line).is_some();
+    let entries = BTreeSet::from_iter(lines.iter().filter(is_entry));
+    let inputs = format!("{is_upgraded} {served:?} {entries:?}");
+    format!("pass {}", list::digest(KEY, &inputs))
+}
+
+/// Removes lines and then adds others, and keeps those that a concurrent erasure adds.
 pub(super) async fn update(
     storage: &dyn Storage,
     added: &[String],
@@ -33,10 +45,10 @@ pub(super) async fn update(
     loop {
         let old = storage.meta_init(KEY, added.join("\n").as_bytes()).await?;
         let mut entries = parse(&old);
-        entries.extend(added.iter().cloned());
         for entry in removed {
             entries.remove(entry);
         }
+        entries.extend(added.iter().cloned());
         let new = Vec::from_iter(entries).join("\n");
         if storage.meta_swap(KEY, &old, new.as_bytes()).await? {
             return Ok(());
