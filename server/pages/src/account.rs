@@ -32,7 +32,7 @@ use crate::request::{Form, Visitor};
 use crate::sign_in::SignInCookie;
 use crate::ticket::Ticket;
 use crate::{
-    Pages, chat, device_passwords, devices, download, files, form_time, invite, layout,
+    Pages, chat, device_passwords, devices, download, files, form_time, invite, layout, logout,
     omemo_devices, own_invitations, sign_in, user_search,
 };
 
@@ -49,6 +49,7 @@ struct Session<'a> {
     account: BareJid,
     record: LoginRecord,
     ticket: String,
+    logged_out_at: Timestamp,
 }
 
 /// Shows the login page, or begins or completes a sign-in at an OpenID Connect provider.
@@ -62,19 +63,21 @@ pub async fn show(
     RawQuery(query): RawQuery,
 ) -> Response {
     let (texts, config) = (visitor.texts, pages.config());
+    let ask_for_login = |host: Option<&Host>, problem: Option<Problem>| {
+        login_page(texts, &config, host, "", Timestamp::default(), problem)
+    };
     let query = Form::parse(query.unwrap_or_default().as_bytes());
     let named = config.host(query.get("sign_in"));
     if let Some(host) = named.filter(|host| sign_in::has_provider(host)) {
         let opens_chat = query.get("then") == "chat";
         let begun = sign_in::begin(&pages, texts, &headers, &host.name, opens_chat).await;
-        return begun
-            .unwrap_or_else(|problem| login_page(texts, &config, Some(host), "", Some(problem)));
+        return begun.unwrap_or_else(|problem| ask_for_login(Some(host), Some(problem)));
     }
     let host = config
         .host(query.get("host"))
         .or(host_for(&config, &headers));
     if query.get("state").is_empty() {
-        return login_page(texts, &config, host, "", None);
+        return ask_for_login(host, None);
     }
     let Some(SignInCookie {
         pending,
@@ -82,7 +85,7 @@ pub async fn show(
     }) = sign_in::begun(&pages, &headers, query.get("state"))
     else {
         let expired = Problem::new(StatusCode::FORBIDDEN, &texts.login_expired);
-        return login_page(texts, &config, host, "", Some(expired));
+        return ask_for_login(host, Some(expired));
     };
     let session = Session::sign_in(&pages, &visitor, &pending, &query).await;
     let has_succeeded = session.is_ok();
@@ -92,13 +95,7 @@ pub async fn show(
             Err(problem) => session.overview(Err(problem)).await,
         },
         Ok(session) => session.overview(Ok(Html::default())).await,
-        Err(problem) => login_page(
-            texts,
-            &config,
-            config.host(&pending.host),
-            "",
-            Some(problem),
-        ),
+        Err(problem) => ask_for_login(config.host(&pending.host), Some(problem)),
     };
     sign_in::end(response, &pending, has_succeeded)
 }
@@ -111,27 +108,38 @@ pub async fn submit(
     form: Form,
 ) -> Response {
     let texts = visitor.texts;
-    let ask_for_login = |address: &str, problem: Option<Problem>| {
+    let ask_for_login = |address: &str, logged_out_at: Timestamp, problem: Option<Problem>| {
         let (config, typed) = (pages.config(), BareJid::parse(address.trim()).ok());
         let host = typed.and_then(|jid| config.host(jid.domain()));
         let host = host.or(host_for(&config, &headers));
-        login_page(texts, &config, host, address, problem)
+        login_page(texts, &config, host, address, logged_out_at, problem)
     };
-    if form_time::is_logged_out(&headers, &form) {
-        let expired = Problem::new(StatusCode::FORBIDDEN, &texts.login_expired);
-        return ask_for_login("", Some(expired));
+    let (action, ticket) = (form.get("action"), form.get("ticket"));
+    if action == "log_out" {
+        let recorded = logout::record(&pages, ticket).await;
+        return form_time::log_out(|| match recorded {
+            Ok(at) => ask_for_login("", at, None),
+            Err(error) => logout::failed(texts, ticket, &error),
+        });
+    }
+    let expired = || Some(Problem::new(StatusCode::FORBIDDEN, &texts.login_expired));
+    if let Some(at) = form_time::later_logout(&headers, &form) {
+        return ask_for_login("", at, expired());
     }
 
-    let session = match form.get("action") {
-        "log_out" => return form_time::log_out(|| ask_for_login("", None)),
+    let session = match action {
         "login" => Session::log_in(&pages, &visitor, &headers, &form).await,
-        _ => Session::resume(&pages, &visitor, form.get("ticket")).await,
+        _ => Session::resume(&pages, &visitor, ticket).await,
     };
     match session {
+        // The password is checked first, so that a stranger cannot learn the time of a logout.
+        Ok(session) if action == "login" && form_time::precedes(&form, session.logged_out_at) => {
+            ask_for_login("", session.logged_out_at, expired())
+        }
         Ok(session) => session.act(&form).await,
         Err(problem) => match changed_before(&pages, &visitor, &form).await {
             Some(account) => password_changed(texts, &account),
-            None => ask_for_login(form.get("address"), Some(problem)),
+            None => ask_for_login(form.get("address"), Timestamp::default(), Some(problem)),
         },
     }
 }
@@ -154,13 +162,14 @@ fn login_page(
     config: &Config,
     host: Option<&Host>,
     address: &str,
+    logged_out_at: Timestamp,
     problem: Option<Problem>,
 ) -> Response {
     let provider_host = host.filter(|host| sign_in::has_provider(host));
     let is_provider_only = provider_host
         .is_some_and(|host| host.source.local_accounts.is_empty() && config.hosts.len() == 1);
     let button = provider_host.map(|host| sign_in::button(texts, config, &host.name));
-    let form = (!is_provider_only).then(|| login_form(texts, address));
+    let form = (!is_provider_only).then(|| login_form(texts, address, logged_out_at));
     page(
         texts,
         &texts.account,
@@ -174,12 +183,12 @@ fn password_changed(texts: &Texts, account: &BareJid) -> Response {
     let body = html!(
         "<p>{note}</p>{form}",
         note = texts.log_in_again,
-        form = login_form(texts, account.as_str()),
+        form = login_form(texts, account.as_str(), Timestamp::default()),
     );
     page(texts, &texts.password_changed, None, body)
 }
 
-fn login_form(texts: &Texts, address: &str) -> Html {
+fn login_form(texts: &Texts, address: &str, logged_out_at: Timestamp) -> Html {
     html!(
         "<section><form method='post'><label>{label}<input name='address' value='{address}' inputmode='email' \
          autocomplete='username' autocapitalize='none' spellcheck='false' required></label>\
@@ -189,7 +198,7 @@ fn login_form(texts: &Texts, address: &str) -> Html {
         label = texts.address,
         address = address,
         password = texts.password,
-        shown = form_time::field(),
+        shown = form_time::field(logged_out_at),
         log_in = texts.log_in,
         forgot = texts.forgot_password,
     )
@@ -244,7 +253,7 @@ impl<'a> Session<'a> {
             .verify(form.get("password"))
             .await;
         let record = checked.map_err(|refusal| explain(visitor.texts, refusal))?;
-        Session::new(pages, visitor, account, record).await
+        Session::new(pages, visitor, account, record, form_time::shown_at(form)).await
     }
 
     /// Checks the response of a provider.
@@ -259,7 +268,14 @@ impl<'a> Session<'a> {
             .sign_in(&vouched)
             .await;
         let record = admitted.map_err(|refusal| explain(visitor.texts, refusal))?;
-        Session::new(pages, visitor, vouched.account, record).await
+        Session::new(
+            pages,
+            visitor,
+            vouched.account,
+            record,
+            Timestamp::default(),
+        )
+        .await
     }
 
     async fn new(
@@ -267,9 +283,13 @@ impl<'a> Session<'a> {
         visitor: &'a Visitor,
         account: BareJid,
         record: LoginRecord,
+        shown_at: Timestamp,
     ) -> Result<Session<'a>, Problem> {
         let disabled_at = last_disabled(pages, visitor, &account).await?;
-        let ticket = Ticket::new(&account, &record, disabled_at);
+        let logged_out_at = logout::last(pages, &account).await;
+        let logged_out_at =
+            logged_out_at.map_err(|error| Problem::unavailable(visitor.texts, &error))?;
+        let ticket = Ticket::new(&account, &record, disabled_at, logged_out_at, shown_at);
         Ok(Session {
             pages,
             visitor,
@@ -277,10 +297,11 @@ impl<'a> Session<'a> {
             account,
             record,
             ticket: pages.tickets.seal(&ticket, clock::timestamp()),
+            logged_out_at,
         })
     }
 
-    /// Checks a ticket, and that its account could still log in with the same password.
+    /// Checks a ticket, and that its account has not logged out since and could still log in with the same password.
     async fn resume(
         pages: &'a Pages,
         visitor: &'a Visitor,
@@ -289,6 +310,13 @@ impl<'a> Session<'a> {
         let expired = || Problem::new(StatusCode::FORBIDDEN, &visitor.texts.login_expired);
         let ticket: Option<Ticket> = pages.tickets.unseal(text, clock::timestamp());
         let ticket = ticket.ok_or_else(expired)?;
+        let logged_out_at = logout::last(pages, &ticket.account).await;
+        let logged_out_at =
+            logged_out_at.map_err(|error| Problem::unavailable(visitor.texts, &error))?;
+        if logged_out_at != ticket.logged_out_at {
+            return Err(expired());
+        }
+
         let found = login(pages, visitor, &ticket.account).recheck().await;
         let disabled_at = last_disabled(pages, visitor, &ticket.account).await?;
         match found {
@@ -299,6 +327,7 @@ impl<'a> Session<'a> {
                 account: ticket.account,
                 record,
                 ticket: text.to_owned(),
+                logged_out_at,
             }),
             Ok(_) | Err(WebRefusal::Wrong) => Err(expired()),
             Err(refusal) => Err(explain(visitor.texts, refusal)),
@@ -594,7 +623,7 @@ impl<'a> Session<'a> {
              <input type='hidden' name='action' value='{action}'>{shown}{fields}<button>{button}</button></form>",
             ticket = self.ticket,
             action = action,
-            shown = form_time::field(),
+            shown = form_time::field(Timestamp::default()),
             fields = fields,
             button = button.as_ref(),
         )

@@ -1,7 +1,8 @@
 //! Each form of the account page carries the time at which it was shown. That tells a form that is sent again, by a reload, a
 //! double tap or the browser's history, from a new one, without any state on the server.
 //!
-//! A logout stores its time in a cookie. The browser's older forms, including the login form with its password, are then refused.
+//! A logout stores its time in a cookie too, with which the browser's older forms are refused. That covers a logout that the
+//! server cannot store, because the database fails or a restart has changed the tickets' key.
 
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -16,14 +17,22 @@ use crate::{layout, sign_in};
 const LOGOUT_COOKIE: &str = "__Host-eider-logout";
 /// The longest that browsers keep a cookie. A restored tab can have forms of any age.
 const LOGOUT_SECONDS: u32 = 400 * 86_400;
+/// How far another member's clock may be ahead.
+const CLOCK_SKEW_MICROS: i64 = 3600 * 1_000_000;
 const LOCKS: usize = 32;
 
-/// The hidden field with the time.
-pub fn field() -> Html {
+/// The hidden field with the time. It never precedes the logout, whose time can be from a member whose clock is ahead.
+pub fn field(logged_out_at: Timestamp) -> Html {
     html!(
         "<input type='hidden' name='shown' value='{now}'>",
-        now = clock::timestamp().0.to_string()
+        now = clock::timestamp().max(logged_out_at).0.to_string()
     )
+}
+
+/// When a form was shown, or zero. The browser can send any number, so it is limited.
+pub fn shown_at(form: &Form) -> Timestamp {
+    let shown = form.get("shown").parse::<i64>().unwrap_or_default();
+    Timestamp(shown.min(clock::timestamp().0 + CLOCK_SKEW_MICROS))
 }
 
 /// Whether a form was shown before this time.
@@ -39,10 +48,10 @@ pub fn log_out(next_page: impl FnOnce() -> Response) -> Response {
     sign_in::note_logout(response)
 }
 
-/// Whether the user has logged out in this browser since the form was shown.
-pub fn is_logged_out(headers: &HeaderMap, form: &Form) -> bool {
-    let time = sign_in::cookie(headers, LOGOUT_COOKIE).and_then(|text| text.parse().ok());
-    time.is_some_and(|time| precedes(form, Timestamp(time)))
+/// The time of this browser's last logout, if the form was shown before it.
+pub fn later_logout(headers: &HeaderMap, form: &Form) -> Option<Timestamp> {
+    let time = Timestamp(sign_in::cookie(headers, LOGOUT_COOKIE)?.parse().ok()?);
+    precedes(form, time).then_some(time)
 }
 
 /// Makes the second request of a double tap wait for the first, so that it sees what that has created.

@@ -139,6 +139,7 @@ texts! {
     sign_in,
     sign_in_hint,
     sign_in_failed,
+    sign_in_reused,
     device_passwords,
     device_passwords_hint,
     device_password_warning,

@@ -15,6 +15,7 @@ mod html;
 mod invite;
 mod language;
 mod layout;
+mod logout;
 mod omemo_devices;
 mod own_invitations;
 mod request;

@@ -125,9 +125,14 @@ pub async fn finish(
 ) -> Result<AuthenticatedUser, Problem> {
     let texts = visitor.texts;
     let refused = |reason: &str| {
+        let text = if reason == Logout::SESSION_REUSED {
+            &texts.sign_in_reused
+        } else {
+            &texts.sign_in_failed
+        };
         let reason: String = reason.chars().take(200).collect();
         tracing::info!(peer = %visitor.address, host = pending.host, reason, "sign-in refused");
-        Problem::new(StatusCode::FORBIDDEN, &texts.sign_in_failed)
+        Problem::new(StatusCode::FORBIDDEN, text)
     };
     let code = query.get("code");
     if code.is_empty() {

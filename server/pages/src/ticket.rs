@@ -18,21 +18,35 @@ const PURPOSE: &str = "eider account page";
 pub struct Ticket {
     pub account: BareJid,
     /// The account's database id, which distinguishes it from a later account of the same name.
-    id: i64,
+    pub id: i64,
     /// The fingerprint of the password at the login.
     fingerprint: i64,
     /// When the account had last been disabled before the login, in microseconds.
     #[serde(default)]
     disabled_at: Option<i64>,
+    /// The account's last logout before the login, or zero.
+    #[serde(default)]
+    pub logged_out_at: Timestamp,
+    /// When the login form was shown, or zero.
+    #[serde(default)]
+    pub login_shown_at: Timestamp,
 }
 
 impl Ticket {
-    pub fn new(account: &BareJid, login: &LoginRecord, disabled_at: Option<Timestamp>) -> Ticket {
+    pub fn new(
+        account: &BareJid,
+        login: &LoginRecord,
+        disabled_at: Option<Timestamp>,
+        logged_out_at: Timestamp,
+        login_shown_at: Timestamp,
+    ) -> Ticket {
         Ticket {
             account: account.clone(),
             id: login.id.0,
             fingerprint: password_fingerprint(login),
             disabled_at: disabled_at.map(|at| at.0),
+            logged_out_at,
+            login_shown_at,
         }
     }
 

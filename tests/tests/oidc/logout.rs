@@ -52,7 +52,8 @@ async fn the_next_sign_in_needs_a_new_authentication() -> Result<()> {
     let asks = "&prompt=login+consent&max_age=0";
     assert!(begun.0.contains(asks), "{}", begun.0);
     let page = finish(&server, &provider, begun, 3600).await?;
-    page.expect(403, &["refused"]).lacks(DELETED);
+    page.expect(403, &["Log out on your organisation"])
+        .lacks(DELETED);
 
     // The provider's clock may be a little behind, and a browser's far ahead.
     for (cookie, age) in [(cookie.as_str(), 30), ("eider_logout=99999999999999", 0)] {

@@ -123,11 +123,39 @@ async fn after_a_logout_the_browsers_older_forms_are_refused() -> Result<()> {
     let out = post(&server, "/account", &format!("{old_form}&action=log_out")).await?;
     let cookie = format!("Cookie: {}\r\n", out.between("set-cookie: ", ';')?);
 
-    for form in [old_login, format!("{old_form}&action=download")] {
-        let page = request(&server, "POST /account", &cookie, &form).await?;
-        page.expect(403, &["has expired"]).lacks("ticket");
+    // Deleting the cookie does not help the next person.
+    let download = format!("ticket={}&action=download", page.ticket()?);
+    for headers in [cookie.as_str(), ""] {
+        for form in [&old_login, &format!("{download}&{}", shown(&page)?)] {
+            let page = request(&server, "POST /account", headers, form).await?;
+            page.expect(403, &["has expired"]).lacks("ticket");
+        }
     }
+    let page = post(&server, "/account", &download).await?;
+    page.expect(403, &["has expired"]);
     let page = request(&server, "POST /account", &cookie, &login(&out)?).await?;
     page.expect(200, &["Log out of this page"]);
+
+    // This form is from a member whose clock is half an hour ahead.
+    let now: i64 = page.between("name='shown' value='", '\'')?.parse()?;
+    let ahead = now + 1_800_000_000;
+    let ahead = format!("action=login&address=anna&password={PASSWORD}&shown={ahead}");
+    let page = post(&server, "/account", &ahead).await?;
+    let out = act(&server, page.ticket()?, "log_out").await?;
+    let refused = post(&server, "/account", &ahead).await?;
+    refused.expect(403, &["has expired"]).lacks("ticket");
+    for shown_after in [out, refused] {
+        let page = post(&server, "/account", &login(&shown_after)?).await?;
+        let form = format!("ticket={}&{}", page.ticket()?, shown(&page)?);
+        post(&server, "/account", &form).await?.expect(200, &[]);
+    }
+
+    // The name's next owner inherits no logout, even if an old ticket sends one.
+    server.json_rows(&["user", "remove", "anna@localhost"])?;
+    act(&server, page.ticket()?, "log_out").await?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    post(&server, "/account", &old_login)
+        .await?
+        .expect(200, &[]);
     Ok(())
 }

@@ -25,6 +25,10 @@ pub struct Logout {
 }
 
 impl Logout {
+    /// The reason of a refusal that only the user can fix, so the page has to show it.
+    pub const SESSION_REUSED: &str = "the provider reused a session from before this browser's logout; \
+         log out at the provider, and sign in again";
+
     /// The `Set-Cookie` header of a logout.
     pub fn set_cookie() -> String {
         let now = clock::timestamp().0 / 1000;
@@ -57,9 +61,7 @@ impl Logout {
         let earliest = (self.unix_seconds - CLOCK_SKEW_SECONDS) as f64;
         let authenticated = claims["auth_time"].as_f64();
         if authenticated.is_some_and(|time| time < earliest) {
-            return Err(Rejected::invalid(
-                "the provider reused a session from before this browser's logout; log out at the provider, and sign in again",
-            ));
+            return Err(Rejected::invalid(Self::SESSION_REUSED));
         }
         Ok(())
     }

@@ -34,6 +34,8 @@ pub enum Mark<'a> {
     Enabled(&'a Account),
     /// The account's JWTs were last revoked, or the account was removed. Tokens that were issued until then are refused.
     TokensRevoked(&'a Account),
+    /// The user last logged out of the account page. Its earlier tickets and login forms are refused.
+    LoggedOut(&'a Account),
     /// The account was removed while the room of a shared group had banned it. The ban itself is deleted with the account.
     Banned(&'a Account),
     /// The account was created with the link that a new server prints, which lets it invite others.
@@ -111,6 +113,7 @@ impl<'a> Mark<'a> {
             | Mark::Disabled(account)
             | Mark::Enabled(account)
             | Mark::TokensRevoked(account)
+            | Mark::LoggedOut(account)
             | Mark::Banned(account)
             | Mark::FirstLink(account)
             | Mark::Declared(account) => Some(&account.host),
@@ -133,6 +136,7 @@ impl<'a> Mark<'a> {
             Mark::Disabled(account) => ("disabled", account),
             Mark::Enabled(account) => ("enabled", account),
             Mark::TokensRevoked(account) => ("tokens", account),
+            Mark::LoggedOut(account) => ("page-logout", account),
             Mark::Banned(account) => ("banned", account),
             Mark::FirstLink(account) => ("first", account),
             Mark::Declared(account) => ("declared", account),
@@ -475,6 +479,7 @@ impl AccountChanges {
         // Remove the added hooks that send their events to this address.
         self.sessions.hooks.remove_target(storage, &jid).await?;
         Mark::FirstLink(account).clear(storage).await?;
+        Mark::LoggedOut(account).clear(storage).await?;
         Mark::Awaited(account).clear(storage).await?;
         if is_declared(config, account) {
             Mark::Enabled(account).clear(storage).await?;
