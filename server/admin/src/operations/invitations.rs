@@ -439,7 +439,10 @@ impl Operation for UserRelease {
             }
         }
         // These marks reserve the name of a removed or lost account, because remote servers still trust the address.
-        let was_taken = !exists && Mark::Taken(&account).clear(storage).await?;
+        let was_taken = !exists && account.was_taken(storage).await?;
+        if was_taken {
+            Mark::Taken(&account).clear(storage).await?;
+        }
         let was_held = Mark::Held(&account).clear(storage).await?;
         if !was_held && !was_taken {
             let what = format!("the name {} is not held back", account.jid());

@@ -302,19 +302,22 @@ impl Account {
         storage: &dyn Storage,
         config: &Config,
     ) -> Result<bool, Error> {
-        let marks = [
-            Mark::Held(self),
-            Mark::Awaited(self),
-            Mark::Taken(self),
-            Mark::HostErased(&self.host),
-        ];
-        let times = Mark::times(&marks, storage).await?;
-        let (held, awaited, taken, host_erased) = (times[0], times[1], times[2], times[3]);
-        if self.is_privileged(config) || held.is_some() || awaited.is_some() {
+        let marks = [Mark::Held(self), Mark::Awaited(self)];
+        if self.is_privileged(config) || Mark::are_set(&marks, storage).await?.contains(&true) {
             return Ok(true);
         }
         let (host, name) = (&self.host, &self.localpart);
-        Ok(taken > host_erased && storage.account_id(host, name).await?.is_none())
+        Ok(self.was_taken(storage).await? && storage.account_id(host, name).await?.is_none())
+    }
+
+    /// Whether an account has had this name under the domain's present owner, and the name has not been released since.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn was_taken(&self, storage: &dyn Storage) -> Result<bool, Error> {
+        let marks = [Mark::Taken(self), Mark::HostErased(&self.host)];
+        let times = Mark::times(&marks, storage).await?;
+        Ok(times[0] > times[1])
     }
 
     /// Whether a new account of this name would get the rights of a removed one.
