@@ -95,8 +95,9 @@ first_tier() {
     if has_postgresql; then step cluster-scripts; fi
 
     in_background step one-server
-    step units
+    # These wait for the disk, so they must not be the ones that are left at the end.
     if has_postgresql; then step postgresql; fi
+    step units
     if has_nodejs; then step library-units; fi
     finish_background
 }
