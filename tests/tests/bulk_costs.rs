@@ -14,12 +14,14 @@ use crate::commands::run;
 use crate::statement_counts::StatementCounts;
 
 const ITEMS: u32 = 20;
+/// Timers run these too, so their number depends on how long the test takes.
+const NOT_COUNTED: &str =
+    "pg_stat|pg_postmaster|pg_is_in|key_gap|BEGIN|COMMIT|^SELECT value FROM meta WHERE key = ";
 
 /// The statements since the last reset that ran for at least every item, divided by the items. Those of timers are left out.
 fn per_item(counts: &StatementCounts) -> Result<(u32, String)> {
-    let frequent = format!(
-        "FROM pg_stat_statements WHERE calls >= {ITEMS} AND query !~ 'pg_stat|pg_postmaster|pg_is_in|key_gap|BEGIN|COMMIT'"
-    );
+    let frequent =
+        format!("FROM pg_stat_statements WHERE calls >= {ITEMS} AND query !~ '{NOT_COUNTED}'");
     let sql = |sql: &str| block_in_place(|| counts.database.sql("postgres", sql));
     let sum = sql(&format!(
         "SELECT coalesce(sum(calls / {ITEMS}), 0) {frequent}"
