@@ -18,6 +18,11 @@ pub(super) struct Sender {
     pub is_waiting: bool,
 }
 
+/// The domains of the hosts' room services.
+pub(super) fn served_services(config: &Config) -> BTreeSet<String> {
+    BTreeSet::from_iter(config.hosts.iter().map(|host| host.rooms_domain()))
+}
+
 /// The senders by their bare JIDs.
 pub(super) async fn find(
     storage: &dyn Storage,
@@ -25,7 +30,7 @@ pub(super) async fn find(
     erasures: &DueErasures<'_>,
 ) -> Result<BTreeMap<String, Sender>, Failure> {
     let mut senders = BTreeMap::<String, Sender>::new();
-    let served = BTreeSet::from_iter(config.hosts.iter().map(|host| host.rooms_domain()));
+    let served = served_services(config);
     for service in storage.erasure_room_services().await? {
         let (is_served, mut after) = (served.contains(&service), None);
         loop {

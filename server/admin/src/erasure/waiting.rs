@@ -9,6 +9,7 @@ use eider_config::Config;
 use eider_storage::Storage;
 
 use super::list;
+use super::senders::served_services;
 use crate::protocol::Failure;
 
 /// The key of `meta`, with one entry per line. While there are entries, it also has the [`pass_line`] of the last pass.
@@ -26,7 +27,7 @@ pub(super) async fn read(storage: &dyn Storage) -> Result<BTreeSet<String>, Fail
 /// The line that records a successful pass over the rooms, as a hash of all that its result depends on. It is not a valid
 /// entry, so the next pass removes it with the finished ones.
 pub(super) fn pass_line(config: &Config, is_upgraded: bool, lines: &[String]) -> String {
-    let served = BTreeSet::from_iter(config.hosts.iter().map(|host| host.rooms_domain()));
+    let served = served_services(config);
     let is_entry = |line: &&String| list::Entry::parse(line).is_some();
     let entries = BTreeSet::from_iter(lines.iter().filter(is_entry));
     let inputs = format!("{is_upgraded} {served:?} {entries:?}");
@@ -62,7 +63,7 @@ pub(super) async fn has_messages(
     config: &Config,
     sender: &str,
 ) -> Result<bool, Failure> {
-    let served = BTreeSet::from_iter(config.hosts.iter().map(|host| host.rooms_domain()));
+    let served = served_services(config);
     for service in storage.erasure_room_services().await? {
         if !served.contains(&service) {
             let rooms = storage.room_list_with_sender(&service, sender, "", 1);
