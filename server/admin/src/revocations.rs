@@ -198,7 +198,8 @@ async fn apply_entries(
     let undone = Vec::from_iter(lost.extract_if(.., is_undone));
     applied.undone = undone.len();
     // Another copy of the file may have the revocation of a destroyed room's archive.
-    let mut given_up = deletions::destroyed_histories(storage, &undone).await?;
+    let histories = deletions::destroyed_histories(storage, &undone).await?;
+    let mut given_up = Vec::from_iter(histories.into_iter().map(|(history, _)| history));
     given_up.extend_from_slice(&undone);
     storage.revocations_settle(&given_up).await?;
 

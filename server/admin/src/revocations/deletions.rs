@@ -22,13 +22,13 @@ pub(super) async fn end_rooms(
     lost: &[Revocation],
 ) -> Result<Vec<Revocation>, Error> {
     let mut histories = Vec::new();
-    for history in destroyed_histories(storage, lost).await? {
-        match storage.revocation_deletion(&history).await? {
-            Some(LostDeletion::History {
+    for (history, deletion) in destroyed_histories(storage, lost).await? {
+        match deletion {
+            LostDeletion::History {
                 owner,
                 is_temporary_room: true,
                 ..
-            }) => {
+            } => {
                 storage
                     .room_destroy(owner, None, &[], Cause::Consequence)
                     .await?;
@@ -44,13 +44,13 @@ pub(super) async fn end_rooms(
 pub(super) async fn destroyed_histories(
     storage: &dyn Storage,
     lost: &[Revocation],
-) -> Result<Vec<Revocation>, Error> {
+) -> Result<Vec<(Revocation, LostDeletion)>, Error> {
     let mut histories = Vec::new();
     for revocation in lost {
         if let Some(history) = revocation.destroyed_history()
-            && storage.revocation_deletion(&history).await?.is_some()
+            && let Some(deletion) = storage.revocation_deletion(&history).await?
         {
-            histories.push(history);
+            histories.push((history, deletion));
         }
     }
     Ok(histories)
