@@ -18,7 +18,7 @@ use crate::{AccountId, Error, Timestamp};
 /// Limits [`RosterGroups::denied`]. The rest of a record takes about 25 bytes for each contact, whatever her address is.
 const ADDRESS_BYTES_MAX: usize = 256 << 10;
 
-/// What a write does to the groups of a roster's contacts.
+/// The kinds of change that a write makes to the groups of a roster's contacts.
 #[derive(Default)]
 pub(crate) struct GroupChanges {
     has_joined: bool,
@@ -67,7 +67,7 @@ pub(super) struct RosterGroups {
     denied: Vec<String>,
 }
 
-/// What the rules that name a group do to its members.
+/// The effect on a group's members of the rules that name it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Effect {
     Allows,

@@ -227,7 +227,7 @@ impl RoomValues {
             .collect()
     }
 
-    /// What a configuration that starts to show addresses does to the room's affiliations.
+    /// The affiliations that change if the room starts to show addresses.
     pub fn pseudonyms_to_end(&self) -> Vec<EndedPseudonym> {
         let ended = |row: RoomAffiliation| {
             Some(EndedPseudonym {
