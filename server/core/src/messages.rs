@@ -19,3 +19,6 @@ pub mod with_files;
 pub mod withdrawn;
 pub mod without_markers;
 pub mod writer;
+
+#[cfg(test)]
+mod tests;

@@ -19,7 +19,7 @@ use eider_xmpp::payload::{retraction, searchable};
 use eider_xmpp::stanza::{Child, Fragment, Stanza};
 use futures_util::future::BoxFuture;
 
-use super::file_use::FILES_MAX;
+use super::selection;
 use super::versions::Version;
 use crate::conversations::States;
 
@@ -33,10 +33,6 @@ const STEP: PageRequest = PageRequest {
 };
 /// The steps that the request to delete a chat waits for. Maintenance does the rest.
 const REQUEST_STEPS_MAX: u32 = 10;
-/// The most deleted chats that are searched for messages which may have had a file.
-const CHATS_MAX: usize = 1_000;
-/// The most pages of tombstones that this search reads, besides the last page of each chat.
-const PAGES_MAX: u32 = 200;
 
 /// A message without its content, which names the retraction if there is one. It keeps the ids and the delay: duplicate detection
 /// needs the origin-id, and an imported message needs the others. A private message in a room also keeps its mark and its
@@ -74,14 +70,11 @@ fn file_hash(id: &str) -> String {
     hex::encode(&hash.as_ref()[..8])
 }
 
-/// A `<file/>` for each upload that a message may have. If there are too many, one without a hash stands for any file.
+/// A `<file/>` for each upload that a message may have.
 fn file_marks(message: &Stanza) -> Vec<Element> {
     let text = searchable::text_with_urls(message).unwrap_or_default();
     let ids = BTreeSet::from_iter(searchable::file_ids(&text));
     let mark = || Element::new("file", ns::EIDER_UPLOAD);
-    if ids.len() > FILES_MAX {
-        return vec![mark()];
-    }
     Vec::from_iter(ids.iter().map(|id| mark().with_attr("hash", file_hash(id))))
 }
 
@@ -274,54 +267,49 @@ pub async fn retract_again(
     commit_recorded(storage, tombstones).await.map(|()| true)
 }
 
-/// Whether a row is the tombstone of a sent message that had the file with this hash.
-fn records_file(row: &ArchivedRow, hash: &str) -> bool {
-    let message = Version::parse(row).filter(|_| row.flags.outgoing);
-    let retracted = message.and_then(|one| one.stanza.child("retracted", ns::RETRACTION));
+/// Whether a stanza is the tombstone of a message that had the file with this hash.
+fn records_file(message: &Stanza, hash: &str) -> bool {
+    let retracted = message.child("retracted", ns::RETRACTION);
     retracted.is_some_and(|retracted| {
         let mut marks = retracted
             .children()
             .filter(|mark| mark.ns() == ns::EIDER_UPLOAD);
-        marks.any(|mark| mark.attr("hash").is_none_or(|other| other == hash))
+        marks.any(|mark| mark.attr("hash") == Some(hash))
     })
 }
 
-/// Whether an account has sent its file in a chat that it has since deleted, so that the contact's copy still has it. Also true if
-/// the search is incomplete.
-pub(super) async fn may_have_had_file(
+/// Whether an account has sent its file in a chat that it has since deleted, so that the contact's copy still has it.
+pub(super) async fn is_in_deleted_chat(
     storage: &dyn Storage,
     account: AccountId,
     file: &str,
 ) -> Result<bool, Error> {
     let states = States::read(storage, account).await?;
     let chats = states.deletion_marks(None);
-    if chats.is_empty() || chats.len() > CHATS_MAX {
-        return Ok(!chats.is_empty());
+    if chats.is_empty() {
+        return Ok(false);
     }
 
     let start = storage.upload_get(file).await?.map(|upload| upload.made_at);
-    let (hash, mut pages) = (file_hash(file), 0);
+    let hash = file_hash(file);
     for (peer, _) in chats {
-        let mut filter = ArchiveFilter {
+        let filter = ArchiveFilter {
             with: Some(rows_with(peer)),
             start,
             ..ArchiveFilter::default()
         };
-        loop {
-            let page = storage.archive_query(account, &filter, &STEP).await?;
-            if page.is_cut_short || page.rows.iter().any(|row| records_file(row, &hash)) {
-                return Ok(true);
-            }
+        let mut is_found = false;
+        let visit = |row: ArchivedRow| {
+            let Some(message) = Version::parse(&row) else {
+                return true;
+            };
+            is_found = row.flags.outgoing && records_file(&message.stanza, &hash);
             // A chat is emptied from its oldest message on, so no such tombstone follows an intact message.
-            let mut messages = page.rows.iter().filter_map(Version::parse);
-            if page.complete || messages.any(|one| !one.is_retracted()) {
-                break;
-            }
-            pages += 1;
-            match page.rows.last() {
-                Some(last) if pages <= PAGES_MAX => filter.after = Some(last.pos),
-                _ => return Ok(true),
-            }
+            !is_found && message.is_retracted()
+        };
+        selection::scan(storage, account, &filter, visit).await?;
+        if is_found {
+            return Ok(true);
         }
     }
     Ok(false)

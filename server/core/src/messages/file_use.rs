@@ -14,12 +14,11 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 
-use super::deletion::may_have_had_file;
+use super::deletion::is_in_deleted_chat;
 use super::versions::{Version, changes_of, corrected_id, sender_ids};
 
-/// If the owner has written in more rooms, the file counts as used.
-const ROOMS_MAX: u32 = 1_000;
-/// The same if an archive has more messages with the file.
+/// The rooms that one query lists.
+const ROOMS_PER_STEP: u32 = 1_000;
 const PAGE: PageRequest = PageRequest {
     direction: Direction::Forward,
     anchor: None,
@@ -29,7 +28,7 @@ const PAGE: PageRequest = PageRequest {
 };
 
 /// The most files of one message that are considered.
-pub(super) const FILES_MAX: usize = 20;
+const FILES_MAX: usize = 20;
 
 /// Limits the concurrent searches, because a command can retract thousands of messages.
 static SEARCHES: Semaphore = Semaphore::const_new(2);
@@ -104,7 +103,7 @@ pub fn delete_moderated<'a>(
 }
 
 /// Whether the file with this id may be in a message that `owner` has sent and not retracted. Her own archive is searched, and
-/// those of the rooms of `service`.
+/// those of the rooms of `service`. The search has no limit, because nothing would delete the file later.
 pub fn is_used<'a>(
     storage: &'a dyn Storage,
     (owner, id): (&'a BareJid, AccountId),
@@ -112,33 +111,64 @@ pub fn is_used<'a>(
     file: &'a str,
 ) -> BoxFuture<'a, Result<bool, Error>> {
     Box::pin(async move {
-        let mut filter = ArchiveFilter {
-            text: Some(file.to_owned()),
-            ..ArchiveFilter::default()
-        };
+        Ok(is_in_chats(storage, (owner, id), file).await?
+            || is_in_rooms(storage, owner, service, file).await?
+            || is_in_deleted_chat(storage, id, file).await?)
+    })
+}
+
+async fn is_in_chats(
+    storage: &dyn Storage,
+    (owner, id): (&BareJid, AccountId),
+    file: &str,
+) -> Result<bool, Error> {
+    let mut filter = ArchiveFilter {
+        text: Some(file.to_owned()),
+        ..ArchiveFilter::default()
+    };
+    loop {
         let page = storage.archive_query(id, &filter, &PAGE).await?;
-        if is_partial(&page) {
-            return Ok(true);
-        }
         for row in &page.rows {
             if is_own(row, owner) && !is_retracted(storage, (owner, id), row).await? {
                 return Ok(true);
             }
         }
+        match page.rows.last() {
+            Some(last) if !page.complete => filter.after = Some(last.pos),
+            _ => return Ok(is_partial(&page)),
+        }
+    }
+}
 
+async fn is_in_rooms(
+    storage: &dyn Storage,
+    owner: &BareJid,
+    service: &str,
+    file: &str,
+) -> Result<bool, Error> {
+    let filter = ArchiveFilter {
+        with: Some((owner.as_str().to_owned(), None)),
+        text: Some(file.to_owned()),
+        ..ArchiveFilter::default()
+    };
+    let mut after = String::new();
+    loop {
         let rooms = storage
-            .room_list_with_sender(service, owner.as_str(), "", ROOMS_MAX)
+            .room_list_with_sender(service, owner.as_str(), &after, ROOMS_PER_STEP)
             .await?;
-        filter.with = Some((owner.as_str().to_owned(), None));
-        for room in &rooms {
+        let is_last_step = rooms.len() < ROOMS_PER_STEP as usize;
+        for room in rooms {
             // A room replaces a retracted message with a tombstone, which has no words.
             let page = storage.archive_query(room.id, &filter, &PAGE).await?;
             if is_partial(&page) || !page.rows.is_empty() {
                 return Ok(true);
             }
+            after = room.name;
         }
-        Ok(rooms.len() == ROOMS_MAX as usize || may_have_had_file(storage, id, file).await?)
-    })
+        if is_last_step {
+            return Ok(false);
+        }
+    }
 }
 
 fn is_partial(page: &ArchivePage) -> bool {
