@@ -211,7 +211,7 @@ pub(super) async fn commit_recorded(
     commit(storage, tombstones, true).await
 }
 
-async fn commit(
+pub(super) async fn commit(
     storage: &dyn Storage,
     tombstones: Vec<Tombstone>,
     has_revocation: bool,

@@ -5,8 +5,8 @@
 //! preferences and hints that applied to the message may have been different.
 
 use std::sync::Arc;
-use std::time::Duration;
 
+use eider_base::retry;
 use eider_config::Config;
 use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage, Tombstone};
 use eider_xmpp::jid::BareJid;
@@ -14,17 +14,13 @@ use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{MessageType, Stanza};
 use futures_util::future::BoxFuture;
 
-use super::deletion::{commit_recorded, keep_for_administrators, tombstone};
+use super::deletion::{commit, commit_recorded, keep_for_administrators, tombstone};
 use super::message::{Message, Row};
 use super::pipeline::Sides;
 use super::recent::RecentMessages;
 use super::versions::{self, BeyondSearch, Version};
 use super::writer::Writer;
 use crate::account::cache::AccountCache;
-
-/// How often the sender's archive is searched for a retracted private message while the database fails.
-const PRIVATE_ATTEMPTS: u32 = 30;
-const PRIVATE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The tombstones of a retraction. If they cannot be found, the retraction is refused.
 pub type Tombstones = Result<Vec<Tombstone>, BeyondSearch>;
@@ -122,22 +118,53 @@ impl Retraction {
                     "pending commits did not finish in time".into(),
                 ));
             }
-            let (storage, mut tombstones) = (&*cache.storage, Vec::new());
-            for (account, party) in &self.parties {
-                let Some(owner) = cache.load(account).await?.map(|known| known.id) else {
-                    continue;
-                };
-                let Ok(found) = self.versions(storage, party, owner).await? else {
-                    return Ok(Err(BeyondSearch));
-                };
-                tombstones.extend(
-                    found
-                        .iter()
-                        .map(|one| tombstone(owner, one, self.id.as_deref())),
-                );
-            }
-            Ok(Ok(tombstones))
+            self.find_tombstones(cache).await
         })
+    }
+
+    /// Like [`Retraction::tombstones`], without waiting for pending commits.
+    async fn find_tombstones(&self, cache: &AccountCache) -> Result<Tombstones, Error> {
+        let (storage, mut tombstones) = (&*cache.storage, Vec::new());
+        for (account, party) in &self.parties {
+            let Some(owner) = cache.load(account).await?.map(|known| known.id) else {
+                continue;
+            };
+            let Ok(found) = self.versions(storage, party, owner).await? else {
+                return Ok(Err(BeyondSearch));
+            };
+            tombstones.extend(
+                found
+                    .iter()
+                    .map(|one| tombstone(owner, one, self.id.as_deref())),
+            );
+        }
+        Ok(Ok(tombstones))
+    }
+
+    /// Writes the tombstones in a commit of their own. Repeating this does no harm.
+    fn apply<'a>(&'a self, cache: &'a AccountCache) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let tombstones = self.find_tombstones(cache).await?.unwrap_or_default();
+            commit(&*cache.storage, tombstones, false).await
+        })
+    }
+
+    /// Applies the retraction once the database works again, however long that takes. The room must not wait for that, because an
+    /// archive database can be unavailable while messages are still delivered.
+    fn apply_in_background(mut self, cache: Arc<AccountCache>, stored_at: Option<Position>) {
+        const WHAT: &str = "remove a retracted private message from its sender's archive";
+        for (_, party) in &mut self.parties {
+            party.stored_at = stored_at;
+        }
+
+        retry::in_background(WHAT, async move {
+            loop {
+                match retry::while_transient(|| self.apply(&cache)).await {
+                    Err(error) if retry::should_retry(WHAT, &error) => {}
+                    result => return result,
+                }
+            }
+        });
     }
 
     /// The versions in an account's archive and among its undelivered messages. The message is probably stored in the same way
@@ -261,7 +288,8 @@ pub fn apply_stored<'a>(
 }
 
 /// Stores the sender's copy of a private message that a local room has passed on, with its tombstones if it is a retraction. The
-/// recipient already has it, so it cannot be refused. This must run on the sender's member.
+/// recipient already has it, so it cannot be refused: if the search for the tombstones fails, they follow later. This must run on
+/// the sender's member.
 pub fn store_private_copy(
     cache: &Arc<AccountCache>,
     writer: &Writer,
@@ -275,18 +303,17 @@ pub fn store_private_copy(
 
     let (cache, writer) = (cache.clone(), writer.clone());
     Box::pin(async move {
-        for attempt in 1..=PRIVATE_ATTEMPTS {
-            match retraction.tombstones(&cache, &writer).await {
-                Ok(found) => {
-                    own.tombstones = found.unwrap_or_default();
-                    break;
-                }
-                Err(error) if attempt == PRIVATE_ATTEMPTS => {
-                    tracing::warn!(%error, sender = %own.from, "cannot remove a retracted private message from its sender's archive");
-                }
-                Err(_) => tokio::time::sleep(PRIVATE_RETRY_INTERVAL).await,
-            }
+        if let Ok(found) = retraction.tombstones(&cache, &writer).await {
+            own.tombstones = found.unwrap_or_default();
+            let _ = writer.submit_private_copy(own).await;
+            return;
         }
-        let _ = writer.submit_private_copy(own).await;
+
+        // Once this copy is stored, so is that of the retracted message.
+        let stored_at = match writer.submit_private_copy(own).await {
+            Ok(Ok(Some((position, _)))) => Some(position),
+            _ => None,
+        };
+        retraction.apply_in_background(cache, stored_at);
     })
 }

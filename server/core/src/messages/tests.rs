@@ -1,8 +1,10 @@
 //! Tests of deletions against a real database, with sizes and delays that a running server would take too long to reach.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
+use eider_base::metrics::Metrics;
 use eider_storage::{
     AccountId, Commit, Credentials, DeletedChat, NewMessage, Position, RoomSettings, SqliteConfig,
     Storage, Timestamp,
@@ -10,10 +12,17 @@ use eider_storage::{
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::searchable;
 use eider_xmpp::stanza::Stanza;
+use tokio::time::{sleep, timeout};
 
 use super::message::{Message, Row};
+use super::retraction::store_private_copy;
+use super::versions::Version;
+use super::writer::{Deliver, Writer};
 use super::{deletion, file_use};
+use crate::account::cache::AccountCache;
 use crate::conversations::States;
+use crate::peers::Peers;
+use crate::sessions::ledger::Acknowledged;
 
 const ANNA: &str = "anna@a.example";
 const BERT: &str = "bert@a.example";
@@ -198,4 +207,67 @@ async fn the_search_for_a_file_reads_all_rooms() {
     let shared = message(ANNA, ROOMS, &body_with(&[FILE]));
     world.store(&[last], false, &shared).await;
     world.assert_search_is_complete().await;
+}
+
+struct NoSessions;
+
+impl Deliver for NoSessions {
+    fn committed(&self, _: &Message, _: &[Position]) {}
+
+    fn failed(&self, _: &Message, _: &[Position]) {}
+
+    fn paid(&self) -> Vec<(AccountId, Acknowledged)> {
+        Vec::new()
+    }
+
+    fn acknowledged(&self, _: &str, _: AccountId) -> Position {
+        Position(0)
+    }
+
+    fn number(&self, _: &str) -> i64 {
+        unreachable!("nothing is for another server")
+    }
+}
+
+#[tokio::test]
+async fn a_private_message_is_retracted_after_a_long_outage() {
+    let world = World::new("outage").await;
+    let text = "hosts = [{ name = 'a.example' }]";
+    let config = eider_config::load::from_text(Path::new("eider.toml"), text).unwrap();
+    let config = tokio::sync::watch::channel(Arc::new(config)).1;
+    let storage = world.storage.clone();
+    let cache = Arc::new(AccountCache::new(storage.clone(), config, Peers::default()));
+    let metrics = Arc::new(Metrics::new());
+    let (writer, task) = Writer::new(storage, Arc::new(NoSessions), metrics, 10, 1_000_000);
+
+    let occupant = format!("room@{ROOMS}/Bert");
+    let content = "<body>Secret</body><origin-id xmlns='urn:xmpp:sid:0' id='one'/>";
+    let sent = message(ANNA, &occupant, content);
+    let position = world.store(&[world.anna], true, &sent).await;
+    let content = "<retract xmlns='urn:xmpp:message-retract:1' id='one'/>";
+    let mut own = message(ANNA, &occupant, content);
+    own.rows.push(archived(world.anna, true));
+
+    // Until the writer runs, nothing is committed, as when the database hangs.
+    tokio::time::pause();
+    let mut stored = store_private_copy(&cache, &writer, own);
+    let outage = Duration::from_secs(3_600);
+    assert!(timeout(outage, &mut stored).await.is_err());
+    tokio::time::resume();
+    let running = tokio::spawn(task.run());
+    stored.await;
+
+    let retracted = async {
+        loop {
+            let row = world.storage.archive_row(world.anna, position).await;
+            let version = Version::parse(&row.unwrap().unwrap()).unwrap();
+            if version.is_retracted() {
+                break;
+            }
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let waited = timeout(Duration::from_secs(60), retracted).await;
+    assert!(waited.is_ok(), "the text is still in the archive");
+    running.abort();
 }
