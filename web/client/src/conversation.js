@@ -234,8 +234,8 @@ export class Conversation {
         return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
     }
 
-    /** @param {api.Message} given @param {{includesUnreadable?: boolean}} options */
-    markRead(given, { includesUnreadable } = {}) {
+    /** @param {api.Message} given @param {{includesUnreadable?: boolean, isPrivate?: boolean}} options */
+    markRead(given, { includesUnreadable, isPrivate } = {}) {
         const { markers, unlisted, entries } = this.#parts;
         const shown = this.#shown();
         const message = [...this.#listed(), ...shown].reduce(
@@ -251,7 +251,7 @@ export class Conversation {
         );
         if (includesUnreadable && !isEvent(message) && messages.at(-1)?.key !== message.key)
             markers.markRead([message], { isPrivate: true });
-        else if (messages.length > 0) markers.markRead(messages);
+        else if (messages.length > 0) markers.markRead(messages, { isPrivate });
         if (this.#flags.isMarkingUnread(this.address) ?? unlisted.flags(this.address)?.markedUnread)
             this.setFlags({ markedUnread: false }).catch(logUnexpected);
     }
