@@ -3,12 +3,17 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { foldEvents, isLongText } from "../../web/chat/conversation/folding.js";
 import { isTyping } from "../../web/chat/conversation/keyboard.js";
+import { isStranger } from "../../web/chat/conversation/strangers.js";
+import { newestTimeline } from "../../web/chat/conversation/timelines.js";
 import { Unread } from "../../web/chat/conversation/unread.js";
 import { mutedMentions, NewReactions, signalFor } from "../../web/chat/notifications/rules.js";
 import { Layers, layers as pageLayers } from "../../web/chat/state/layers.js";
 import { openChat, route, startRouting } from "../../web/chat/state/route.js";
 import { session } from "../../web/chat/state/session.js";
+import { createChat } from "../../web/client/index.js";
+import { FakeClock } from "./support/fake-clock.js";
 import { FakeTab } from "./support/fake-history.js";
+import { ACCOUNT, FakeServer, SUBSCRIBED } from "./support/fake-server.js";
 
 describe("layers", () => {
   /** `closed` has the layers that Back or Escape has closed, and `followed` the fragments that the user has asked for. */
@@ -379,4 +384,57 @@ test("a deletion warns of the administrators' copy if one of the accounts' hosts
   settings.serverSettings.keeps_remote_groups = true;
   assert(settings.mayKeepGroup("club@conference.far.example"));
   assert(!settings.mayKeepGroup("club@conference.example.org"));
+});
+
+describe("strangers", () => {
+  const [CONTACT, STRANGER] = ["bert@example.org", "sam@example.org"];
+
+  async function start(t) {
+    const clock = new FakeClock(t);
+    const server = Object.assign(new FakeServer(clock), { contacts: [CONTACT] });
+    const login = { url: "wss://example.org/ws", address: ACCOUNT, password: "secret" };
+    const [chat, laptop] = [0, 1].map(() => createChat({ ...login, WebSocket: server.WebSocket }));
+    session.set({ chat });
+    t.after(() => session.set(undefined));
+    await clock.pass(2000);
+
+    /** Checks that `read` clears a new message on both devices. Returns whether it sends a marker. */
+    async function sendsMarker(address, content, read) {
+      server.write(address, "bert", content);
+      await clock.pass(2000);
+      assert.equal(laptop.summary(address).unread, 1);
+      server.received.length = 0;
+      await clock.wait(Promise.resolve(read(chat.summary(address).latest)));
+      await clock.pass(2000);
+      assert.deepEqual([chat.summary(address).unread, laptop.summary(address).unread], [0, 0]);
+      return server.received.some((frame) => frame.includes("urn:xmpp:chat-markers:0"));
+    }
+    return { clock, server, chat, sendsMarker };
+  }
+
+  test("a non-contact gets no read marker until the user has written to him", async (t) => {
+    const { clock, server, chat, sendsMarker } = await start(t);
+    const isTold = (address) => {
+      newestTimeline(address);
+      return sendsMarker(address, "<body>Hello</body>", (message) =>
+        chat.conversation(address).markRead(message, { isPrivate: isStranger(address) }),
+      );
+    };
+    assert.equal(await isTold(STRANGER), false);
+    assert.equal(await isTold(CONTACT), true);
+    assert.equal(await isTold(SUBSCRIBED), true);
+
+    server.write(STRANGER, "anna", "<body>Who are you?</body>");
+    await clock.pass(2000);
+    assert.equal(await isTold(STRANGER), true);
+  });
+
+  test("answering an invitation sends a read marker only to a contact", async (t) => {
+    const { chat, sendsMarker } = await start(t);
+    const party = "party@rooms.example.org";
+    const invitation = `<x xmlns='jabber:x:conference' jid='${party}'/><body>Come</body>`;
+    const decline = () => chat.groups.leave(party);
+    assert.equal(await sendsMarker(STRANGER, invitation, decline), false);
+    assert.equal(await sendsMarker(CONTACT, invitation, decline), true);
+  });
 });

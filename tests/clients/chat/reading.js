@@ -447,6 +447,30 @@ await step("a group's private messages can be deleted, and their menu has no fla
   await ida.lacks(CHATS, "Between us");
   await succeed("room", "destroy", forum);
 });
+await step("a stranger gets no read marker, receipt or typing state", async () => {
+  await succeed("user", "add", address("reading-sam"));
+  const [sam, laptop] = [await person("reading-sam"), await person("reading-ida")];
+  async function writeAndRead(text, read) {
+    await send(sam, IDA, text, xml("body", {}, text), xml("request", "urn:xmpp:receipts"));
+    const { id } = (await laptop.hears(text)).getChild("stanza-id").attrs;
+    await ida.sees(CHATS, text, "1 unread");
+    await read();
+    const node = xml("items", { node: "urn:xmpp:mds:displayed:0" });
+    const query = xml("pubsub", "http://jabber.org/protocol/pubsub", node);
+    await until("her other device has the position", async () =>
+      String(await laptop.client.iqCaller.get(query).catch(() => "")).includes(id),
+    );
+  }
+  await writeAndRead("Anybody there?", () => ida.press("Options for reading-sam", "Mark as read"));
+  await writeAndRead("Are you online?", () => ida.open("reading-sam"));
+
+  // Her answer follows everything else that the page has sent him.
+  await ida.say("Who are you?");
+  await sam.hears("Who are you?");
+  const fromIda = sam.client.seen.filter((one) => one.attrs.from?.startsWith(IDA));
+  assert.deepEqual(fromIda.map(String), []);
+  for (const { client } of [sam, laptop]) await client.stop();
+});
 await step("a logout reaches the untrusted tabs, and asks in one with unsent work", async () => {
   const tabs = [];
   for (let count = 0; count < 3; count++) {

@@ -57,6 +57,8 @@ export class FakeServer {
   files;
   /** Called with the messages that "Delete chat" takes. */
   onDeleteChat = () => {};
+  /** The addresses in the roster. Without any, it refuses the request. */
+  contacts = [];
   /** The requests and stanzas of all clients. */
   received = [];
   /** The affiliations in each group, by user name, and who is in the joined one. */
@@ -320,6 +322,10 @@ export class FakeServer {
     switch (request.getNS().replace("http://jabber.org/protocol/", "")) {
       case "urn:xmpp:time":
         return `<time><utc>${new Date(this.#clock.now).toISOString().replace(/\.\d+/, "")}</utc></time>`;
+      case "jabber:iq:roster": {
+        const items = this.contacts.map((jid) => `<item jid='${jid}' subscription='both'/>`);
+        return items.length > 0 ? `<query>${items.join("")}</query>` : undefined;
+      }
       case "disco#items":
         return `<query><item jid='rooms.example.org'/>${this.files ? `<item jid='${UPLOADS}'/>` : ""}</query>`;
       case "urn:xmpp:http:upload:0":
@@ -375,6 +381,7 @@ export class FakeServer {
 
   #pubsub(request) {
     const publication = request.getChild("publish");
+    if (publication?.attrs.node === BOOKMARKS) return "";
     const item = publication?.getChild("item");
     if (item) {
       const { id } = item.getChild("displayed").getChild("stanza-id").attrs;

@@ -1,5 +1,6 @@
 // The text of a new message. All tabs show the same, so that none can overwrite what another has stored.
 
+import { isStranger } from '../conversation/strangers.js';
 import { useLive } from '../state/live.js';
 import { useLayoutEffect } from '../vendor/preact.js';
 
@@ -20,7 +21,7 @@ export function useDraft(conversation) {
         chosen: useLive(conversation.draftMentions),
         setText(text, mentions) {
             conversation.setDraft(text, { mentions }).catch(console.warn);
-            conversation.setTyping(text !== '');
+            conversation.setTyping(text !== '' && !isStranger(conversation.address));
         },
     };
 }

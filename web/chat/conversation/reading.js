@@ -7,6 +7,7 @@ import { authorOf } from '../state/members.js';
 import { client, session } from '../state/session.js';
 import { useIsCovered } from '../ui/overlays.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
+import { isStranger } from './strangers.js';
 
 /** @import { ConversationSummary, Message, TimelineState } from '../../client/api.js' */
 /** @import { Place } from './places.js' */
@@ -39,7 +40,8 @@ function useMarker({ address, markedUnread }) {
 
     function send() {
         clearTimeout(pending.timer);
-        if (pending.message && session.get()) conversation.markRead(pending.message);
+        if (pending.message && session.get())
+            conversation.markRead(pending.message, { isPrivate: isStranger(address) });
         pending.message = undefined;
     }
 

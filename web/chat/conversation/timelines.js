@@ -21,6 +21,9 @@ export function newestTimeline(address) {
     return timeline;
 }
 
+/** Unlike `newestTimeline`, it opens no history. @param {string} address */
+export const loadedMessages = (address) => kept.get(address)?.get().messages ?? [];
+
 /** @param {string} address */
 export function forgetTimeline(address) {
     kept.get(address)?.close();

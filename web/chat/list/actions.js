@@ -1,5 +1,6 @@
 // What the user can do with a whole chat, from the list and from the chat's header.
 
+import { isStranger } from '../conversation/strangers.js';
 import { confirmLeave } from '../groups/leaving.js';
 import { nameOf } from '../state/profiles.js';
 import { closeChat, route } from '../state/route.js';
@@ -21,7 +22,8 @@ export function chatActions(summary) {
     const closeIfOpen = () => route.get().address === address && closeChat();
 
     async function markRead() {
-        if (latest) conversation.markRead(latest, { includesUnreadable: true });
+        const isPrivate = isStranger(address);
+        if (latest) conversation.markRead(latest, { includesUnreadable: true, isPrivate });
         if (markedUnread) await conversation.setFlags({ markedUnread: false });
     }
 
