@@ -8,6 +8,7 @@ mod destroyed;
 pub(crate) mod directory;
 mod other_rooms;
 pub(crate) mod outsiders;
+mod ranks;
 pub(crate) mod rooms;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -21,6 +21,37 @@ struct Grant<'a> {
     nick: Option<&'a str>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     groups: &'a BTreeSet<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ranks: Vec<Rank<'a>>,
+}
+
+/// An affiliation that gives way to `below` when the account has left these groups.
+#[derive(Serialize)]
+struct Rank<'a> {
+    affiliation: Standing,
+    below: Standing,
+    groups: &'a BTreeSet<String>,
+}
+
+/// An affiliation. If an account has several in one room, the first in this order counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Standing {
+    Owner,
+    Admin,
+    Outcast,
+    Member,
+}
+
+impl Standing {
+    pub fn named(affiliation: &str) -> Standing {
+        match affiliation {
+            "owner" => Standing::Owner,
+            "admin" => Standing::Admin,
+            "outcast" => Standing::Outcast,
+            _ => Standing::Member,
+        }
+    }
 }
 
 /// A group that becomes a shared group.
@@ -36,9 +67,29 @@ pub(crate) struct Group<'a> {
 /// Why an account is in a room.
 #[derive(Default)]
 struct Membership {
-    is_personal: bool,
-    /// Its groups that have this room besides their own.
+    personal: Option<Standing>,
+    /// Its groups that have this room besides their own, or give it a rank.
     groups: BTreeSet<String>,
+    /// The groups that give it each rank above its personal one.
+    ranks: BTreeMap<Standing, BTreeSet<String>>,
+}
+
+impl Membership {
+    /// Highest first.
+    fn ranks(&self) -> Vec<Rank<'_>> {
+        let lowest = self.personal.unwrap_or(Standing::Member);
+        let below = self.ranks.keys().copied().skip(1).chain([lowest]);
+        let ranks = self
+            .ranks
+            .iter()
+            .zip(below)
+            .map(|((&affiliation, groups), below)| Rank {
+                affiliation,
+                below,
+                groups,
+            });
+        ranks.collect()
+    }
 }
 
 /// The rooms of the groups that have been read. They are emitted last, because a room may be read after its group.
@@ -50,23 +101,35 @@ pub(crate) struct GroupRooms<'a> {
 }
 
 impl<'a> GroupRooms<'a> {
-    /// Adds one of a group's rooms. Those of its members who are in `personal` keep their affiliation when they leave the group.
-    pub fn add(&mut self, group: &Group<'a>, room: &str, personal: &BTreeSet<String>) {
+    /// Adds a room in which a group's members have the affiliation `given`. Those who are in `personal` keep the affiliation that
+    /// it names when they leave the group.
+    pub fn add(
+        &mut self,
+        group: &Group<'a>,
+        room: &str,
+        given: Standing,
+        personal: &BTreeMap<String, Standing>,
+    ) {
         let is_own = group.room.as_deref() == Some(room);
         if is_own {
             self.rooms.entry(room.to_owned()).or_insert(group.place);
         }
         for member in &group.members {
-            let is_personal = personal.contains(member);
-            if is_personal && !is_own {
+            let personal = personal.get(member).copied();
+            let is_rank = given < personal.unwrap_or(Standing::Member);
+            if personal.is_some() && !is_own && !is_rank {
                 continue;
             }
             let entry = self.members.entry((group.host.clone(), member.clone()));
             let (_, rooms) = entry.or_insert((group.place, BTreeMap::new()));
             let membership = rooms.entry(room.to_owned()).or_default();
-            membership.is_personal = is_personal;
-            if !is_own {
+            membership.personal = personal;
+            if !is_own || is_rank {
                 membership.groups.insert(group.name.clone());
+            }
+            if is_rank {
+                let groups = membership.ranks.entry(given).or_default();
+                groups.insert(group.name.clone());
             }
         }
     }
@@ -88,12 +151,13 @@ impl<'a> GroupRooms<'a> {
             let grants = rooms.iter().map(|(room, membership)| Grant {
                 room,
                 room_id: 0,
-                affiliation: !membership.is_personal,
-                bookmark: !membership.is_personal,
+                affiliation: membership.personal.is_none(),
+                bookmark: membership.personal.is_none(),
                 is_done: true,
                 name: None,
                 nick: None,
                 groups: &membership.groups,
+                ranks: membership.ranks(),
             });
             let record = Record::Setting {
                 name: GROUP_ROOMS.to_owned(),

@@ -91,9 +91,8 @@ async fn leaving_a_circle_ends_the_membership_of_all_its_rooms() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-async fn leaving_a_group_of_openfire_takes_away_only_what_it_gave() -> Result<()> {
-    let server = Server::start(Kind::Eider, "")?;
+/// The sample dump, with the additional rooms `feast` (8), `tomb` (9) and `vault` (10).
+fn openfire_dump() -> String {
     let sample = include_str!("../../../server/import/tests/data/openfire.sql");
     let mut dump = sample.replace("example.org", "localhost");
     let lines = dump
@@ -105,6 +104,13 @@ async fn leaving_a_group_of_openfire_takes_away_only_what_it_gave() -> Result<()
             .replace("(1, 7,", &format!("(1, {id},"))
             .replace("ball", name);
     }
+    dump
+}
+
+#[tokio::test]
+async fn leaving_a_group_of_openfire_takes_away_only_what_it_gave() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let mut dump = openfire_dump();
     // The groups `capulets` and `a`, in base32hex. The latter is not shared, and so is not imported.
     let [capulets, unshared] =
         ["cdgn0tbcclq76===", "c4======"].map(|id| format!("{id}@localhost/0"));
@@ -134,5 +140,52 @@ async fn leaving_a_group_of_openfire_takes_away_only_what_it_gave() -> Result<()
     assert_eq!(people(&server, "tomb")?, "juliet nurse tybalt");
     assert_eq!(people(&server, "vault")?, "juliet");
     assert_eq!(people(&server, "ball")?, "nurse romeo");
+    Ok(())
+}
+
+/// A room's owners, admins and members, without their domains.
+fn ranks(server: &Server, room: &str) -> Result<[String; 3]> {
+    let shown = server.json_rows(&["room", "show", &format!("{room}@conference.localhost")])?;
+    Ok(["owners", "admins", "members"].map(|key| {
+        let jids = shown[0][key].as_array().into_iter().flatten();
+        let mut names = Vec::from_iter(jids.filter_map(|jid| jid.as_str()?.split('@').next()));
+        names.sort_unstable();
+        names.join(" ")
+    }))
+}
+
+#[tokio::test]
+async fn leaving_a_group_of_openfire_ends_the_ranks_that_it_gave() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let mut dump = openfire_dump();
+    // The groups `capulets`, which has Juliet and Tybalt too, and `a`.
+    let [capulets, a] = ["cdgn0tbcclq76===", "c4======"].map(|id| format!("{id}@localhost/0"));
+    dump += &format!(
+        "INSERT INTO ofGroup (groupName) VALUES ('a');
+         INSERT INTO ofGroupProp (groupName, name, propValue) VALUES ('a', 'sharedRoster.showInRoster', 'onlyGroup');
+         INSERT INTO ofGroupUser (groupName, username, administrator) VALUES
+           ('capulets', 'romeo', 0), ('capulets', 'nurse', 0), ('a', 'nurse', 0);
+         INSERT INTO ofMucMember (roomID, jid, nickname) VALUES (8, 'romeo@localhost', NULL), (9, 'romeo@localhost', NULL);
+         INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES
+           (8, '{capulets}', 10), (8, '{a}', 20), (8, 'juliet@localhost', 10), (9, '{capulets}', 20), (10, '{capulets}', 10);\n"
+    );
+    import_twice(&server, &dump)?;
+    run(
+        &server,
+        "room set tomb@conference.localhost --owner tybalt@localhost",
+    )?;
+    run(&server, "group set Capulets@localhost --rename House")?;
+    assert_eq!(
+        ranks(&server, "feast")?,
+        ["juliet nurse romeo tybalt", "", ""]
+    );
+
+    run(&server, "group remove House@localhost")?;
+    assert_eq!(ranks(&server, "feast")?, ["juliet", "nurse", "romeo"]);
+    assert_eq!(ranks(&server, "tomb")?, ["tybalt", "", "romeo"]);
+    assert_eq!(ranks(&server, "vault")?, ["vault", "", ""]);
+
+    run(&server, "group set a@localhost --remove nurse@localhost")?;
+    assert_eq!(ranks(&server, "feast")?, ["juliet", "", "romeo"]);
     Ok(())
 }

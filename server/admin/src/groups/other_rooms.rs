@@ -20,12 +20,11 @@ impl SharedGroups {
     ) -> Result<Vec<Grant>, Failure> {
         let mut kept = Vec::new();
         for mut grant in grants_of(&state.progress, groups) {
-            if self
+            let is_kept = self
                 .keeps_other_room(account.domain(), &mut grant, &state.groups)
-                .await?
-                || grant.room_id == IMPORTED
-                || group_of(&grant, groups).is_some()
-            {
+                .await?;
+            self.end_ranks(account, &mut grant).await?;
+            if is_kept || grant.room_id == IMPORTED || group_of(&grant, groups).is_some() {
                 kept.push(grant);
             } else {
                 self.revoke(account, state.account, &grant).await?;
@@ -35,7 +34,7 @@ impl SharedGroups {
     }
 
     /// Whether the account is in one of the groups that the grant names. `stored` are its groups, without channels. This also
-    /// gives an imported grant its room's id, after which it can be revoked.
+    /// gives an imported grant its room's id, after which it can be revoked, and marks the ranks that have ended.
     async fn keeps_other_room(
         &self,
         host: &str,
@@ -46,7 +45,18 @@ impl SharedGroups {
             return Ok(false);
         }
         let current = Vec::from_iter(stored.iter().map(|group| group.name.clone()));
-        self.follow_renames(host, grant, &current).await?;
+        let last = &grant.last_groups;
+        for rank in &mut grant.ranks {
+            // During an import, the account may not be in the rank's groups yet.
+            let was_held = rank.groups.iter().any(|name| last.contains(name));
+            self.follow_renames(host, &mut rank.groups, last, &current)
+                .await?;
+            if was_held && !rank.groups.iter().any(|name| current.contains(name)) {
+                rank.groups.clear();
+            }
+        }
+        self.follow_renames(host, &mut grant.groups, last, &current)
+            .await?;
         let is_kept = grant.groups.iter().any(|name| current.contains(name));
         grant.last_groups = current;
 
@@ -68,13 +78,13 @@ impl SharedGroups {
     async fn follow_renames(
         &self,
         host: &str,
-        grant: &mut Grant,
+        groups: &mut Vec<String>,
+        last: &[String],
         current: &[String],
     ) -> Result<(), Failure> {
-        let last = &grant.last_groups;
         let gained = Vec::from_iter(current.iter().filter(|name| !last.contains(name)));
         let mut names = Vec::new();
-        for name in &grant.groups {
+        for name in &*groups {
             let is_lost = last.contains(name) && !current.contains(name);
             if is_lost && find(&*self.storage, host, name).await?.is_none() {
                 names.extend(gained.iter().copied().cloned());
@@ -84,7 +94,7 @@ impl SharedGroups {
         }
         names.sort();
         names.dedup();
-        grant.groups = names;
+        *groups = names;
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the people who have a place in a group's room without being in the group.
 //!
-//! A group takes back only what it has given, and never an ownership. Whether the others should stay is the operator's decision.
+//! A group takes back only what it has given, and no ownership unless it was imported (`ranks.rs`). Whether the others should
+//! stay is the operator's decision.
 
 use std::collections::BTreeSet;
 

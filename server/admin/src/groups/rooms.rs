@@ -28,6 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use super::SharedGroups;
 use super::channels::is_channel;
+use super::ranks::Rank;
 use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
@@ -59,9 +60,12 @@ pub(super) struct Grant {
     /// The account's entry in `revocation_member_times` before the first attempt to add it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_change: Option<i64>,
-    /// The imported groups that gave the affiliation although this is not their room (`other_rooms.rs`).
+    /// The imported groups that gave the affiliation although this is not their room (`other_rooms.rs`), or a rank.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
+    /// The ranks that some of these groups gave, highest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ranks: Vec<Rank>,
     /// If there are such groups, all groups of the account at its last update.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub last_groups: Vec<String>,
@@ -143,8 +147,9 @@ pub async fn import_grants(
         let texts = one.name.iter().chain(&one.nick).chain([&one.room]);
         texts.chain(&one.groups).any(|text| text.contains('\0'))
     };
+    let is_valid = |one: &Grant| !has_nul(one) && one.ranks.iter().all(Rank::is_valid);
     let imported =
-        imported.filter(|all| all.len() <= super::GROUPS_MAX && !all.iter().any(has_nul));
+        imported.filter(|all| all.len() <= super::GROUPS_MAX && all.iter().all(is_valid));
     let imported = imported.ok_or(Error::Impossible("the list of group rooms is invalid"))?;
     let progress = storage.group_progress(id).await?;
     let mut grants = progress.as_ref().map(decode).unwrap_or_default();
@@ -520,7 +525,7 @@ impl SharedGroups {
 
     /// The account's affiliation with the room, or `None` if the room was destroyed. A request for membership that has not been
     /// approved is stored as `pending`, and is returned as the affiliation `none`.
-    async fn affiliation(
+    pub(super) async fn affiliation(
         &self,
         account: &BareJid,
         room_id: i64,

@@ -5,14 +5,14 @@
 //! `ofgroupuser` a group to its members. `held_values` returns the first value of each row under a key. An error that is only a
 //! text skips the current row, and is reported as the reason.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use eider_xmpp::ns;
 
 use super::{Failure, Outcome, Reader, non_empty, optional, parse, time};
 use crate::Error;
 use crate::dump::Row;
-use crate::group_rooms::GroupRooms;
+use crate::group_rooms::{GroupRooms, Standing};
 use crate::record::{Affiliation, Fields, Owner, Record, Room, Subject};
 
 /// Boolean columns, and their form fields without the prefix `muc#roomconfig_`.
@@ -100,22 +100,23 @@ impl Reader<'_> {
     pub(super) fn affiliation(&mut self, row: &Row) -> Outcome {
         let owner = self.room_with_id(row.text("roomid")?)?;
         let jid = row.text("jid")?;
-        // The numbers are Openfire's codes. A rank is a text, because `held` stores only texts.
-        let (rank, affiliation) = match row.optional_integer("affiliation")? {
-            Some(10) => ("1", "owner"),
-            Some(20) => ("2", "admin"),
-            Some(40) => ("3", "outcast"),
-            Some(30) | None => ("4", "member"),
+        // The numbers are Openfire's codes.
+        let affiliation = match row.optional_integer("affiliation")? {
+            Some(10) => "owner",
+            Some(20) => "admin",
+            Some(40) => "outcast",
+            Some(30) | None => "member",
             Some(other) => return Err(format!("its affiliation {other} is unknown").into()),
         };
         let room = row.text("roomid")?;
-        self.held.add("affiliated", room, row.line(), &[jid])?;
+        self.held
+            .add("affiliated", room, row.line(), &[jid, affiliation])?;
         let (jids, nick) = match group_name(jid) {
             Some(group) => {
-                let ends = matches!(affiliation, "member" | "admin") && self.is_shared(&group)?;
+                let ends = affiliation != "outcast" && self.is_shared(&group)?;
                 if ends {
                     self.held
-                        .add("granted rooms", &group, row.line(), &[room])?;
+                        .add("granted rooms", &group, row.line(), &[room, affiliation])?;
                 }
                 let followed = self.room_of_group(&group)?.map(|(id, _)| id);
                 if affiliation != "member" || followed.as_deref() != Some(room) {
@@ -134,20 +135,21 @@ impl Reader<'_> {
             }
             None => (vec![jid.to_owned()], non_empty(optional(row, "nickname")?)),
         };
-        // Under the name `ranks`, `held` also has the ranks that were emitted so far for each room and user. A later record
+        // Under the name `ranks`, `held` also has the affiliations that were emitted for each room and user. A later record
         // replaces an earlier one in the import, so a weaker affiliation must not be emitted after a stronger one.
+        let rank = Standing::named(affiliation);
         for jid in jids {
-            // Through groups, one user can have several affiliations. The lowest `rank` wins. An equal one is emitted again only
-            // if it adds a nickname.
+            // Through groups, one user can have several affiliations. An equal one is emitted again only if it adds a nickname.
             let key = format!("{room}\n{jid}");
             let earlier = self.held_values("ranks", &key)?;
             if earlier
                 .iter()
-                .any(|other| other.as_str() < rank || (other == rank && nick.is_none()))
+                .map(|other| Standing::named(other))
+                .any(|other| other < rank || (other == rank && nick.is_none()))
             {
                 continue;
             }
-            self.held.add("ranks", &key, row.line(), &[rank])?;
+            self.held.add("ranks", &key, row.line(), &[affiliation])?;
             let record = Affiliation {
                 jid,
                 affiliation: affiliation.to_owned(),
@@ -184,15 +186,17 @@ impl Reader<'_> {
         Ok(None)
     }
 
-    /// Makes the rooms of which a shared group is a member or an admin follow that group. It runs after the second pass.
+    /// Makes the rooms of which a shared group is a member, an admin or an owner follow that group, after the second pass.
     pub(super) fn link_rooms(&mut self) -> Result<(), Error> {
         let mut rooms = GroupRooms::default();
         for (key, group) in &self.groups {
-            for id in self.held_values("granted rooms", key)? {
-                match self.room_with_id(&id) {
+            for row in self.held.with_key("granted rooms", key)? {
+                let [id, affiliation] = row.values();
+                match self.room_with_id(id) {
                     Ok(room) => {
                         let address = format!("{}@{}", room.name, room.host);
-                        rooms.add(group, &address, &self.personally_affiliated(&id)?);
+                        let personal = self.personally_affiliated(id)?;
+                        rooms.add(group, &address, Standing::named(affiliation), &personal);
                     }
                     Err(Failure::Skipped(_)) => {}
                     Err(Failure::Fatal(error)) => return Err(error),
@@ -202,18 +206,25 @@ impl Reader<'_> {
         rooms.emit(self.sink)
     }
 
-    /// The local users who have an affiliation with a room in person, or through a group that is not imported.
-    fn personally_affiliated(&self, room: &str) -> Result<BTreeSet<String>, Error> {
-        let mut jids = Vec::new();
-        for jid in self.held_values("affiliated", room)? {
-            match group_name(&jid) {
-                Some(group) if self.groups.contains_key(&group) => {}
-                Some(group) => jids.extend(self.group_jids(&group)?),
-                None => jids.push(jid),
+    /// What local users keep in a room: their bans, and their affiliations in person or through a group that is not imported.
+    fn personally_affiliated(&self, room: &str) -> Result<BTreeMap<String, Standing>, Error> {
+        let mut personal = BTreeMap::new();
+        for row in self.held.with_key("affiliated", room)? {
+            let [jid, affiliation] = row.values();
+            let given = Standing::named(affiliation);
+            let jids = match group_name(jid) {
+                Some(group) if given != Standing::Outcast && self.groups.contains_key(&group) => {
+                    continue;
+                }
+                Some(group) => self.group_jids(&group)?,
+                None => vec![jid.to_owned()],
+            };
+            for user in jids.iter().filter_map(|jid| self.local(jid)) {
+                let strongest = personal.entry(user.name).or_insert(given);
+                *strongest = given.min(*strongest);
             }
         }
-        let names = jids.iter().filter_map(|jid| Some(self.local(jid)?.name));
-        Ok(names.collect())
+        Ok(personal)
     }
 
     /// The addresses of a group's members. Openfire stores local members without their domain.

@@ -1,10 +1,10 @@
 //! Reads Snikket's circles (`mod_groups_internal`) as shared groups. In these stores, `ReadLocation::user` is the circle's id.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::{ReadLocation, Reader, string};
-use crate::group_rooms::{Group, GroupRooms};
+use crate::group_rooms::{Group, GroupRooms, Standing};
 use crate::lua::Value;
 use crate::record::Viewers;
 use crate::{Error, Kind, Owner, Place, Record};
@@ -99,7 +99,7 @@ impl Reader<'_> {
             for address in &circle.rooms {
                 let (name, service) = address.split_once('@').unwrap_or_default();
                 if self.senders.contains_key(&Owner::room(name, service)) {
-                    rooms.add(&group, address, &BTreeSet::new());
+                    rooms.add(&group, address, Standing::Member, &BTreeMap::new());
                 }
             }
         }

@@ -1,0 +1,84 @@
+//! The ranks that imported groups gave their members in rooms. On the old server a group could be a room's owner or admin.
+
+use eider_core::account::succession::owners;
+use eider_core::presence::RoomChange;
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
+
+use super::SharedGroups;
+use super::rooms::{Grant, IMPORTED};
+use crate::operations::rooms;
+use crate::protocol::Failure;
+
+/// An affiliation that ends when the account has left all of these groups.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Rank {
+    affiliation: String,
+    /// The affiliation that the account would have without this rank.
+    below: String,
+    /// Empty once the account has left them.
+    pub groups: Vec<String>,
+}
+
+impl Rank {
+    /// Whether the end of the rank is a demotion, and the rank can be stored.
+    pub fn is_valid(&self) -> bool {
+        let is_demotion = matches!(
+            (self.affiliation.as_str(), self.below.as_str()),
+            ("owner", "admin") | ("owner" | "admin", "member" | "outcast")
+        );
+        is_demotion && !self.groups.iter().any(|name| name.contains('\0'))
+    }
+}
+
+impl SharedGroups {
+    /// Demotes the account to the highest rank that has not ended. An affiliation that was changed in the room is left alone.
+    pub(super) async fn end_ranks(
+        &self,
+        account: &BareJid,
+        grant: &mut Grant,
+    ) -> Result<(), Failure> {
+        let ended = grant
+            .ranks
+            .iter()
+            .take_while(|rank| rank.groups.is_empty())
+            .count();
+        if ended == 0 || grant.room_id == IMPORTED {
+            return Ok(());
+        }
+
+        let room = crate::acting::address(&grant.room)?.bare();
+        for rank in &grant.ranks[..ended] {
+            let current = self.affiliation(account, grant.room_id).await?;
+            if current.as_ref() == Some(&rank.affiliation) {
+                self.demote(account, &room, &rank.below).await?;
+            }
+        }
+        grant.ranks.drain(..ended);
+        Ok(())
+    }
+
+    /// The room's own address replaces its last owner, as in the room of a new group.
+    async fn demote(
+        &self,
+        account: &BareJid,
+        room: &BareJid,
+        affiliation: &str,
+    ) -> Result<(), Failure> {
+        let (storage, config) = (&*self.storage, self.config.borrow().clone());
+        let mut change = RoomChange {
+            affiliations: vec![(account.to_string(), affiliation.to_owned())],
+            ..RoomChange::default()
+        };
+        // The owners are read only after a refusal, because the others may be leaving at the same time.
+        let outcome = rooms::set(storage, &config, &self.changes, room, change.clone()).await;
+        if outcome.is_ok() || owners(storage, room).await? != Some(vec![account.to_string()]) {
+            return outcome;
+        }
+
+        change
+            .affiliations
+            .push((room.to_string(), "owner".to_owned()));
+        rooms::set(storage, &config, &self.changes, room, change).await
+    }
+}
