@@ -230,6 +230,12 @@ async fn a_suspension_pauses_earlier_links_into_a_room_and_a_removal_closes_them
     };
     assert_eq!(have_room()?, [true, true]);
     assert_eq!(are_paused()?, [false, true]);
+    let findings = server.json_rows(&["check", "--no-dns"])?;
+    let has_finding = |id: &str| findings.iter().any(|one| one["id"] == id);
+    ensure!(
+        has_finding("invitations-member-suspended") && !has_finding("invitations-paused"),
+        "{findings:?}"
+    );
     run(&server, "user remove mia@localhost", "").await?;
     assert_eq!(have_room()?, [true, false]);
     assert_eq!(are_paused()?, [false, false]);

@@ -1,6 +1,7 @@
-//! Reports the API tokens, links and components that are paused, because their creators have lost the right to them.
+//! Reports the API tokens, links and components that are paused.
 
 use eider_base::clock;
+use eider_net::access::grants::GrantProblem;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;
@@ -36,6 +37,13 @@ const LINKS_PAUSED: Kind = Kind {
     remedy: "see `eider invite list`, and run `eider invite adopt ID` for each link that should work again",
 };
 
+const MEMBER_SUSPENDED: Kind = Kind {
+    id: "invitations-member-suspended",
+    what: "invitations into rooms are paused ({count}), because an account source has suspended a member of each room",
+    remedy: "see `eider invite list`, and hand out new links; the paused ones work again if the member returns",
+    ..LINKS_PAUSED
+};
+
 const COMPONENT_PAUSED: Kind = Kind {
     id: "component-paused",
     severity: Severity::Warning,
@@ -45,7 +53,13 @@ const COMPONENT_PAUSED: Kind = Kind {
     remedy: "if its former creator does not know its secret, run `eider component adopt {domain}`; otherwise remove it, and add it with a new secret",
 };
 
-pub const KINDS: &[&Kind] = &[&PAUSED, &CREATOR_DISABLED, &LINKS_PAUSED, &COMPONENT_PAUSED];
+pub const KINDS: &[&Kind] = &[
+    &PAUSED,
+    &CREATOR_DISABLED,
+    &LINKS_PAUSED,
+    &MEMBER_SUSPENDED,
+    &COMPONENT_PAUSED,
+];
 
 fn token_finding(token: &TokenInfo) -> Option<Finding> {
     let reason = token.pause_reason.as_ref()?;
@@ -78,9 +92,17 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     let now = date(clock::timestamp());
     let unexpired = tokens.iter().filter(|token| token.expires > now);
     let mut findings = Vec::from_iter(unexpired.filter_map(token_finding));
-    let count = links.iter().filter(|link| link.paused.is_some()).count();
-    if count > 0 {
-        findings.push(LINKS_PAUSED.finding(&[("count", &count)]));
+    // Adopting does not resume a link that a suspension has paused.
+    let suspension = GrantProblem::MemberSuspended.to_string();
+    let reasons = links.iter().filter_map(|link| link.paused.as_deref());
+    let (suspended, others): (Vec<_>, Vec<_>) = reasons.partition(|reason| *reason == suspension);
+    for (kind, count) in [
+        (&LINKS_PAUSED, others.len()),
+        (&MEMBER_SUSPENDED, suspended.len()),
+    ] {
+        if count > 0 {
+            findings.push(kind.finding(&[("count", &count)]));
+        }
     }
     for one in &components {
         if let Some(reason) = &one.paused {
