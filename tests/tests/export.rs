@@ -135,6 +135,42 @@ async fn prosody_gets_the_waiting_messages_that_no_archive_has() -> Result<()> {
 }
 
 #[tokio::test]
+async fn prosody_gets_the_requests_of_an_empty_roster() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    for (from, to) in [("anna", "bert"), ("cleo", "anna")] {
+        let mut recipient =
+            Client::log_in(Transport::Direct, &server, (to, PASSWORD), "phone").await?;
+        recipient
+            .ask("get", "roster", "<query xmlns='jabber:iq:roster'/>")
+            .await?;
+        recipient.send(b"<presence/>").await?;
+        recipient.barrier().await?;
+        let mut sender =
+            Client::log_in(Transport::Direct, &server, (from, PASSWORD), "desk").await?;
+        let request = format!("<presence type='subscribe' to='{to}@localhost'/>");
+        sender.send(request.as_bytes()).await?;
+        recipient
+            .until(|node| node.attr("type") == Some("subscribe"))
+            .await?;
+        sender.barrier().await?;
+    }
+
+    let export = server.directory.join("export");
+    let path = export.to_string_lossy();
+    run(&server, &["export", "--for", "prosody", &path]).await?;
+    let store = export.join("internal/localhost/roster");
+    assert_eq!(
+        std::fs::read_to_string(store.join("bert.dat"))?,
+        "return {\n[false] = { [\"pending\"] = {\n[\"anna\\064localhost\"] = true;\n}; };\n};\n"
+    );
+    // Anna has Bert in her roster, which such a file would replace.
+    assert!(!store.join("anna.dat").exists());
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_waiting_mention_leaves_the_export_with_its_original() -> Result<()> {
     const ROOM: &str = "lounge@conference.localhost";
     let server = Server::start(Kind::Eider, "")?;

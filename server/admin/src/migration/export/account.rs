@@ -51,7 +51,7 @@ impl Export {
                     self.settings(out, &jid, id, settings::OF_ACCOUNT).await?;
                 }
                 lists(out, &jid, &record)?;
-                self.contacts(out, id, &jid).await?;
+                self.contacts(out, account, &jid, files).await?;
                 self.vcard(out, id, &jid).await?;
                 self.private_xml(out, id, &jid).await?;
                 self.nodes(out, &jid).await?;
@@ -95,8 +95,14 @@ impl Export {
     }
 
     /// Writes the roster, including the contacts from shared groups, and the pending subscription requests.
-    async fn contacts(&mut self, out: &mut Output, id: AccountId, jid: &str) -> Result<(), Error> {
-        let items = self.storage.roster_items(id).await?.items;
+    async fn contacts(
+        &mut self,
+        out: &mut Output,
+        account: &AccountSummary,
+        jid: &str,
+        files: Option<&Copier>,
+    ) -> Result<(), Error> {
+        let items = self.storage.roster_items(account.id).await?.items;
         let host = jid.rsplit('@').next().unwrap_or_default();
         if self.groups.0 != host {
             self.groups = (
@@ -115,7 +121,16 @@ impl Export {
             contact(item).with_children(shared)
         });
         out.element(&roster::query(None, shown), ns::PIE);
-        let requests = self.storage.pending_list(id).await?;
+        let requests = self.storage.pending_list(account.id).await?;
+        if self.reader == Reader::Prosody
+            && items.is_empty()
+            && !requests.is_empty()
+            && let Some(copier) = files
+        {
+            let senders = Vec::from_iter(requests.iter().map(|request| request.from.clone()));
+            self.prosody_requests(&copier.root, account, &senders)
+                .await?;
+        }
         for request in requests {
             if let Some(presence) = self.parse(jid, &request.stanza) {
                 out.element(&presence.with_attr("from", request.from), ns::PIE);

@@ -1,5 +1,5 @@
 //! Block lists, archive preferences and offline messages as files of Prosody's `internal` storage, because its `xep0227` storage
-//! has none of them.
+//! has none of them. It also loses the subscription requests of an account without contacts.
 
 use std::path::Path;
 
@@ -181,9 +181,34 @@ impl Export {
         }
 
         for (store, table) in stores {
-            let Some(mut out) = self.store_file(root, account, store, "dat").await? else {
-                continue;
-            };
+            self.write_table(root, account, store, &table).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes an empty roster with the senders of its pending requests. Prosody's `xep0227` storage reads those in its loop over
+    /// the roster's items.
+    pub(super) async fn prosody_requests(
+        &mut self,
+        root: &Path,
+        account: &AccountSummary,
+        senders: &[String],
+    ) -> Result<(), Error> {
+        let table = format!(
+            "[false] = {{ [\"pending\"] = {{\n{}}}; }};\n",
+            entries(senders, true)
+        );
+        self.write_table(root, account, "roster", &table).await
+    }
+
+    async fn write_table(
+        &mut self,
+        root: &Path,
+        account: &AccountSummary,
+        store: &str,
+        table: &str,
+    ) -> Result<(), Error> {
+        if let Some(mut out) = self.store_file(root, account, store, "dat").await? {
             append(&mut out, format!("return {{\n{table}}};\n").as_bytes()).await?;
             out.flush().await?;
         }
