@@ -126,6 +126,7 @@ impl Plan {
         if (found.disabled == 0 && access.disabled != 0) || is_overruled {
             let sql = "UPDATE account SET disabled = $2 WHERE id = $1";
             self.add(statement!(sql, id, access.disabled));
+            // This includes the links from during a suspension: she may have returned after the backup, and received them.
             let exclusion = pauses::account_exclusion(database, id, KnownLinks::All).await?;
             self.statements.extend(exclusion);
             self.revoked.push(Revoked::Account(found.address.clone()));
