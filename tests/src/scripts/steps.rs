@@ -53,6 +53,7 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
         ["the", "server", "has", "logged"] => wait_for_log_line(run, step).await,
         ["the", "server", "has", "refused", "by", limit] => expect_refusal_metric(run, limit).await,
         ["eider", "refuses", arguments @ ..] => command(run, arguments, &step.body, true).await,
+        ["eider", "eventually", arguments @ ..] => wait_for_output(run, arguments, step).await,
         ["eider", arguments @ ..] => command(run, arguments, &step.body, false).await,
         [who, "has", "only", "SCRAM-SHA-1", "keys"] => {
             let user = &run.values[&format!("{who}.user")];
@@ -522,6 +523,18 @@ async fn expect_refusal_metric(run: &Run<'_>, limit: &str) -> Result<()> {
         }
     }
     bail!("nothing was refused by {limit}")
+}
+
+/// Waits until a command shows the lines of the block.
+async fn wait_for_output(run: &mut Run<'_>, arguments: &[&str], step: &Step) -> Result<()> {
+    let began = std::time::Instant::now();
+    loop {
+        let outcome = command(run, arguments, &step.body, false).await;
+        if outcome.is_ok() || began.elapsed() > TIMEOUT {
+            return outcome;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
 }
 
 /// Runs an `eider` command, which must fail exactly if `fails` is set. Its output must contain
