@@ -271,6 +271,24 @@ describe("lasting encryption", { concurrency: 3 }, () => {
     await eventually(() => assert.match(shown(anna, copier).join(), /^failed,(failed|untrusted)$/));
   });
 
+  test("the author of a first message is known to a tab that died as it stored the key", async (t) => {
+    const [anna] = await people(t, "anna");
+    const author = (await new Puppet(server, await addUser("author"), 7).publish()).meet(anna);
+    const copier = new Puppet(server, await addUser("copier"), 7);
+    const message = await author.encrypt("mine");
+    const { promise: restarted, resolve } = Promise.withResolvers();
+    anna.onWrite = (key) => {
+      if (!key.includes("/omemo/messages/")) return;
+      anna.onWrite = () => {};
+      resolve(reload(anna));
+    };
+    await author.send(anna.address, message);
+    await restarted;
+
+    await copier.send(anna.address, message);
+    await equals(() => [shown(anna, author), shown(anna, copier)], [["mine"], ["failed"]]);
+  });
+
   test("a file keeps its name, size and shape, which the server does not see", async (t) => {
     const [anna, bert] = await encryptedChat(t);
     const attachment = {

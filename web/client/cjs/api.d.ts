@@ -342,11 +342,15 @@ export interface Conversation {
 
     /**
      * Marks everything up to this message as read, on all devices, and ends `markedUnread`. It can be the user's own message.
-     * A contact learns that, and so does a private group of up to 32 people. Undecrypted messages and files without a URL
+     * The other person learns that, even if he is no contact, and so does a private group of up to 32 people. With `isPrivate`,
+     * only the user's own devices do, if the message is archived. Undecrypted messages and files without a URL
      * remain unread, unless a readable message follows them. With `includesUnreadable`, which is for the user's explicit choice,
      * they count as read, but their senders are not told. A message before the last one that was read changes nothing.
      */
-    markRead(message: Message, options?: { includesUnreadable?: boolean }): void;
+    markRead(
+        message: Message,
+        options?: { includesUnreadable?: boolean; isPrivate?: boolean },
+    ): void;
     /** Searches the newest 1,000 rows of the archive for the oldest unread message. Below 100, `unread` tells that for less. */
     firstUnread(): Promise<Message | undefined>;
     /** Whether somebody else's message in a group refers to the user, answers her, or has her nickname in its text. */

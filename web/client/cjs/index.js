@@ -19,14 +19,14 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_WYRSUOJD.ChatError,
-  createChat: () => import_chunk_LH3IHZCC.createChat,
+  createChat: () => import_chunk_OPX7KHWQ.createChat,
   findLinks: () => findLinks,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_LH3IHZCC.memoryStore,
+  memoryStore: () => import_chunk_OPX7KHWQ.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_LH3IHZCC = require("./chunk-LH3IHZCC.js");
+var import_chunk_OPX7KHWQ = require("./chunk-OPX7KHWQ.js");
 var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
@@ -82,7 +82,7 @@ function findLinks(text) {
 }
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_LH3IHZCC.Connection((0, import_chunk_LH3IHZCC.checkOptions)(options));
+  const connection = new import_chunk_OPX7KHWQ.Connection((0, import_chunk_OPX7KHWQ.checkOptions)(options));
   const host = (0, import_chunk_RFGHASBJ.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.REGISTER }, content), host);
   try {

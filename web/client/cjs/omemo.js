@@ -2025,9 +2025,12 @@ var Receiver = class {
       const rival = rivalOf(keys, claim);
       if (rival && !(incoming.hasExactTime && time < rival.time)) return void 0;
       if (rival) await this.#distrust(rival);
-      const found = await this.#store(incoming, person, result);
-      if (found) await this.#own.retirePreKey(keys, preKeyId, claim);
-      return found;
+      return this.#store(
+        incoming,
+        person,
+        result,
+        () => this.#own.retirePreKey(keys, preKeyId, claim)
+      );
     }
     if (failures.includes("too-far") && skipsMax < SKIPPED_MAX) return "too-far";
     if (failures.length > 0) this.#requestEmptyMessage("broken", incoming);
@@ -2048,13 +2051,15 @@ var Receiver = class {
    * @param {Incoming} incoming
    * @param {import('./trust.js').Person} person
    * @param {import('./sessions.js').Decrypted} decrypted
+   * @param {() => Promise<void>} [retirePreKey] It comes first, because a message whose key is stored is not handled again.
    */
-  async #store(incoming, person, { key, session, sessions }) {
+  async #store(incoming, person, { key, session, sessions }, retirePreKey) {
     const { name, sender, envelope, time, app } = incoming;
     const { vault } = this.#base;
     const now = this.#base.session.clock.now();
     const { device, change } = meet(person, envelope.device, session.identity, now);
     if (!device) return void 0;
+    await retirePreKey?.();
     device.sessions = sessions;
     device.heardAt = Math.max(device.heardAt ?? 0, time);
     device.app = app ?? device.app;

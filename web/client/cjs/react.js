@@ -25,7 +25,7 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_LH3IHZCC = require("./chunk-LH3IHZCC.js");
+var import_chunk_OPX7KHWQ = require("./chunk-OPX7KHWQ.js");
 var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_LH3IHZCC.createChat)(
+      chat = (0, import_chunk_OPX7KHWQ.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

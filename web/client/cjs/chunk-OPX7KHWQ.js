@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_LH3IHZCC_exports = {};
-__export(chunk_LH3IHZCC_exports, {
+var chunk_OPX7KHWQ_exports = {};
+__export(chunk_OPX7KHWQ_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_LH3IHZCC_exports);
+module.exports = __toCommonJS(chunk_OPX7KHWQ_exports);
 var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
 var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
 var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
@@ -1430,8 +1430,8 @@ var Conversation = class {
   discard(message) {
     return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
   }
-  /** @param {api.Message} given @param {{includesUnreadable?: boolean}} options */
-  markRead(given, { includesUnreadable } = {}) {
+  /** @param {api.Message} given @param {{includesUnreadable?: boolean, isPrivate?: boolean}} options */
+  markRead(given, { includesUnreadable, isPrivate } = {}) {
     const { markers, unlisted, entries } = this.#parts;
     const shown = this.#shown();
     const message = [...this.#listed(), ...shown].reduce(
@@ -1447,7 +1447,7 @@ var Conversation = class {
     );
     if (includesUnreadable && !(0, import_chunk_RFGHASBJ.isEvent)(message) && messages.at(-1)?.key !== message.key)
       markers.markRead([message], { isPrivate: true });
-    else if (messages.length > 0) markers.markRead(messages);
+    else if (messages.length > 0) markers.markRead(messages, { isPrivate });
     if (this.#flags.isMarkingUnread(this.address) ?? unlisted.flags(this.address)?.markedUnread)
       this.setFlags({ markedUnread: false }).catch(import_chunk_WYRSUOJD.logUnexpected);
   }
@@ -4730,13 +4730,13 @@ var Markers = class {
   }
   /** An invitation that has been answered has been read, even if its chat was not opened. @param {string} group */
   markInvitationRead(group) {
-    const { entries } = this.#parts;
+    const { entries, contacts } = this.#parts;
     for (const address of entries.addresses()) {
       const [entry, arrived] = [entries.get(address), entries.arrived(address)];
       const latest = arrived.at(-1) ?? entry?.latest;
       const unread = (entry?.unread ?? 0) + arrived.length;
       if (unread === 1 && latest?.kind === "message" && latest.content.invitesTo === group)
-        this.markRead(fold([latest]));
+        this.markRead(fold([latest]), { isPrivate: !contacts.has(address) });
     }
   }
   /** A server that was restored from a backup can have lost a position. The other devices then count as it does. */
