@@ -5,7 +5,7 @@ import { limitList } from "../../web/client/omemo/people.js";
 import { libraryOf } from "./released/history.js";
 import { equals, WebSocket } from "./support/devices.js";
 import { listedDevices, listOf, publish, Puppet, sendAs } from "./support/encrypted.js";
-import { deviceAs, helpersFor, reload, shown } from "./support/keys.js";
+import { deviceAs, helpersFor, reload, reloadAfterWrite, shown } from "./support/keys.js";
 import { Clock, Eider, eventually, PASSWORD } from "./support/servers.js";
 
 const clock = new Clock();
@@ -276,12 +276,7 @@ describe("lasting encryption", { concurrency: 3 }, () => {
     const author = (await new Puppet(server, await addUser("author"), 7).publish()).meet(anna);
     const copier = new Puppet(server, await addUser("copier"), 7);
     const message = await author.encrypt("mine");
-    const { promise: restarted, resolve } = Promise.withResolvers();
-    anna.onWrite = (key) => {
-      if (!key.includes("/omemo/messages/")) return;
-      anna.onWrite = () => {};
-      resolve(reload(anna));
-    };
+    const restarted = reloadAfterWrite(anna, (key) => key.includes("/omemo/messages/"));
     await author.send(anna.address, message);
     await restarted;
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { equals } from "./support/devices.js";
 import { listOf, publish, Puppet } from "./support/encrypted.js";
-import { helpersFor, reload, shown, trust, trustIn } from "./support/keys.js";
+import { helpersFor, reload, reloadAfterWrite, shown, trust, trustIn } from "./support/keys.js";
 import { Eider, eventually } from "./support/servers.js";
 
 const server = await new Eider({
@@ -120,6 +120,16 @@ describe("verified people", { concurrency: 3 }, () => {
     await publish(server, bert.address, "devicelist", listOf(bert.id));
     await trust(anna, bert, "verified");
     await hidden.say(anna.address, "third");
+    await equals(() => shown(anna, bert).slice(2), ["untrusted"]);
+  });
+
+  test("a new device's message has its warning in a tab that died as it stored the key", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    await bert.chat.close();
+    await trust(anna, bert, "verified");
+    const restarted = reloadAfterWrite(anna, (key) => key.includes("/omemo/messages/"));
+    await new Puppet(server, bert.address, 7).meet(anna).say(anna.address, "third");
+    await restarted;
     await equals(() => shown(anna, bert).slice(2), ["untrusted"]);
   });
 

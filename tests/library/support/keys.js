@@ -28,6 +28,16 @@ export async function reload(tab, options) {
   await tab.online();
 }
 
+/** Reloads a tab right after its first write to a key that `matches`. Resolves when it is online again. */
+export const reloadAfterWrite = (tab, matches) =>
+  new Promise((resolve) => {
+    tab.onWrite = (key) => {
+      if (!matches(key)) return;
+      tab.onWrite = () => {};
+      resolve(reload(tab));
+    };
+  });
+
 /** A device's message keys, by their names. */
 export const keysOf = async ({ omemo }) =>
   JSON.parse(await (await omemo.exportHistory()).text()).keys;

@@ -338,15 +338,19 @@ export class Receiver {
         const { name, sender, envelope, time, app } = incoming;
         const { vault } = this.#base;
         const now = this.#base.session.clock.now();
+        const isNew = !deviceOf(person, envelope.device);
         const { device, change } = meet(person, envelope.device, session.identity, now);
         if (!device) return undefined;
         await retirePreKey?.();
+        await this.#people.announce(sender, change ? [change] : []);
+        // Whoever finds the key judges the message by the stored device, and takes a missing one for trusted.
+        if (isNew || change) await vault.people.set(sender, person);
+
         device.sessions = sessions;
         device.heardAt = Math.max(device.heardAt ?? 0, time);
         device.app = app ?? device.app;
         if (!person.listed?.includes(device.id)) this.#people.forgetList(sender);
         limitSkippedKeys(person, session);
-        await this.#people.announce(sender, change ? [change] : []);
 
         if (envelope.payload) await vault.queueForBackup(name);
 
