@@ -5,7 +5,7 @@ import { limitList } from "../../web/client/omemo/people.js";
 import { libraryOf } from "./released/history.js";
 import { equals, WebSocket } from "./support/devices.js";
 import { listedDevices, listOf, publish, Puppet, sendAs } from "./support/encrypted.js";
-import { deviceAs, helpersFor, reload, reloadAfterWrite, shown } from "./support/keys.js";
+import { deviceAs, helpersFor, reload, reloadAfterWrite, shown, trust } from "./support/keys.js";
 import { Clock, Eider, eventually, PASSWORD } from "./support/servers.js";
 
 const clock = new Clock();
@@ -84,6 +84,19 @@ describe("lasting encryption", { concurrency: 3 }, () => {
       ["second", undefined],
     );
     await equals(async () => (await fileAt(uploads[0])).status, 404);
+  });
+
+  test("the history reaches a tab that died as it stored the sender's session", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const laptop = await open(t, anna.address);
+    // Only a session that has received a message has this field.
+    const hasReceived = (key) =>
+      key.includes("/omemo/people/") &&
+      Buffer.from(laptop.browser.values.get(key)).includes("unanswered");
+    const restarted = reloadAfterWrite(laptop, hasReceived);
+    await anna.omemo.sendHistory(await trust(anna, laptop, "verified"));
+    await restarted;
+    await equals(() => shown(laptop, bert), ["first", "second"]);
   });
 
   test("a file has the message keys and their warnings, and fits only its account", async (t) => {

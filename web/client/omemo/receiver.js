@@ -39,6 +39,7 @@ import {
  * @property {boolean} hasExactTime Whether the user's own server has stated the time.
  * @property {string} [app] For one of the user's own devices.
  * @property {Envelope} envelope
+ * @property {boolean} hasContent Whether its key opens a payload, or the link to a history.
  */
 
 /** A message that is further ahead waits until the catch-up has had those before it. */
@@ -223,6 +224,7 @@ export class Receiver {
                 source !== 'live' && (!isGroup || Boolean(groups.find(conversation)?.isLocal)),
             app: APP_NAME.exec(resource || '')?.[0],
             envelope,
+            hasContent: Boolean(envelope.payload || stanza.getChild('history', ns.EIDER_CLIENT)),
         };
     }
 
@@ -335,7 +337,7 @@ export class Receiver {
      * @param {() => Promise<void>} [retirePreKey] It comes first, because a message whose key is stored is not handled again.
      */
     async #store(incoming, person, { key, session, sessions }, retirePreKey) {
-        const { name, sender, envelope, time, app } = incoming;
+        const { name, sender, envelope, time, app, hasContent } = incoming;
         const { vault } = this.#base;
         const now = this.#base.session.clock.now();
         const isNew = !deviceOf(person, envelope.device);
@@ -355,13 +357,13 @@ export class Receiver {
         if (envelope.payload) await vault.queueForBackup(name);
 
         // After a crash between these writes, the session skips a message whose key is stored. The other order would lose that
-        // key. An empty message has only its effect on the session to lose.
+        // key. A message without content has only its effect on the session to lose.
         const found = { key: toBase64(key), identity: session.identity };
         const writes = [
             () => vault.messageKeys.set(name, found),
             () => vault.people.set(sender, person),
         ];
-        for (const write of envelope.payload ? writes : writes.reverse()) await write();
+        for (const write of hasContent ? writes : writes.reverse()) await write();
 
         if (Number(session.unanswered) >= UNANSWERED_MAX)
             this.#requestEmptyMessage('unanswered', incoming);
