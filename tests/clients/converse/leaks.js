@@ -142,8 +142,9 @@ export async function checkLostDevices() {
     for (const one of [page, tab]) {
       await one.bringToFront();
       await showsLogout(one);
-      assert.doesNotMatch(await storedData(one), /secret|paris|token/);
     }
+    // They share their database, to which the slower tab can write until it has noticed the logout.
+    for (const one of [page, tab]) assert.doesNotMatch(await storedData(one), /secret|paris|token/);
     await enterChat(tab, address("converse-paris"));
     await page.browserContext().close();
   });
