@@ -1955,7 +1955,8 @@ var Receiver = class {
       notBefore: source === "live" ? this.#connectedAt - CLOCK_ERROR_MS : time,
       hasExactTime: source !== "live" && (!isGroup || Boolean(groups.find(conversation)?.isLocal)),
       app: APP_NAME.exec(resource || "")?.[0],
-      envelope
+      envelope,
+      hasContent: Boolean(envelope.payload || stanza.getChild("history", import_chunk_WYRSUOJD.EIDER_CLIENT))
     };
   }
   /**
@@ -2054,25 +2055,27 @@ var Receiver = class {
    * @param {() => Promise<void>} [retirePreKey] It comes first, because a message whose key is stored is not handled again.
    */
   async #store(incoming, person, { key, session, sessions }, retirePreKey) {
-    const { name, sender, envelope, time, app } = incoming;
+    const { name, sender, envelope, time, app, hasContent } = incoming;
     const { vault } = this.#base;
     const now = this.#base.session.clock.now();
+    const isNew = !deviceOf(person, envelope.device);
     const { device, change } = meet(person, envelope.device, session.identity, now);
     if (!device) return void 0;
     await retirePreKey?.();
+    await this.#people.announce(sender, change ? [change] : []);
+    if (isNew || change) await vault.people.set(sender, person);
     device.sessions = sessions;
     device.heardAt = Math.max(device.heardAt ?? 0, time);
     device.app = app ?? device.app;
     if (!person.listed?.includes(device.id)) this.#people.forgetList(sender);
     limitSkippedKeys(person, session);
-    await this.#people.announce(sender, change ? [change] : []);
     if (envelope.payload) await vault.queueForBackup(name);
     const found = { key: toBase64(key), identity: session.identity };
     const writes = [
       () => vault.messageKeys.set(name, found),
       () => vault.people.set(sender, person)
     ];
-    for (const write of envelope.payload ? writes : writes.reverse()) await write();
+    for (const write of hasContent ? writes : writes.reverse()) await write();
     if (Number(session.unanswered) >= UNANSWERED_MAX)
       this.#requestEmptyMessage("unanswered", incoming);
     return found;
