@@ -1,6 +1,9 @@
 //! Finds out whether an uploaded file is still part of a message of its owner, and deletes those of moderated messages. A file's id
 //! is a word of the search index.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
 use eider_base::clock;
 use eider_config::{Config, Feature};
 use eider_storage::{
@@ -12,7 +15,7 @@ use eider_xmpp::payload::searchable::{is_file_id, text_with_urls};
 use eider_xmpp::payload::{retraction, visible};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
 
 use super::deletion::is_in_deleted_chat;
 use super::versions::{Version, changes_of, corrected_id, sender_ids};
@@ -32,6 +35,39 @@ const FILES_MAX: usize = 20;
 
 /// Limits the concurrent searches, because a command can retract thousands of messages.
 static SEARCHES: Semaphore = Semaphore::const_new(2);
+/// A lock for each account that has a running or waiting search.
+static ACCOUNT_LOCKS: parking_lot::Mutex<BTreeMap<String, Weak<Mutex<()>>>> =
+    parking_lot::Mutex::new(BTreeMap::new());
+
+/// Allows one search in the messages of an account.
+pub(super) struct SearchPermit {
+    _shared: SemaphorePermit<'static>,
+    _account: OwnedMutexGuard<()>,
+}
+
+impl SearchPermit {
+    /// The account's lock comes first, so that an account holds or waits for at most one of the shared permits.
+    pub(super) async fn acquire(owner: &BareJid) -> SearchPermit {
+        let account = lock_of(owner).lock_owned().await;
+        let shared = SEARCHES.acquire().await;
+        SearchPermit {
+            _shared: shared.expect("the semaphore is never closed"),
+            _account: account,
+        }
+    }
+}
+
+fn lock_of(owner: &BareJid) -> Arc<Mutex<()>> {
+    let mut locks = ACCOUNT_LOCKS.lock();
+    if let Some(lock) = locks.get(owner.as_str()).and_then(Weak::upgrade) {
+        return lock;
+    }
+
+    locks.retain(|_, lock| lock.strong_count() > 0);
+    let lock = Arc::new(Mutex::new(()));
+    locks.insert(owner.as_str().to_owned(), Arc::downgrade(&lock));
+    lock
+}
 
 /// The parts of a message's links that could be the ids of uploaded files.
 pub fn ids_in(message: &Stanza) -> Vec<String> {
@@ -66,7 +102,7 @@ pub fn delete_moderated<'a>(
         if !config.archive.full_text || !host.has(Feature::Archive) {
             return Ok(());
         }
-        let _turn = SEARCHES.acquire().await;
+        let permit = SearchPermit::acquire(writer).await;
         let Some(upload) = storage.upload_get(file).await? else {
             return Ok(());
         };
@@ -88,7 +124,8 @@ pub fn delete_moderated<'a>(
         let page = storage.archive_query(room, &filter, &PAGE).await?;
         let is_in_room = is_partial(&page) || !page.rows.is_empty();
         let service = host.rooms_domain();
-        if is_in_room || is_used(storage, (writer, upload.account), &service, file).await? {
+        let owner = (writer, upload.account);
+        if is_in_room || search(&permit, storage, owner, &service, file).await? {
             return Ok(());
         }
         // A removal may have emptied her archive during the search, as in `eider user remove --retract`. It marks her files first.
@@ -103,7 +140,8 @@ pub fn delete_moderated<'a>(
 }
 
 /// Whether the file with this id may be in a message that `owner` has sent and not retracted. Her own archive is searched, and
-/// those of the rooms of `service`. The search has no limit, because nothing would delete the file later.
+/// those of the rooms of `service`. The search has no limit, because nothing would delete the file later. It waits for her
+/// earlier searches instead.
 pub fn is_used<'a>(
     storage: &'a dyn Storage,
     (owner, id): (&'a BareJid, AccountId),
@@ -111,10 +149,21 @@ pub fn is_used<'a>(
     file: &'a str,
 ) -> BoxFuture<'a, Result<bool, Error>> {
     Box::pin(async move {
-        Ok(is_in_chats(storage, (owner, id), file).await?
-            || is_in_rooms(storage, owner, service, file).await?
-            || is_in_deleted_chat(storage, id, file).await?)
+        let permit = SearchPermit::acquire(owner).await;
+        search(&permit, storage, (owner, id), service, file).await
     })
+}
+
+async fn search(
+    _: &SearchPermit,
+    storage: &dyn Storage,
+    (owner, id): (&BareJid, AccountId),
+    service: &str,
+    file: &str,
+) -> Result<bool, Error> {
+    Ok(is_in_chats(storage, (owner, id), file).await?
+        || is_in_rooms(storage, owner, service, file).await?
+        || is_in_deleted_chat(storage, id, file).await?)
 }
 
 async fn is_in_chats(

@@ -6,13 +6,14 @@
 
 use std::sync::Arc;
 
-use eider_base::retry;
+use eider_base::{retry, tasks};
 use eider_config::Config;
 use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage, Tombstone};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{MessageType, Stanza};
 use futures_util::future::BoxFuture;
+use tokio::sync::Semaphore;
 
 use super::deletion::{commit, commit_recorded, keep_for_administrators, tombstone};
 use super::message::{Message, Row};
@@ -21,6 +22,10 @@ use super::recent::RecentMessages;
 use super::versions::{self, BeyondSearch, Version};
 use super::writer::Writer;
 use crate::account::cache::AccountCache;
+
+/// Limits the retractions that wait for the database. They wait for a whole outage, so they must not use up the permits of
+/// [`retry::in_background`].
+static POSTPONED: Semaphore = Semaphore::const_new(100);
 
 /// The tombstones of a retraction. If they cannot be found, the retraction is refused.
 pub type Tombstones = Result<Vec<Tombstone>, BeyondSearch>;
@@ -150,20 +155,34 @@ impl Retraction {
     }
 
     /// Applies the retraction once the database works again, however long that takes. The room must not wait for that, because an
-    /// archive database can be unavailable while messages are still delivered.
-    fn apply_in_background(mut self, cache: Arc<AccountCache>, stored_at: Option<Position>) {
+    /// archive database can be unavailable while messages are still delivered. It is dropped if `limit` has no permit left.
+    pub(super) fn apply_in_background(
+        mut self,
+        cache: Arc<AccountCache>,
+        stored_at: Option<Position>,
+        limit: &'static Semaphore,
+    ) {
         const WHAT: &str = "remove a retracted private message from its sender's archive";
+        let Ok(permit) = limit.try_acquire() else {
+            let account = self.parties.first().map(|(account, _)| account.as_str());
+            tracing::warn!(
+                account,
+                "cannot {WHAT}: too many retractions are waiting for the database"
+            );
+            return;
+        };
         for (_, party) in &mut self.parties {
             party.stored_at = stored_at;
         }
 
-        retry::in_background(WHAT, async move {
+        tasks::spawn(async move {
             loop {
                 match retry::while_transient(|| self.apply(&cache)).await {
                     Err(error) if retry::should_retry(WHAT, &error) => {}
-                    result => return result,
+                    _ => break,
                 }
             }
+            drop(permit);
         });
     }
 
@@ -314,6 +333,6 @@ pub fn store_private_copy(
             Ok(Ok(Some((position, _)))) => Some(position),
             _ => None,
         };
-        retraction.apply_in_background(cache, stored_at);
+        retraction.apply_in_background(cache, stored_at, &POSTPONED);
     })
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::metrics::Metrics;
+use eider_config::Config;
 use eider_storage::{
     AccountId, Commit, Credentials, DeletedChat, NewMessage, Position, RoomSettings, SqliteConfig,
     Storage, Timestamp,
@@ -12,10 +13,13 @@ use eider_storage::{
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::searchable;
 use eider_xmpp::stanza::Stanza;
+use futures_util::FutureExt;
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::message::{Message, Row};
-use super::retraction::store_private_copy;
+use super::pipeline::Sides;
+use super::retraction::{Retraction, store_private_copy};
 use super::versions::Version;
 use super::writer::{Deliver, Writer};
 use super::{deletion, file_use};
@@ -60,6 +64,12 @@ impl World {
             anna,
             directory,
         }
+    }
+
+    fn cache(&self) -> Arc<AccountCache> {
+        let config = tokio::sync::watch::channel(Arc::new(config())).1;
+        let cache = AccountCache::new(self.storage.clone(), config, Peers::default());
+        Arc::new(cache)
     }
 
     /// Archives a message once for each of `owners`, and returns the last position.
@@ -131,6 +141,11 @@ impl World {
             assert_eq!(is_used.await, Ok(expected), "{file}");
         }
     }
+}
+
+fn config() -> Config {
+    let text = "hosts = [{ name = 'a.example' }]";
+    eider_config::load::from_text(Path::new("eider.toml"), text).unwrap()
 }
 
 fn archived(owner: AccountId, outgoing: bool) -> Row {
@@ -209,6 +224,33 @@ async fn the_search_for_a_file_reads_all_rooms() {
     world.assert_search_is_complete().await;
 }
 
+#[tokio::test]
+async fn the_searches_of_an_account_wait_for_each_other_and_let_others_pass() {
+    let world = World::new("turns").await;
+    let (storage, config) = (&*world.storage, config());
+    // The locks belong to the process, so no other test searches for these addresses.
+    let busy = BareJid::parse("busy@a.example").unwrap();
+    let other = BareJid::parse("other@a.example").unwrap();
+    let room = world.create_room("room").await;
+
+    let running = file_use::SearchPermit::acquire(&busy).await;
+    let mut requested = file_use::is_used(storage, (&busy, world.anna), ROOMS, FILE);
+    let mut moderated = file_use::delete_moderated(storage, &config, room, &busy, FILE);
+    assert_eq!((&mut requested).now_or_never(), None);
+    assert_eq!((&mut moderated).now_or_never(), None);
+
+    let passing = file_use::is_used(storage, (&other, world.anna), ROOMS, FILE);
+    tokio::select! {
+        biased;
+        _ = &mut requested => panic!("a request ran beside the account's other search"),
+        _ = &mut moderated => panic!("a moderation ran beside the account's other search"),
+        passed = timeout(Duration::from_secs(300), passing) => assert_eq!(passed, Ok(Ok(false))),
+    }
+
+    drop(running);
+    assert_eq!(tokio::join!(requested, moderated), (Ok(false), Ok(())));
+}
+
 struct NoSessions;
 
 impl Deliver for NoSessions {
@@ -232,11 +274,8 @@ impl Deliver for NoSessions {
 #[tokio::test]
 async fn a_private_message_is_retracted_after_a_long_outage() {
     let world = World::new("outage").await;
-    let text = "hosts = [{ name = 'a.example' }]";
-    let config = eider_config::load::from_text(Path::new("eider.toml"), text).unwrap();
-    let config = tokio::sync::watch::channel(Arc::new(config)).1;
     let storage = world.storage.clone();
-    let cache = Arc::new(AccountCache::new(storage.clone(), config, Peers::default()));
+    let cache = world.cache();
     let metrics = Arc::new(Metrics::new());
     let (writer, task) = Writer::new(storage, Arc::new(NoSessions), metrics, 10, 1_000_000);
 
@@ -270,4 +309,24 @@ async fn a_private_message_is_retracted_after_a_long_outage() {
     let waited = timeout(Duration::from_secs(60), retracted).await;
     assert!(waited.is_ok(), "the text is still in the archive");
     running.abort();
+}
+
+#[tokio::test]
+async fn postponed_retractions_have_their_own_limit() {
+    static LIMIT: Semaphore = Semaphore::const_new(2);
+    let world = World::new("postponed").await;
+    let cache = world.cache();
+    let content = "<retract xmlns='urn:xmpp:message-retract:1' id='unknown'/>";
+    let own = message(ANNA, &format!("room@{ROOMS}/Bert"), content);
+
+    // The runtime has one thread, so no job runs before the next await. Each job holds the cache.
+    for _ in 0..5 {
+        let retraction = Retraction::of(&config(), &own, Sides::Sender).unwrap();
+        retraction.apply_in_background(cache.clone(), None, &LIMIT);
+    }
+    assert_eq!(Arc::strong_count(&cache), 1 + 2);
+    assert_eq!(LIMIT.available_permits(), 0);
+
+    let returned = timeout(Duration::from_secs(60), LIMIT.acquire_many(2)).await;
+    assert!(returned.is_ok(), "a finished job has kept its permit");
 }
