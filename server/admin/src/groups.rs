@@ -6,7 +6,7 @@
 pub(crate) mod channels;
 mod destroyed;
 pub(crate) mod directory;
-mod other_rooms;
+pub(crate) mod other_rooms;
 pub(crate) mod outsiders;
 mod ranks;
 pub(crate) mod rooms;

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::database::wait_for_row;
 
 use super::ended::row;
 use super::import;
@@ -20,6 +21,12 @@ fn people(server: &Server, room: &str) -> Result<String> {
     let mut names = Vec::from_iter(jids.filter_map(|jid| jid.as_str()?.strip_suffix("@localhost")));
     names.sort_unstable();
     Ok(names.join(" "))
+}
+
+/// Waits until no account is due for an update of its groups.
+async fn wait_until_applied(server: &Server) -> Result<()> {
+    let query = "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM group_account WHERE changed > applied)";
+    wait_for_row(server, query).await
 }
 
 fn import_twice(server: &Server, data: &str) -> Result<()> {
@@ -61,6 +68,7 @@ async fn leaving_a_circle_ends_the_membership_of_all_its_rooms() -> Result<()> {
         }
     }
     import_twice(&server, &data)?;
+    wait_until_applied(&server).await?;
     assert_eq!(people(&server, "more")?, "anna bert cleo dora");
 
     run(
@@ -123,6 +131,7 @@ async fn leaving_a_group_of_openfire_takes_away_only_what_it_gave() -> Result<()
            (7, 'nurse@localhost', 20), (9, 'tybalt@localhost', 20), (10, '{capulets}', 20);\n"
     );
     import_twice(&server, &dump)?;
+    wait_until_applied(&server).await?;
     for room in ["feast", "tomb", "vault"] {
         assert_eq!(
             people(&server, room)?,
@@ -170,6 +179,7 @@ async fn leaving_a_group_of_openfire_ends_the_ranks_that_it_gave() -> Result<()>
            (8, '{capulets}', 10), (8, '{a}', 20), (8, 'juliet@localhost', 10), (9, '{capulets}', 20), (10, '{capulets}', 10);\n"
     );
     import_twice(&server, &dump)?;
+    wait_until_applied(&server).await?;
     run(
         &server,
         "room set tomb@conference.localhost --owner tybalt@localhost",
@@ -183,9 +193,75 @@ async fn leaving_a_group_of_openfire_ends_the_ranks_that_it_gave() -> Result<()>
     run(&server, "group remove House@localhost")?;
     assert_eq!(ranks(&server, "feast")?, ["juliet", "nurse", "romeo"]);
     assert_eq!(ranks(&server, "tomb")?, ["tybalt", "", "romeo"]);
-    assert_eq!(ranks(&server, "vault")?, ["vault", "", ""]);
+    // Whoever was updated last stays, and the room does not start to accept groups.
+    let [last, admins, members] = ranks(&server, "vault")?;
+    let capulets = ["juliet", "nurse", "romeo", "tybalt"];
+    assert!(capulets.contains(&last.as_str()), "{last}");
+    assert_eq!([admins, members], ["", ""]);
 
     run(&server, "group set a@localhost --remove nurse@localhost")?;
     assert_eq!(ranks(&server, "feast")?, ["juliet", "", "romeo"]);
+
+    let next = if last == "juliet" { "romeo" } else { "juliet" };
+    run(
+        &server,
+        &format!("room set vault@conference.localhost --owner {next}@localhost"),
+    )?;
+    run(
+        &server,
+        &format!("group set a@localhost --add {last}@localhost"),
+    )?;
+    assert_eq!(ranks(&server, "vault")?, [next, "", ""]);
+    Ok(())
+}
+
+/// A dump in which Romeo and the nurse are the shared group `a`, which owns `tomb` and has the affiliation `in_feast` in `feast`.
+/// Juliet owns both rooms.
+fn dump_with_group(in_feast: u8) -> String {
+    let a = "c4======@localhost/0";
+    let rows = format!(
+        "INSERT INTO ofGroup (groupName) VALUES ('a');
+         INSERT INTO ofGroupProp (groupName, name, propValue) VALUES ('a', 'sharedRoster.showInRoster', 'onlyGroup');
+         INSERT INTO ofGroupUser (groupName, username, administrator) VALUES ('a', 'romeo', 0), ('a', 'nurse', 0);
+         INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES
+           (8, '{a}', {in_feast}), (8, 'juliet@localhost', 10), (9, '{a}', 10), (9, 'juliet@localhost', 10);\n"
+    );
+    openfire_dump() + rows.as_str()
+}
+
+#[tokio::test]
+async fn leaving_a_group_before_the_first_start_ends_what_it_gave() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    import_twice(&server, &dump_with_group(20))?;
+    run(&server, "group set a@localhost --remove romeo@localhost")?;
+    run(
+        &server,
+        "group set Capulets@localhost --remove tybalt@localhost",
+    )?;
+
+    server.run()?;
+    wait_until_applied(&server).await?;
+    assert_eq!(ranks(&server, "feast")?, ["juliet", "nurse", ""]);
+    assert_eq!(ranks(&server, "tomb")?, ["juliet nurse", "", ""]);
+    assert_eq!(people(&server, "ball")?, "romeo");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_later_pass_replaces_the_ranks_that_a_group_gave() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    import_twice(&server, &dump_with_group(20))?;
+    wait_until_applied(&server).await?;
+
+    // The group has become an owner of `feast`, and the nurse an owner of `tomb` in person.
+    let mut dump = dump_with_group(10);
+    dump += "INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES (9, 'nurse@localhost', 10);\n";
+    import_twice(&server, &dump)?;
+    assert_eq!(ranks(&server, "feast")?, ["juliet nurse romeo", "", ""]);
+
+    run(&server, "group remove a@localhost")?;
+    wait_until_applied(&server).await?;
+    assert_eq!(ranks(&server, "feast")?, ["juliet", "", ""]);
+    assert_eq!(ranks(&server, "tomb")?, ["juliet nurse", "", ""]);
     Ok(())
 }

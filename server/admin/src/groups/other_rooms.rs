@@ -2,13 +2,82 @@
 //!
 //! The grants for the other rooms name their groups, and end when the account is in none of them. Newcomers get no such grant.
 
+use std::collections::BTreeSet;
+
 use eider_core::peers::FeatureLevel;
-use eider_storage::{GroupState, SharedGroup};
+use eider_storage::{AccountId, Error, GroupState, SharedGroup, Storage};
 use eider_xmpp::jid::BareJid;
 
-use super::rooms::{Grant, IMPORTED, grants_of, group_of};
+use super::rooms::{Grant, IMPORTED, decode, encode, grants_of, group_of};
 use super::{SharedGroups, find};
 use crate::protocol::Failure;
+
+/// Replaces the grants of an earlier pass of the import with those of this one.
+pub(super) async fn store_imported(
+    storage: &dyn Storage,
+    id: AccountId,
+    imported: Vec<Grant>,
+) -> Result<(), Error> {
+    let progress = storage.group_progress(id).await?;
+    let mut grants = progress.as_ref().map(decode).unwrap_or_default();
+    // The account may leave a group before its next update, which must then know that it was in it.
+    let earlier = grants.iter().find(|one| !one.groups.is_empty());
+    let mut last_groups = earlier.map_or_else(Vec::new, |one| one.last_groups.clone());
+    if last_groups.is_empty() && imported.iter().any(|one| !one.groups.is_empty()) {
+        let groups = storage.group_memberships(id).await?;
+        last_groups.extend(groups.into_iter().map(|group| group.name));
+    }
+
+    grants.retain(|one| one.room_id != IMPORTED && one.groups.is_empty());
+    for grant in imported {
+        if let Some(known) = grants.iter_mut().find(|one| one.room == grant.room) {
+            known.affiliation = grant.affiliation;
+            known.groups = grant.groups;
+            known.ranks = grant.ranks;
+        } else {
+            grants.push(Grant {
+                room_id: IMPORTED,
+                channel: None,
+                last_change: None,
+                last_groups: Vec::new(),
+                ..grant
+            });
+        }
+    }
+    for grant in grants.iter_mut().filter(|one| !one.groups.is_empty()) {
+        grant.last_groups.clone_from(&last_groups);
+    }
+    storage.group_progress_set_rooms(id, &encode(&grants)).await
+}
+
+/// Records a group in the imported grants of its new members. This is for a stopped server, which updates no account, so that
+/// somebody who leaves the group before the next start still loses its rooms.
+pub(crate) async fn record_new_members(
+    storage: &dyn Storage,
+    host: &str,
+    before: Option<&SharedGroup>,
+    group: &SharedGroup,
+) -> Result<(), Error> {
+    let old = BTreeSet::from_iter(before.into_iter().flat_map(|old| &old.members));
+    for name in &group.members {
+        if !old.contains(name)
+            && let Some(id) = storage.account_id(host, name).await?
+            && let Some(progress) = storage.group_progress(id).await?
+        {
+            let mut grants = grants_of(&progress, std::slice::from_ref(group));
+            for grant in &mut grants {
+                if !grant.groups.is_empty() && !grant.last_groups.contains(&group.name) {
+                    grant.last_groups.push(group.name.clone());
+                }
+            }
+            let rooms = encode(&grants);
+            if !grants.is_empty() && rooms != progress.rooms {
+                storage.group_progress_set_rooms(id, &rooms).await?;
+            }
+        }
+    }
+    Ok(())
+}
 
 impl SharedGroups {
     /// Revokes the grants of the account's former groups, and returns the others.
@@ -23,8 +92,12 @@ impl SharedGroups {
             let is_kept = self
                 .keeps_other_room(account.domain(), &mut grant, &state.groups)
                 .await?;
-            self.end_ranks(account, &mut grant).await?;
-            if is_kept || grant.room_id == IMPORTED || group_of(&grant, groups).is_some() {
+            let is_last_owner = !self.end_ranks(account, &mut grant).await?;
+            if is_kept
+                || is_last_owner
+                || grant.room_id == IMPORTED
+                || group_of(&grant, groups).is_some()
+            {
                 kept.push(grant);
             } else {
                 self.revoke(account, state.account, &grant).await?;
@@ -46,6 +119,7 @@ impl SharedGroups {
         }
         let current = Vec::from_iter(stored.iter().map(|group| group.name.clone()));
         let last = &grant.last_groups;
+        let was_kept = grant.groups.iter().any(|name| last.contains(name));
         for rank in &mut grant.ranks {
             // During an import, the account may not be in the rank's groups yet.
             let was_held = rank.groups.iter().any(|name| last.contains(name));
@@ -61,7 +135,7 @@ impl SharedGroups {
         grant.last_groups = current;
 
         // An older member would revoke a grant that has the id of no group's room.
-        if is_kept
+        if (is_kept || was_kept)
             && grant.room_id == IMPORTED
             && self.changes.sessions.peers.all_support(FeatureLevel::V0_7)
             && let Ok(room) = BareJid::parse(&grant.room)

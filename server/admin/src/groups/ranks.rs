@@ -33,52 +33,52 @@ impl Rank {
 
 impl SharedGroups {
     /// Demotes the account to the highest rank that has not ended. An affiliation that was changed in the room is left alone.
+    /// Returns false if the account stays as the room's last owner. Its next update then tries again.
     pub(super) async fn end_ranks(
         &self,
         account: &BareJid,
         grant: &mut Grant,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         let ended = grant
             .ranks
             .iter()
             .take_while(|rank| rank.groups.is_empty())
             .count();
         if ended == 0 || grant.room_id == IMPORTED {
-            return Ok(());
+            return Ok(true);
         }
 
         let room = crate::acting::address(&grant.room)?.bare();
         for rank in &grant.ranks[..ended] {
             let current = self.affiliation(account, grant.room_id).await?;
-            if current.as_ref() == Some(&rank.affiliation) {
-                self.demote(account, &room, &rank.below).await?;
+            if current.as_ref() == Some(&rank.affiliation)
+                && !self.demote(account, &room, &rank.below).await?
+            {
+                return Ok(false);
             }
         }
         grant.ranks.drain(..ended);
-        Ok(())
+        Ok(true)
     }
 
-    /// The room's own address replaces its last owner, as in the room of a new group.
+    /// Returns false for the last owner. Nobody replaces her, because the right to change groups must not give anybody a room:
+    /// a room that owns itself accepts any group (`rooms::open`), and an admin may have her rank from a group too.
     async fn demote(
         &self,
         account: &BareJid,
         room: &BareJid,
         affiliation: &str,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         let (storage, config) = (&*self.storage, self.config.borrow().clone());
-        let mut change = RoomChange {
+        let change = RoomChange {
             affiliations: vec![(account.to_string(), affiliation.to_owned())],
             ..RoomChange::default()
         };
         // The owners are read only after a refusal, because the others may be leaving at the same time.
-        let outcome = rooms::set(storage, &config, &self.changes, room, change.clone()).await;
-        if outcome.is_ok() || owners(storage, room).await? != Some(vec![account.to_string()]) {
-            return outcome;
+        let outcome = rooms::set(storage, &config, &self.changes, room, change).await;
+        if outcome.is_err() && owners(storage, room).await? == Some(vec![account.to_string()]) {
+            return Ok(false);
         }
-
-        change
-            .affiliations
-            .push((room.to_string(), "owner".to_owned()));
-        rooms::set(storage, &config, &self.changes, room, change).await
+        outcome.map(|()| true)
     }
 }

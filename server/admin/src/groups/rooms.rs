@@ -135,7 +135,7 @@ pub async fn export_grants(storage: &dyn Storage, id: AccountId) -> Result<Optio
     Ok((!grants.is_empty()).then(|| encode(&grants)))
 }
 
-/// Stores a result of [`export_grants`]. The grants that a group has on Eider stay as they are.
+/// Stores a result of [`export_grants`].
 pub async fn import_grants(
     storage: &dyn Storage,
     id: AccountId,
@@ -151,21 +151,7 @@ pub async fn import_grants(
     let imported =
         imported.filter(|all| all.len() <= super::GROUPS_MAX && all.iter().all(is_valid));
     let imported = imported.ok_or(Error::Impossible("the list of group rooms is invalid"))?;
-    let progress = storage.group_progress(id).await?;
-    let mut grants = progress.as_ref().map(decode).unwrap_or_default();
-    grants.retain(|one| one.room_id != IMPORTED);
-    for grant in imported {
-        if grants.iter().all(|one| one.room != grant.room) {
-            grants.push(Grant {
-                room_id: IMPORTED,
-                channel: None,
-                last_change: None,
-                last_groups: Vec::new(),
-                ..grant
-            });
-        }
-    }
-    storage.group_progress_set_rooms(id, &encode(&grants)).await
+    super::other_rooms::store_imported(storage, id, imported).await
 }
 
 /// Finds the first of the account's groups that uses the grant's room. Without one, only `Grant::groups` can keep it.

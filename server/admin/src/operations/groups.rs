@@ -403,6 +403,9 @@ async fn store(
         pause_group_links(context, host, before, &group).await?;
     }
     context.accounts().save_group(host, before, &group).await?;
+    if context.commands.live.is_none() {
+        groups::other_rooms::record_new_members(storage, host, before, &group).await?;
+    }
     tracing::info!(group = change.group, "shared group changed by command");
     Ok(())
 }
