@@ -117,9 +117,7 @@ impl<'a> GroupRooms<'a> {
         for member in &group.members {
             let personal = personal.get(member).copied();
             let is_rank = given < personal.unwrap_or(Standing::Member);
-            if personal.is_some() && !is_own && !is_rank {
-                continue;
-            }
+            // A member to whom the group gives nothing gets a grant too, which replaces that of an earlier pass.
             let entry = self.members.entry((group.host.clone(), member.clone()));
             let (_, rooms) = entry.or_insert((group.place, BTreeMap::new()));
             let membership = rooms.entry(room.to_owned()).or_default();

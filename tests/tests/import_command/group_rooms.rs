@@ -253,15 +253,16 @@ async fn a_later_pass_replaces_the_ranks_that_a_group_gave() -> Result<()> {
     import_twice(&server, &dump_with_group(20))?;
     wait_until_applied(&server).await?;
 
-    // The group has become an owner of `feast`, and the nurse an owner of `tomb` in person.
+    // The group has become an owner of `feast`, and the nurse an owner of both rooms in person.
     let mut dump = dump_with_group(10);
-    dump += "INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES (9, 'nurse@localhost', 10);\n";
+    dump += "INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES
+               (8, 'nurse@localhost', 10), (9, 'nurse@localhost', 10);\n";
     import_twice(&server, &dump)?;
     assert_eq!(ranks(&server, "feast")?, ["juliet nurse romeo", "", ""]);
 
     run(&server, "group remove a@localhost")?;
     wait_until_applied(&server).await?;
-    assert_eq!(ranks(&server, "feast")?, ["juliet", "", ""]);
+    assert_eq!(ranks(&server, "feast")?, ["juliet nurse", "", ""]);
     assert_eq!(ranks(&server, "tomb")?, ["juliet nurse", "", ""]);
     Ok(())
 }
