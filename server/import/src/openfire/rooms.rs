@@ -206,7 +206,7 @@ impl Reader<'_> {
         rooms.emit(self.sink)
     }
 
-    /// What local users keep in a room: their bans, and their affiliations in person or through a group that is not imported.
+    /// The affiliations that local users keep in a room: bans, personal ones, and those from a group that is not imported.
     fn personally_affiliated(&self, room: &str) -> Result<BTreeMap<String, Standing>, Error> {
         let mut personal = BTreeMap::new();
         for row in self.held.with_key("affiliated", room)? {
