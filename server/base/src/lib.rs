@@ -20,3 +20,4 @@ pub mod text;
 pub mod trace;
 pub mod units;
 pub mod waiting;
+pub mod weak_map;

@@ -3,13 +3,12 @@
 //! After a failover or a rebalancing of the cluster, thousands of rooms load or store their occupants at the same moment. They
 //! share a connection pool with logins, which would time out behind them.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::waiting::{self, Line, WAIT_MAX};
+use eider_base::weak_map::WeakMap;
 use eider_xmpp::jid::BareJid;
-use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
@@ -35,7 +34,7 @@ pub(crate) struct DatabaseTurns {
     /// Reads the messages that a subscriber has missed.
     pub(crate) replaying: Queue,
     closing: Queue,
-    searches: Mutex<HashMap<BareJid, Weak<Line>>>,
+    searches: WeakMap<BareJid, Line>,
 }
 
 impl Default for Queue {
@@ -60,20 +59,8 @@ impl DatabaseTurns {
 
     /// Lets an account run one search for distant versions at a time. The line exists while somebody holds the result.
     pub(crate) fn searches_of(&self, account: &BareJid) -> Arc<Line> {
-        let mut lines = self.searches.lock();
-        if let Some(line) = lines.get(account).and_then(Weak::upgrade) {
-            return line;
-        }
-
-        lines.retain(|_, line| line.strong_count() > 0);
-        let line = Arc::new(Line::new(
-            waiting::Queue::Archive,
-            account.as_str(),
-            1,
-            WAIT_MAX,
-        ));
-        lines.insert(account.clone(), Arc::downgrade(&line));
-        line
+        let create = || Line::new(waiting::Queue::Archive, account.as_str(), 1, WAIT_MAX);
+        self.searches.get_or_insert_with(account, create)
     }
 }
 

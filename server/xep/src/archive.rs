@@ -6,11 +6,11 @@ mod ids;
 mod readers;
 mod senders;
 
-use std::collections::HashMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use eider_base::waiting::{Overloaded, Place, Queue, WAIT_MAX, wait_for};
+use eider_base::weak_map::WeakMap;
 use eider_config::{ArchiveDefault as HostDefault, ArchiveForce, Config, Feature, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id, imported_time};
@@ -30,7 +30,6 @@ use eider_xmpp::payload::forwarding;
 use eider_xmpp::payload::mam::{self, DefaultPolicy, Preferences, Query};
 use eider_xmpp::payload::rsm::{self, Page};
 use eider_xmpp::stanza::Stanza;
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use self::deleted::Deleted;
@@ -103,7 +102,7 @@ pub struct Archives {
     storage: Arc<dyn Storage>,
     cache: Arc<AccountCache>,
     ids: Arc<StanzaIds>,
-    limiters: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
+    limiters: WeakMap<AccountId, Semaphore>,
 }
 
 fn refuse(condition: StanzaCondition) -> StanzaError {
@@ -131,7 +130,7 @@ impl Archives {
             storage,
             cache,
             ids,
-            limiters: Mutex::new(HashMap::new()),
+            limiters: WeakMap::default(),
         }
     }
 
@@ -223,14 +222,8 @@ impl Archives {
 
     /// The semaphore that limits an account's concurrent queries.
     fn limiter(&self, account: AccountId, at_once: u32) -> Arc<Semaphore> {
-        let mut limiters = self.limiters.lock();
-        if let Some(limiter) = limiters.get(&account).and_then(Weak::upgrade) {
-            return limiter;
-        }
-        limiters.retain(|_, limiter| limiter.strong_count() > 0);
-        let limiter = Arc::new(Semaphore::new(at_once.max(1) as usize));
-        limiters.insert(account, Arc::downgrade(&limiter));
-        limiter
+        self.limiters
+            .get_or_insert_with(&account, || Semaphore::new(at_once.max(1) as usize))
     }
 
     async fn query(

@@ -10,10 +10,11 @@ mod by_server;
 mod read_positions;
 mod stores;
 
-use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Weak};
+use std::collections::HashSet;
+use std::sync::Arc;
 
 pub use by_server::still_joining;
+use eider_base::weak_map::WeakMap;
 use eider_config::Feature;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::push::Push;
@@ -59,7 +60,7 @@ pub struct Bookmarks {
     /// Orders read positions.
     ids: Arc<StanzaIds>,
     /// One request at a time for each account, because a change is several writes.
-    locks: Mutex<HashMap<AccountId, Weak<tokio::sync::Mutex<()>>>>,
+    locks: WeakMap<AccountId, tokio::sync::Mutex<()>>,
     /// The accounts for which an update of the legacy copies is scheduled.
     outdated: Mutex<HashSet<AccountId>>,
 }
@@ -86,7 +87,7 @@ impl Bookmarks {
             pep,
             push,
             ids,
-            locks: Mutex::default(),
+            locks: WeakMap::default(),
             outdated: Mutex::default(),
         }
     }
@@ -118,14 +119,7 @@ impl Bookmarks {
     }
 
     fn lock_of(&self, account: AccountId) -> Arc<tokio::sync::Mutex<()>> {
-        let mut locks = self.locks.lock();
-        if let Some(lock) = locks.get(&account).and_then(Weak::upgrade) {
-            return lock;
-        }
-        locks.retain(|_, lock| lock.strong_count() > 0);
-        let lock = Arc::default();
-        locks.insert(account, Arc::downgrade(&lock));
-        lock
+        self.locks.get_or_insert_with(&account, Default::default)
     }
 
     /// Answers any pubsub request to an account.

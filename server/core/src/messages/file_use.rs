@@ -1,10 +1,10 @@
 //! Finds out whether an uploaded file is still part of a message of its owner, and deletes those of moderated messages. A file's id
 //! is a word of the search index.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::LazyLock;
 
 use eider_base::clock;
+use eider_base::weak_map::WeakMap;
 use eider_config::{Config, Feature};
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Cause, Direction, Error, PageRequest,
@@ -36,8 +36,7 @@ const FILES_MAX: usize = 20;
 /// Limits the concurrent searches, because a command can retract thousands of messages.
 static SEARCHES: Semaphore = Semaphore::const_new(2);
 /// A lock for each account that has a running or waiting search.
-static ACCOUNT_LOCKS: parking_lot::Mutex<BTreeMap<String, Weak<Mutex<()>>>> =
-    parking_lot::Mutex::new(BTreeMap::new());
+static ACCOUNT_LOCKS: LazyLock<WeakMap<BareJid, Mutex<()>>> = LazyLock::new(WeakMap::default);
 
 /// Allows one search in the messages of an account.
 pub(super) struct SearchPermit {
@@ -48,25 +47,14 @@ pub(super) struct SearchPermit {
 impl SearchPermit {
     /// The account's lock comes first, so that an account holds or waits for at most one of the shared permits.
     pub(super) async fn acquire(owner: &BareJid) -> SearchPermit {
-        let account = lock_of(owner).lock_owned().await;
+        let lock = ACCOUNT_LOCKS.get_or_insert_with(owner, Mutex::default);
+        let account = lock.lock_owned().await;
         let shared = SEARCHES.acquire().await;
         SearchPermit {
             _shared: shared.expect("the semaphore is never closed"),
             _account: account,
         }
     }
-}
-
-fn lock_of(owner: &BareJid) -> Arc<Mutex<()>> {
-    let mut locks = ACCOUNT_LOCKS.lock();
-    if let Some(lock) = locks.get(owner.as_str()).and_then(Weak::upgrade) {
-        return lock;
-    }
-
-    locks.retain(|_, lock| lock.strong_count() > 0);
-    let lock = Arc::new(Mutex::new(()));
-    locks.insert(owner.as_str().to_owned(), Arc::downgrade(&lock));
-    lock
 }
 
 /// The parts of a message's links that could be the ids of uploaded files.
