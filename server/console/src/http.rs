@@ -12,6 +12,7 @@ mod login;
 mod oidc_login;
 mod probes;
 mod session;
+mod url_key;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};

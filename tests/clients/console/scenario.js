@@ -154,8 +154,11 @@ await page.evaluateOnNewDocument(() => {
   );
 });
 
+/** The path of the overview. After the login, it includes the session's key. */
+let home = "/console";
+
 /** @param {string} path below /console */
-const visit = (path) => page.goto(`${link.origin}/console${path}`);
+const visit = (path) => page.goto(`${link.origin}${home}${path}`);
 
 /**
  * @param {string} name of the screenshot
@@ -195,6 +198,14 @@ await step("the login page explains how to log in", async () => {
 await step("the link of `eider console` opens the overview", async () => {
   await page.goto(link.href);
   await page.waitForSelector(".tile");
+  home = new URL(page.url()).pathname;
+});
+await step("a bookmark and a URL from an earlier login find the session", async () => {
+  for (const start of ["/console", "/console/~earlier"]) {
+    await page.goto(`${link.origin}${start}/accounts?host=${HOST}`);
+    await page.waitForSelector("#menu");
+    if (page.url() !== `${link.origin}${home}/accounts?host=${HOST}`) throw new Error(page.url());
+  }
 });
 await step("an account is added and removed by keyboard, after a confirmation", async () => {
   const account = `mercutio@${HOST}`;
@@ -318,7 +329,7 @@ await step("a report opens from the list", async () => {
     "a[href*='/reports/show']",
     (one) => one.getAttribute("href") ?? "",
   );
-  await visit(link.replace("/console", ""));
+  await visit(link.replace(home, ""));
   await inspect("report", MARKUP);
 });
 
@@ -413,10 +424,8 @@ await step("every page of the menu has been visited, and a phone can open the me
   await page.setViewport({ width: 390, height: 900 });
   await visit("/tokens");
   await press("Menu");
-  const paths = await page.$$eval("#menu a", (links) =>
-    links.map((one) => one.pathname.replace("/console", "")),
-  );
-  const missing = paths.filter((path) => !PAGES.some((one) => one[1] === path));
+  const paths = await page.$$eval("#menu a", (links) => links.map((one) => one.pathname));
+  const missing = paths.filter((path) => !PAGES.some((one) => home + one[1] === path));
   if (missing.length) throw new Error(missing.join());
   await screenshot(page, "console-menu");
   await follow("Log out");

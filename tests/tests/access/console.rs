@@ -22,6 +22,47 @@ async fn log_in(server: &Server, form: &str) -> Result<Answer> {
         .await
 }
 
+/// A browser sends its cookie to every web server on the console's address, whatever the port.
+#[tokio::test]
+async fn a_browsers_cookie_is_useless_without_the_key_in_its_urls() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let link = server.console_link("").await?;
+    let (path, form) = link.split_once('?').context("no query")?;
+    let browser = [("accept", "text/html,*/*;q=0.8")];
+    let login = server.http("POST", path, &browser, form).await?;
+    let cookie = login.cookie()?;
+    let home = login.header("location");
+    let headers = [("cookie", cookie.as_str())];
+
+    for start in ["/console", "/console/~", "/console/~guess"] {
+        for (method, rest, form) in [
+            ("GET", "", ""),
+            ("GET", "/", ""),
+            ("GET", "/accounts/export", ""),
+            ("POST", "/run/token-add", "name=stolen&scopes=all"),
+        ] {
+            let path = format!("{start}{rest}");
+            let answer = server.http(method, &path, &headers, form).await?;
+            expect(&answer, 200, "Log in to Eider")?;
+            ensure!(!format!("{answer:?}").contains(home), "{answer:?}");
+        }
+    }
+    ensure!(page(&server, "", home).await?.header("location") == "/console/login");
+
+    // Links, forms, downloads and redirects keep the key, without a script.
+    let accounts = page(&server, &cookie, &format!("{home}/accounts")).await?;
+    expect(&accounts, 200, &format!("href=\"{home}/rooms"))?;
+    expect(&accounts, 200, &format!("action=\"{home}/logout"))?;
+    let export = page(&server, &cookie, &format!("{home}/accounts/export")).await?;
+    ensure!(export.header("content-type").starts_with("text/csv"));
+    let redirect = page(&server, &cookie, &format!("{home}/")).await?;
+    ensure!(redirect.header("location") == home, "{redirect:?}");
+
+    let logout = format!("{home}/logout");
+    expect(&server.http("POST", &logout, &headers, "").await?, 303, "")?;
+    expect(&page(&server, &cookie, home).await?, 403, ENDED)
+}
+
 #[tokio::test]
 async fn a_link_survives_a_preview_and_works_once() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;

@@ -3,6 +3,8 @@
 const REFRESH_MS = 10_000;
 const LOAD_TIMEOUT_MS = 90_000;
 const TRACE_ROWS = 200;
+/** The start of this page's path. After a login, it includes the session's key: see url_key.rs. */
+const HOME = location.pathname.match(/^\/console(\/~[^/]*)?/)?.[0] ?? "";
 
 /**
  * @typedef {object} TraceEvent
@@ -181,6 +183,17 @@ function trace(table) {
   });
 }
 
+/** Lets bookmarks and tabs from an earlier login find the session. Unlike a cookie, `localStorage` is private to this port. */
+function rememberOrResume() {
+  if (!document.querySelector(".login")) return localStorage.setItem("home", HOME);
+  const home = localStorage.getItem("home");
+  const page = location.pathname.slice(HOME.length);
+  // Other sites may link to the login page, and must not reach another page through it.
+  if (!home || home === HOME || page === "/login") return;
+  document.body.replaceChildren();
+  location.replace(home + page + location.search + location.hash);
+}
+
 /**
  * Shows a button that only works with this script.
  * @param {string} id
@@ -221,7 +234,7 @@ addEventListener("pageshow", () => document.querySelector(".operation .busy")?.r
 document.addEventListener("click", (event) => {
   const link =
     event.target instanceof Element
-      ? event.target.closest("a[href^='/console/run/'], a[href^='/console/do/']")
+      ? event.target.closest(`a[href^='${HOME}/run/'], a[href^='${HOME}/do/']`)
       : null;
   if (!(link instanceof HTMLAnchorElement) || event.ctrlKey || event.metaKey || event.shiftKey)
     return;
@@ -246,3 +259,4 @@ if (deferred instanceof HTMLAnchorElement) loadDeferred(deferred);
 if (traced instanceof HTMLTableElement) trace(traced);
 if (login instanceof HTMLFormElement) login.submit();
 if (document.querySelector("[data-live]")) setTimeout(refresh, REFRESH_MS);
+rememberOrResume();

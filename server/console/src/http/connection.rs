@@ -29,6 +29,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
 
+use super::url_key::UrlKey;
 use super::{Internal, Peer, guard, probes};
 
 /// Open connections from the loopback network. They are counted separately, so that others cannot lock a local operator out.
@@ -189,6 +190,7 @@ impl Service {
         let mut response = match verdict {
             Ok(()) => {
                 request.extensions_mut().insert(Peer { address, ..peer });
+                UrlKey::extract(&mut request);
                 let Ok(response) = self.guarded.clone().oneshot(request).await;
                 response
             }

@@ -30,6 +30,7 @@ use tokio::time::timeout;
 
 use super::failures::throttled;
 use super::session::{Basis, Ticket, grant_of};
+use super::url_key::UrlKey;
 use super::{Internal, Peer, check_address, oidc_login, unauthenticated};
 use crate::format::{own_page, url};
 use crate::{LoginPage, login_page};
@@ -66,6 +67,17 @@ pub(super) async fn require(
     let Some(ticket) = internal.sessions.ticket(request.headers()) else {
         return Redirect::to(&url(PATH, &[("next", target.as_str())])).into_response();
     };
+    let key = request.extensions().get::<UrlKey>().cloned();
+    if key.as_ref().map(UrlKey::digest) != ticket.url_key {
+        // The page's script adds the key if it knows it. It does not on the login page's own URL, which other sites may open.
+        let providers = oidc_login::hosts(&internal.config.borrow());
+        return login_page(LoginPage {
+            providers,
+            accounts: allows_accounts(&internal),
+            next: target,
+            ..LoginPage::default()
+        });
+    }
     let caller = match internal.session_caller(&ticket, peer).await {
         Ok(caller) => caller,
         Err(failure) => {
@@ -87,7 +99,11 @@ pub(super) async fn require(
         async move { internal.session_caller(&ticket, peer).await.is_ok() }
     };
     let response = internal.run_handler(caller, request, next, is_valid).await;
-    response.unwrap_or_else(|failure| refusal(&internal, &failure, Form::new()))
+    match (response, key) {
+        (Ok(response), Some(key)) => key.add_to_response(response).await,
+        (Ok(response), None) => response,
+        (Err(failure), _) => refusal(&internal, &failure, Form::new()),
+    }
 }
 
 fn allows_accounts(internal: &Internal) -> bool {
@@ -189,9 +205,13 @@ async fn log_in(
             .or_insert_with(|| begun.next.clone());
     }
     match begin_session(&internal, &form, begun.as_ref(), peer).await {
-        Ok(ticket) => {
-            let target = own_page(form.get("next").map(String::as_str));
-            let response = redirect(&internal, Some(&ticket), peer, &headers, target);
+        Ok(mut ticket) => {
+            let mut target = own_page(form.get("next").map(String::as_str)).to_owned();
+            if let Some(key) = UrlKey::for_login(&headers) {
+                ticket.url_key = Some(key.digest());
+                target = key.add_to_url(&target);
+            }
+            let response = redirect(&internal, Some(&ticket), peer, &headers, &target);
 
             // A link or a password leaves the old session at the provider as it is.
             let used_provider = form.contains_key("response") && !form.contains_key("link");
@@ -369,6 +389,7 @@ async fn log_out(
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
 ) -> Response {
+    // This needs no `UrlKey`, so that a tab from an earlier login ends the current session too.
     if let Some(ticket) = internal.sessions.ticket(&headers)
         && let Ok(parts) = internal.parts()
         && let Ok(caller) = internal.session_caller(&ticket, peer).await

@@ -72,13 +72,21 @@ pub(super) struct Ticket {
     /// In microseconds.
     expires: i64,
     basis: Basis,
+    /// The digest of the `UrlKey` without which a browser's cookie opens no page.
+    #[serde(default)]
+    pub url_key: Option<String>,
 }
 
 impl Ticket {
     pub(super) fn new(basis: Basis, config: &Config, now: Timestamp) -> Self {
         let id = random::localpart(&SystemRandom::new())[..16].to_owned();
         let expires = later(now, config.admin.session_hours * 3_600).0;
-        Self { id, expires, basis }
+        Self {
+            id,
+            expires,
+            basis,
+            url_key: None,
+        }
     }
 }
 
