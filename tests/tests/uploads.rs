@@ -263,9 +263,11 @@ async fn an_interrupted_upload_gives_its_quota_to_the_next() -> Result<()> {
 #[tokio::test]
 async fn a_slot_can_be_given_back_until_its_file_arrives() -> Result<()> {
     for store in BOTH {
-        // Without a searchable archive, a file that has arrived cannot be deleted.
+        // Without an archive, a file that has arrived cannot be deleted.
         let (bench, browser, _) = Bench::start(store, "quota_bytes = 100").await?;
-        bench.server.change_config("archive.full_text = false")?;
+        bench
+            .server
+            .change_config("hosts = [{ name = 'localhost', features_off = ['archive'] }]")?;
         bench.server.terminate()?;
         bench.server.run()?;
         let mut anna = log_in(&bench.server, "anna").await?;
@@ -286,6 +288,32 @@ async fn a_slot_can_be_given_back_until_its_file_arrives() -> Result<()> {
                 answer.summary()
             );
         }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_retracted_file_is_deleted_without_the_search_index() -> Result<()> {
+    let config = "[archive]\nfull_text = false";
+    let (_bench, browser, mut anna) = Bench::start(FileLocation::Folder, config).await?;
+    let slot = slot(&mut anna, "a.txt", 3, "").await?;
+    browser.exchange(&slot, b"abc").await?;
+
+    let url = &slot.get;
+    let link = format!("<body>{url}</body>");
+    let retraction = "<retract xmlns='urn:xmpp:message-retract:1' id='m'/><body>Deleted</body>";
+    for (id, content, status) in [("m", link.as_str(), 200), ("r", retraction, 404)] {
+        let to = &anna.jid;
+        let note = format!("<message type='chat' to='{to}' id='{id}'>{content}</message>");
+        anna.send(note.as_bytes()).await?;
+        anna.until(|node| node.attr("id") == Some(id)).await?;
+
+        let request = format!(
+            "<iq type='set' id='d' to='upload.localhost'><delete xmlns='urn:eider:upload:0' url='{url}'/></iq>"
+        );
+        anna.send(request.as_bytes()).await?;
+        let answer = anna.until(|node| node.attr("id") == Some("d")).await?;
+        ensure!(browser.get(url, "").await?.status == status, "{answer}");
     }
     Ok(())
 }

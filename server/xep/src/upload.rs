@@ -9,7 +9,7 @@ use eider_base::errors::storage_error;
 use eider_base::metrics::Metrics;
 use eider_base::units;
 use eider_config::{Config, Feature, Host};
-use eider_core::messages::file_use;
+use eider_core::messages::file_use::{self, WantedFile};
 use eider_core::spec::{Component, Spec, Status, Target};
 use eider_storage::{
     AccountId, Cause, Reserved, Storage, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
@@ -118,15 +118,16 @@ async fn delete(storage: &dyn Storage, files: Option<&Files>, request: &Request)
             "You have no such file",
         ));
     };
-    if request.config.archive.full_text && host.has(Feature::Archive) {
+    if host.has(Feature::Archive) {
         let (owner, service) = ((&session.bare, upload.account), host.rooms_domain());
-        let is_used = file_use::is_used(storage, owner, &service, id).await;
+        let file = WantedFile::of(&request.config, &upload);
+        let is_used = file_use::is_used(storage, owner, &service, file).await;
         if is_used.map_err(|error| storage_error(&error))? {
             let text = "One of your messages still has this file";
             return Err(refuse(StanzaCondition::Conflict, text));
         }
     } else if has_arrived(storage, files, &request.config, &upload).await? {
-        let text = "Without a searchable archive, it is unknown whether a message has this file";
+        let text = "Without an archive, it is unknown whether a message has this file";
         return Err(refuse(StanzaCondition::NotAllowed, text));
     }
 

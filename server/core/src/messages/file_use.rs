@@ -1,5 +1,5 @@
 //! Finds out whether an uploaded file is still part of a message of its owner, and deletes those of moderated messages. A file's id
-//! is a word of the search index.
+//! is a word of the search index. Without that index, the messages since the upload are read.
 
 use std::sync::LazyLock;
 
@@ -8,7 +8,7 @@ use eider_base::weak_map::WeakMap;
 use eider_config::{Config, Feature};
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Cause, Direction, Error, PageRequest,
-    Storage, UploadPurpose,
+    Storage, Timestamp, Upload, UploadPurpose,
 };
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::searchable::{is_file_id, text_with_urls};
@@ -29,6 +29,11 @@ const PAGE: PageRequest = PageRequest {
     bytes_max: 1 << 20,
     count_max: 0,
 };
+
+/// The rows of one query without the index.
+const SCAN_ROWS: u32 = 1_000;
+/// A message can be dated before its file's upload, because the clocks of members differ.
+const CLOCK_MARGIN_SECONDS: u64 = 3_600;
 
 /// The most files of one message that are considered.
 const FILES_MAX: usize = 20;
@@ -57,6 +62,45 @@ impl SearchPermit {
     }
 }
 
+/// An uploaded file, and how to find the messages that have it.
+#[derive(Clone, Copy)]
+pub struct WantedFile<'a> {
+    pub(super) id: &'a str,
+    /// Set if there is no search index, so that all messages from this time on must be read.
+    pub(super) scan_from: Option<Timestamp>,
+}
+
+impl<'a> WantedFile<'a> {
+    pub fn of(config: &Config, upload: &'a Upload) -> WantedFile<'a> {
+        let start = upload.made_at.minus_seconds(CLOCK_MARGIN_SECONDS);
+        WantedFile {
+            id: &upload.id,
+            scan_from: (!config.archive.full_text).then_some(start),
+        }
+    }
+
+    /// Selects the rows that may have the file.
+    fn query(self) -> (ArchiveFilter, PageRequest) {
+        let (mut filter, mut page) = (ArchiveFilter::default(), PAGE);
+        if self.scan_from.is_some() {
+            filter.start = self.scan_from;
+            page.limit = SCAN_ROWS;
+        } else {
+            filter.text = Some(self.id.to_owned());
+        }
+        (filter, page)
+    }
+
+    /// Whether a row that the query has selected has the file.
+    fn is_in(self, row: &ArchivedRow) -> bool {
+        if self.scan_from.is_none() {
+            return true;
+        }
+        let text = Version::parse(row).and_then(|message| text_with_urls(&message.stanza));
+        text.is_some_and(|text| text.contains(self.id))
+    }
+}
+
 /// The parts of a message's links that could be the ids of uploaded files.
 pub fn ids_in(message: &Stanza) -> Vec<String> {
     let text = text_with_urls(message).unwrap_or_default();
@@ -71,7 +115,7 @@ pub fn ids_in(message: &Stanza) -> Vec<String> {
 }
 
 /// Deletes a file of a message that a moderator has retracted in `room`, if `writer` has uploaded it for a message, and neither
-/// another of her messages nor one in that room has it. The file stays if that is unknown: without a searchable archive, or
+/// another of her messages nor one in that room has it. The file stays if that is unknown: without an archive, or
 /// once her account has been removed with its archive.
 ///
 /// # Errors
@@ -87,7 +131,7 @@ pub fn delete_moderated<'a>(
         let Some(host) = config.host(writer.domain()) else {
             return Ok(());
         };
-        if !config.archive.full_text || !host.has(Feature::Archive) {
+        if !host.has(Feature::Archive) {
             return Ok(());
         }
         let permit = SearchPermit::acquire(writer).await;
@@ -105,15 +149,12 @@ pub fn delete_moderated<'a>(
             return Ok(());
         }
 
-        let filter = ArchiveFilter {
-            text: Some(file.to_owned()),
-            ..ArchiveFilter::default()
-        };
-        let page = storage.archive_query(room, &filter, &PAGE).await?;
-        let is_in_room = is_partial(&page) || !page.rows.is_empty();
+        let wanted = WantedFile::of(config, &upload);
         let service = host.rooms_domain();
         let owner = (writer, upload.account);
-        if is_in_room || search(&permit, storage, owner, &service, file).await? {
+        if is_in_room(storage, room, None, wanted).await?
+            || search(&permit, storage, owner, &service, wanted).await?
+        {
             return Ok(());
         }
         // A removal may have emptied her archive during the search, as in `eider user remove --retract`. It marks her files first.
@@ -127,14 +168,14 @@ pub fn delete_moderated<'a>(
     })
 }
 
-/// Whether the file with this id may be in a message that `owner` has sent and not retracted. Her own archive is searched, and
+/// Whether the file may be in a message that `owner` has sent and not retracted. Her own archive is searched, and
 /// those of the rooms of `service`. The search has no limit, because nothing would delete the file later. It waits for her
 /// earlier searches instead.
 pub fn is_used<'a>(
     storage: &'a dyn Storage,
     (owner, id): (&'a BareJid, AccountId),
     service: &'a str,
-    file: &'a str,
+    file: WantedFile<'a>,
 ) -> BoxFuture<'a, Result<bool, Error>> {
     Box::pin(async move {
         let permit = SearchPermit::acquire(owner).await;
@@ -147,31 +188,31 @@ async fn search(
     storage: &dyn Storage,
     (owner, id): (&BareJid, AccountId),
     service: &str,
-    file: &str,
+    file: WantedFile<'_>,
 ) -> Result<bool, Error> {
     Ok(is_in_chats(storage, (owner, id), file).await?
         || is_in_rooms(storage, owner, service, file).await?
-        || is_in_deleted_chat(storage, id, file).await?)
+        || is_in_deleted_chat(storage, id, file.id).await?)
 }
 
 async fn is_in_chats(
     storage: &dyn Storage,
     (owner, id): (&BareJid, AccountId),
-    file: &str,
+    file: WantedFile<'_>,
 ) -> Result<bool, Error> {
-    let mut filter = ArchiveFilter {
-        text: Some(file.to_owned()),
-        ..ArchiveFilter::default()
-    };
+    let (mut filter, request) = file.query();
     loop {
-        let page = storage.archive_query(id, &filter, &PAGE).await?;
+        let page = storage.archive_query(id, &filter, &request).await?;
         for row in &page.rows {
-            if is_own(row, owner) && !is_retracted(storage, (owner, id), row).await? {
+            if is_own(row, owner)
+                && file.is_in(row)
+                && !is_retracted(storage, (owner, id), row).await?
+            {
                 return Ok(true);
             }
         }
         match page.rows.last() {
-            Some(last) if !page.complete => filter.after = Some(last.pos),
+            Some(last) if has_next(&page) => filter.after = Some(last.pos),
             _ => return Ok(is_partial(&page)),
         }
     }
@@ -181,13 +222,8 @@ async fn is_in_rooms(
     storage: &dyn Storage,
     owner: &BareJid,
     service: &str,
-    file: &str,
+    file: WantedFile<'_>,
 ) -> Result<bool, Error> {
-    let filter = ArchiveFilter {
-        with: Some((owner.as_str().to_owned(), None)),
-        text: Some(file.to_owned()),
-        ..ArchiveFilter::default()
-    };
     let mut after = String::new();
     loop {
         let rooms = storage
@@ -195,9 +231,7 @@ async fn is_in_rooms(
             .await?;
         let is_last_step = rooms.len() < ROOMS_PER_STEP as usize;
         for room in rooms {
-            // A room replaces a retracted message with a tombstone, which has no words.
-            let page = storage.archive_query(room.id, &filter, &PAGE).await?;
-            if is_partial(&page) || !page.rows.is_empty() {
+            if is_in_room(storage, room.id, Some(owner), file).await? {
                 return Ok(true);
             }
             after = room.name;
@@ -206,6 +240,32 @@ async fn is_in_rooms(
             return Ok(false);
         }
     }
+}
+
+/// A room replaces a retracted message with a tombstone, which has no file.
+async fn is_in_room(
+    storage: &dyn Storage,
+    room: AccountId,
+    sender: Option<&BareJid>,
+    file: WantedFile<'_>,
+) -> Result<bool, Error> {
+    let (mut filter, request) = file.query();
+    filter.with = sender.map(|sender| (sender.as_str().to_owned(), None));
+    loop {
+        let page = storage.archive_query(room, &filter, &request).await?;
+        if page.rows.iter().any(|row| file.is_in(row)) {
+            return Ok(true);
+        }
+        match page.rows.last() {
+            Some(last) if has_next(&page) => filter.after = Some(last.pos),
+            _ => return Ok(is_partial(&page)),
+        }
+    }
+}
+
+/// Whether the search can go on after this page without missing a row.
+fn has_next(page: &ArchivePage) -> bool {
+    !page.complete && !page.is_cut_short
 }
 
 fn is_partial(page: &ArchivePage) -> bool {

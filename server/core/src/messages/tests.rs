@@ -17,6 +17,7 @@ use futures_util::FutureExt;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
+use super::file_use::WantedFile;
 use super::message::{Message, Row};
 use super::pipeline::Sides;
 use super::retraction::{Retraction, store_private_copy};
@@ -133,12 +134,16 @@ impl World {
             .unwrap()
     }
 
-    /// Asserts that the search reaches Anna's message with `FILE`, and that it ends without a match for `OTHER_FILE`.
+    /// Asserts that the search reaches Anna's message with `FILE`, and that it ends without a match for `OTHER_FILE`, with and
+    /// without the index.
     async fn assert_search_is_complete(&self) {
         let anna = BareJid::parse(ANNA).unwrap();
-        for (file, expected) in [(FILE, true), (OTHER_FILE, false)] {
-            let is_used = file_use::is_used(&*self.storage, (&anna, self.anna), ROOMS, file);
-            assert_eq!(is_used.await, Ok(expected), "{file}");
+        for scan_from in [None, Some(Timestamp(0))] {
+            for (id, expected) in [(FILE, true), (OTHER_FILE, false)] {
+                let file = WantedFile { id, scan_from };
+                let is_used = file_use::is_used(&*self.storage, (&anna, self.anna), ROOMS, file);
+                assert_eq!(is_used.await, Ok(expected), "{id}, from {scan_from:?}");
+            }
         }
     }
 }
@@ -202,7 +207,7 @@ async fn a_deleted_message_with_many_files_keeps_no_other_file() {
 async fn the_search_for_a_file_reads_past_the_messages_of_others() {
     let world = World::new("forwards").await;
     let received = message(BERT, ANNA, &body_with(&[FILE, OTHER_FILE]));
-    world.store(&[world.anna; 60], false, &received).await;
+    world.store(&[world.anna; 1_010], false, &received).await;
     let sent = message(ANNA, BERT, &body_with(&[FILE]));
     world.store(&[world.anna], true, &sent).await;
     world.assert_search_is_complete().await;
@@ -232,14 +237,18 @@ async fn the_searches_of_an_account_wait_for_each_other_and_let_others_pass() {
     let busy = BareJid::parse("busy@a.example").unwrap();
     let other = BareJid::parse("other@a.example").unwrap();
     let room = world.create_room("room").await;
+    let file = WantedFile {
+        id: FILE,
+        scan_from: None,
+    };
 
     let running = file_use::SearchPermit::acquire(&busy).await;
-    let mut requested = file_use::is_used(storage, (&busy, world.anna), ROOMS, FILE);
+    let mut requested = file_use::is_used(storage, (&busy, world.anna), ROOMS, file);
     let mut moderated = file_use::delete_moderated(storage, &config, room, &busy, FILE);
     assert_eq!((&mut requested).now_or_never(), None);
     assert_eq!((&mut moderated).now_or_never(), None);
 
-    let passing = file_use::is_used(storage, (&other, world.anna), ROOMS, FILE);
+    let passing = file_use::is_used(storage, (&other, world.anna), ROOMS, file);
     tokio::select! {
         biased;
         _ = &mut requested => panic!("a request ran beside the account's other search"),
