@@ -135,13 +135,12 @@ async fn only_the_contacts_copy_of_a_deleted_chat_stays() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-async fn deleted_private_messages_stay_deleted_after_a_restore() -> Result<()> {
-    let server = start("").await?;
+/// Anna and Bert, as occupants of `ROOM`.
+async fn meet_in_room(server: &Server) -> Result<(Client, Client)> {
     let create = format!("room create {ROOM} membersonly=0 --owner anna@localhost");
-    run(&server, &create).await?;
-    let mut anna = log_in(&server, "anna").await?;
-    let mut bert = log_in(&server, "bert").await?;
+    run(server, &create).await?;
+    let mut anna = log_in(server, "anna").await?;
+    let mut bert = log_in(server, "bert").await?;
     for (client, nick) in [(&mut anna, "anna"), (&mut bert, "bert")] {
         let join = format!(
             "<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
@@ -151,6 +150,39 @@ async fn deleted_private_messages_stay_deleted_after_a_restore() -> Result<()> {
             .until(|node| node.attr("type") == Some("groupchat"))
             .await?;
     }
+    Ok((anna, bert))
+}
+
+#[tokio::test]
+async fn a_private_retraction_is_refused_if_the_senders_copy_is_beyond_the_search() -> Result<()> {
+    let server = start("").await?;
+    let (mut anna, mut bert) = meet_in_room(&server).await?;
+    let whisper = |id: &str, content: &str| {
+        format!("<message type='chat' to='{ROOM}/anna' id='{id}'>{content}</message>")
+    };
+    // The room passes the third message on once Bert's copy of the second is stored.
+    let texts = ["secret", "filler", "last"].map(|id| whisper(id, &format!("<body>{id}</body>")));
+    bert.send(texts.concat().as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("last")).await?;
+
+    let repeat_filler = "WITH RECURSIVE series(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM series WHERE n < 20010)
+        INSERT INTO archive (owner, pos, at, message, flags, kind, peer, peer_resource, own_bytes, unpacked_size)
+        SELECT owner, pos + n, at, message, flags, kind, peer, peer_resource, own_bytes, unpacked_size
+        FROM series, (SELECT * FROM archive WHERE peer_resource = 'anna' ORDER BY pos LIMIT 1 OFFSET 1)";
+    assert_eq!(database(&server)?.execute(repeat_filler, [])?, 20_001);
+
+    let retraction =
+        "<retract xmlns='urn:xmpp:message-retract:1' id='secret'/><store xmlns='urn:xmpp:hints'/>";
+    bert.send(whisper("r", retraction).as_bytes()).await?;
+    let refusal = bert.until(|node| node.attr("id") == Some("r")).await?;
+    ensure!(refusal.to_string().contains("item-not-found"), "{refusal}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn deleted_private_messages_stay_deleted_after_a_restore() -> Result<()> {
+    let server = start("").await?;
+    let (mut anna, mut bert) = meet_in_room(&server).await?;
     let whisper =
         format!("<message type='chat' to='{ROOM}/anna' id='w'><body>secret</body></message>");
     exchange(&mut bert, &whisper).await?;

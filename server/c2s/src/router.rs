@@ -337,11 +337,7 @@ impl Router {
         let (remote_slot, pipeline) = (slot_guard.as_ref().err().copied(), &self.post.pipeline);
         let sides = remote_slot.map_or(Sides::Both, |_| Sides::Sender);
         let mut next = pipeline.message(config, &from.full, to, destination, stanza, sides);
-        // A retraction replaces the stored original with a tombstone, which may have to be loaded first.
-        if let Next::Commit(message) | Next::Deliver(message) | Next::CrossMember(message) =
-            &mut next
-            && let Some(step) = self.add_tombstones(config, from, stanza, message, sides)
-        {
+        if let Some(step) = self.add_tombstones(config, from, stanza, &mut next, sides) {
             return step;
         }
         match next {

@@ -12,9 +12,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::errors::storage_error;
+use eider_base::errors::{storage_error, unconfirmed};
 use eider_core::account::reach::PrivacyList;
 use eider_core::messages::delivery::mailbox_full;
+use eider_core::messages::message::Message;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::step::Step;
@@ -189,34 +190,46 @@ async fn deliver_retrying(shared: &Shared, notification: &Notification) -> Resul
     }
 }
 
+/// Stores the sender's side of a delivered private message. Fails only for a retraction, whose sender must learn that her own
+/// archive may still have the text, and can repeat it without harm.
+async fn store_own(shared: &Shared, own: Message) -> Result<(), StanzaError> {
+    let is_local = |jid: &Jid| shared.config.borrow().host(jid.domain()).is_some();
+    let must_retract = is_retraction(&own.stanza) && is_local(&own.from);
+    if own.rows.is_empty() && !own.carbons.sent && !must_retract {
+        return Ok(());
+    }
+
+    let stopped = async {
+        shared.closing.cancelled().await;
+        sleep(CLOSING_TIMEOUT).await;
+    };
+    let is_stored = tokio::select! {
+        is_stored = shared.post.store_sender_side(own) => is_stored,
+        () = stopped => false,
+    };
+    if must_retract && !is_stored {
+        return Err(unconfirmed());
+    }
+    Ok(())
+}
+
 /// Delivers a message, and then stores the sender's copy or sends the sender an error.
-async fn post(shared: &Shared, notification: Notification) {
-    let posted = deliver_retrying(shared, &notification).await;
+async fn post(shared: &Shared, mut notification: Notification) {
+    let mut posted = deliver_retrying(shared, &notification).await;
+    // Only a private message has `own`, so any other notification with a request counts as an invitation.
+    let is_invitation = notification.own.is_none();
+    if posted.is_ok()
+        && let Some(own) = notification.own.take()
+    {
+        posted = store_own(shared, *own).await;
+    }
+
     let Err(error) = posted else {
-        // The sender's side is skipped if it has no rows to archive, no carbon copies to send and nothing to retract.
-        let is_local = |jid: &Jid| shared.config.borrow().host(jid.domain()).is_some();
-        let sender_copy = notification.own.filter(|own| {
-            !own.rows.is_empty()
-                || own.carbons.sent
-                || (is_retraction(&own.stanza) && is_local(&own.from))
-        });
-        if let Some(own) = sender_copy {
-            let stopped = async {
-                shared.closing.cancelled().await;
-                sleep(CLOSING_TIMEOUT).await;
-            };
-            tokio::select! {
-                () = shared.post.store_sender_side(*own) => {}
-                () = stopped => {}
-            }
-        }
         return;
     };
     let Some(by) = &notification.by else {
         return;
     };
-    // Only a private message has `own`, so any other notification with a request counts as an invitation.
-    let is_invitation = notification.own.is_none();
     let is_unknown_user = error.condition == StanzaCondition::ServiceUnavailable;
     // XEP-0045 §7.8.2: an invitation to an unknown user fails with `item-not-found`.
     let error = if is_invitation && is_unknown_user {
@@ -269,8 +282,6 @@ async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> 
 
 #[cfg(test)]
 mod tests {
-    use eider_base::errors::unconfirmed;
-
     use super::*;
 
     #[test]

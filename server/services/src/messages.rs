@@ -229,17 +229,16 @@ impl Post {
 
     /// Stores a private message that a room has forwarded, in its sender's own archive. If the sender's account is on another
     /// member, that member stores it. The recipient has the message already, so this waits while the database is unavailable.
-    pub async fn store_sender_side(&self, own: Message) {
+    /// Returns whether it is certainly stored.
+    pub async fn store_sender_side(&self, own: Message) -> bool {
         match self.peers.enter(&own.from) {
-            Ok(_slot_guard) => {
-                store_private_copy(&self.cache, &self.writer, own).await;
-            }
+            Ok(_slot_guard) => store_private_copy(&self.cache, &self.writer, own).await,
             Err(slot) => {
                 let peer_message = messages::Whispered {
                     stanza: own.stanza.clone(),
                     kept: sender_copy(&own),
                 };
-                self.peers.ask(slot, &peer_message).get().await;
+                self.peers.ask(slot, &peer_message).get().await.is_some()
             }
         }
     }

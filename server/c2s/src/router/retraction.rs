@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use eider_config::Config;
-use eider_core::messages::message::Message;
-use eider_core::messages::pipeline::Sides;
+use eider_core::messages::pipeline::{Next, Sides};
 use eider_core::messages::retraction::Retraction;
 use eider_core::messages::versions::BeyondSearch;
 use eider_core::sessions::SessionHandle;
@@ -13,16 +12,24 @@ use eider_xmpp::stanza::Stanza;
 use super::{Router, Step, load_and_reroute, refuse};
 
 impl Router {
-    /// Adds a retraction's tombstones to `message`. If they are not loaded yet, returns a step that loads them and has the stanza
-    /// routed again. If they cannot be found, refuses the stanza.
+    /// Adds a retraction's tombstones to its message. If they are not loaded yet, returns a step that loads them and has the
+    /// stanza routed again. If they cannot be found, refuses the stanza.
     pub(super) fn add_tombstones(
         &self,
         config: &Config,
         from: &Arc<SessionHandle>,
         stanza: &Stanza,
-        message: &mut Message,
+        next: &mut Next,
         sides: Sides,
     ) -> Option<Step> {
+        let (message, sides) = match next {
+            Next::Commit(message) | Next::Deliver(message) | Next::CrossMember(message) => {
+                (message, sides)
+            }
+            // A private retraction that cannot remove its sender's own copy is refused before the room passes it on.
+            Next::Room(message) if message.to.resource().is_some() => (message, Sides::Sender),
+            _ => return None,
+        };
         let retraction = Retraction::of(config, message, sides)?;
         let loaded = from.retracting.lock().take();
         if let Some(loaded) = loaded.filter(|loaded| loaded.0 == *stanza) {

@@ -211,7 +211,7 @@ pub(super) async fn commit_recorded(
     commit(storage, tombstones, true).await
 }
 
-pub(super) async fn commit(
+async fn commit(
     storage: &dyn Storage,
     tombstones: Vec<Tombstone>,
     has_revocation: bool,

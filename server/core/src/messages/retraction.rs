@@ -6,26 +6,20 @@
 
 use std::sync::Arc;
 
-use eider_base::{retry, tasks};
 use eider_config::Config;
 use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage, Tombstone};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{MessageType, Stanza};
 use futures_util::future::BoxFuture;
-use tokio::sync::Semaphore;
 
-use super::deletion::{commit, commit_recorded, keep_for_administrators, tombstone};
+use super::deletion::{commit_recorded, keep_for_administrators, tombstone};
 use super::message::{Message, Row};
 use super::pipeline::Sides;
 use super::recent::RecentMessages;
 use super::versions::{self, BeyondSearch, Version};
 use super::writer::Writer;
 use crate::account::cache::AccountCache;
-
-/// Limits the retractions that wait for the database. They wait for a whole outage, so they must not use up the permits of
-/// [`retry::in_background`].
-static POSTPONED: Semaphore = Semaphore::const_new(100);
 
 /// The tombstones of a retraction. If they cannot be found, the retraction is refused.
 pub type Tombstones = Result<Vec<Tombstone>, BeyondSearch>;
@@ -123,67 +117,23 @@ impl Retraction {
                     "pending commits did not finish in time".into(),
                 ));
             }
-            self.find_tombstones(cache).await
-        })
-    }
 
-    /// Like [`Retraction::tombstones`], without waiting for pending commits.
-    async fn find_tombstones(&self, cache: &AccountCache) -> Result<Tombstones, Error> {
-        let (storage, mut tombstones) = (&*cache.storage, Vec::new());
-        for (account, party) in &self.parties {
-            let Some(owner) = cache.load(account).await?.map(|known| known.id) else {
-                continue;
-            };
-            let Ok(found) = self.versions(storage, party, owner).await? else {
-                return Ok(Err(BeyondSearch));
-            };
-            tombstones.extend(
-                found
-                    .iter()
-                    .map(|one| tombstone(owner, one, self.id.as_deref())),
-            );
-        }
-        Ok(Ok(tombstones))
-    }
-
-    /// Writes the tombstones in a commit of their own. Repeating this does no harm.
-    fn apply<'a>(&'a self, cache: &'a AccountCache) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            let tombstones = self.find_tombstones(cache).await?.unwrap_or_default();
-            commit(&*cache.storage, tombstones, false).await
-        })
-    }
-
-    /// Applies the retraction once the database works again, however long that takes. The room must not wait for that, because an
-    /// archive database can be unavailable while messages are still delivered. It is dropped if `limit` has no permit left.
-    pub(super) fn apply_in_background(
-        mut self,
-        cache: Arc<AccountCache>,
-        stored_at: Option<Position>,
-        limit: &'static Semaphore,
-    ) {
-        const WHAT: &str = "remove a retracted private message from its sender's archive";
-        let Ok(permit) = limit.try_acquire() else {
-            let account = self.parties.first().map(|(account, _)| account.as_str());
-            tracing::warn!(
-                account,
-                "cannot {WHAT}: too many retractions are waiting for the database"
-            );
-            return;
-        };
-        for (_, party) in &mut self.parties {
-            party.stored_at = stored_at;
-        }
-
-        tasks::spawn(async move {
-            loop {
-                match retry::while_transient(|| self.apply(&cache)).await {
-                    Err(error) if retry::should_retry(WHAT, &error) => {}
-                    _ => break,
-                }
+            let (storage, mut tombstones) = (&*cache.storage, Vec::new());
+            for (account, party) in &self.parties {
+                let Some(owner) = cache.load(account).await?.map(|known| known.id) else {
+                    continue;
+                };
+                let Ok(found) = self.versions(storage, party, owner).await? else {
+                    return Ok(Err(BeyondSearch));
+                };
+                tombstones.extend(
+                    found
+                        .iter()
+                        .map(|one| tombstone(owner, one, self.id.as_deref())),
+                );
             }
-            drop(permit);
-        });
+            Ok(Ok(tombstones))
+        })
     }
 
     /// The versions in an account's archive and among its undelivered messages. The message is probably stored in the same way
@@ -306,33 +256,31 @@ pub fn apply_stored<'a>(
     })
 }
 
-/// Stores the sender's copy of a private message that a local room has passed on, with its tombstones if it is a retraction. The
-/// recipient already has it, so it cannot be refused: if the search for the tombstones fails, they follow later. This must run on
-/// the sender's member.
+/// Stores the sender's copy of a private message that a local room has passed on, and returns whether it is stored. This must run
+/// on the sender's member.
+///
+/// A retraction is stored only with its tombstones. The router has searched for them before the room got it, but the sender's
+/// latest messages may still have been in the room's queue then. They are not written earlier, because the room may refuse the
+/// retraction, and the sender must not see a message as deleted that its recipient still has.
 pub fn store_private_copy(
     cache: &Arc<AccountCache>,
     writer: &Writer,
     mut own: Message,
-) -> BoxFuture<'static, ()> {
+) -> BoxFuture<'static, bool> {
     let config = cache.config().borrow().clone();
     let Some(retraction) = Retraction::of(&config, &own, Sides::Sender) else {
         let stored = writer.submit_private_copy(own);
-        return Box::pin(async move { drop(stored.await) });
+        return Box::pin(async move { matches!(stored.await, Ok(Ok(_))) });
     };
 
     let (cache, writer) = (cache.clone(), writer.clone());
     Box::pin(async move {
-        if let Ok(found) = retraction.tombstones(&cache, &writer).await {
-            own.tombstones = found.unwrap_or_default();
-            let _ = writer.submit_private_copy(own).await;
-            return;
-        }
-
-        // Once this copy is stored, so is that of the retracted message.
-        let stored_at = match writer.submit_private_copy(own).await {
-            Ok(Ok(Some((position, _)))) => Some(position),
-            _ => None,
+        // The room must not wait for an archive database, which can be unavailable while messages are still delivered.
+        let Ok(Ok(tombstones)) = retraction.tombstones(&cache, &writer).await else {
+            return false;
         };
-        retraction.apply_in_background(cache, stored_at, &POSTPONED);
+        own.tombstones = tombstones;
+        let stored = writer.submit_private_copy(own).await;
+        matches!(stored, Ok(Ok(_)))
     })
 }

@@ -14,13 +14,11 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::searchable;
 use eider_xmpp::stanza::Stanza;
 use futures_util::FutureExt;
-use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::file_use::WantedFile;
 use super::message::{Message, Row};
-use super::pipeline::Sides;
-use super::retraction::{Retraction, store_private_copy};
+use super::retraction::store_private_copy;
 use super::versions::Version;
 use super::writer::{Deliver, Writer};
 use super::{deletion, file_use};
@@ -281,7 +279,7 @@ impl Deliver for NoSessions {
 }
 
 #[tokio::test]
-async fn a_private_message_is_retracted_after_a_long_outage() {
+async fn a_private_retraction_fails_during_an_outage_and_can_be_repeated() {
     let world = World::new("outage").await;
     let storage = world.storage.clone();
     let cache = world.cache();
@@ -293,49 +291,22 @@ async fn a_private_message_is_retracted_after_a_long_outage() {
     let sent = message(ANNA, &occupant, content);
     let position = world.store(&[world.anna], true, &sent).await;
     let content = "<retract xmlns='urn:xmpp:message-retract:1' id='one'/>";
-    let mut own = message(ANNA, &occupant, content);
-    own.rows.push(archived(world.anna, true));
+    let retraction = || {
+        let mut own = message(ANNA, &occupant, content);
+        own.rows.push(archived(world.anna, true));
+        own
+    };
 
     // Until the writer runs, nothing is committed, as when the database hangs.
     tokio::time::pause();
-    let mut stored = store_private_copy(&cache, &writer, own);
-    let outage = Duration::from_secs(3_600);
-    assert!(timeout(outage, &mut stored).await.is_err());
+    let stored = store_private_copy(&cache, &writer, retraction());
+    assert_eq!(timeout(Duration::from_secs(60), stored).await, Ok(false));
     tokio::time::resume();
+
     let running = tokio::spawn(task.run());
-    stored.await;
-
-    let retracted = async {
-        loop {
-            let row = world.storage.archive_row(world.anna, position).await;
-            let version = Version::parse(&row.unwrap().unwrap()).unwrap();
-            if version.is_retracted() {
-                break;
-            }
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let waited = timeout(Duration::from_secs(60), retracted).await;
-    assert!(waited.is_ok(), "the text is still in the archive");
+    assert!(store_private_copy(&cache, &writer, retraction()).await);
+    let row = world.storage.archive_row(world.anna, position).await;
+    let version = Version::parse(&row.unwrap().unwrap()).unwrap();
+    assert!(version.is_retracted());
     running.abort();
-}
-
-#[tokio::test]
-async fn postponed_retractions_have_their_own_limit() {
-    static LIMIT: Semaphore = Semaphore::const_new(2);
-    let world = World::new("postponed").await;
-    let cache = world.cache();
-    let content = "<retract xmlns='urn:xmpp:message-retract:1' id='unknown'/>";
-    let own = message(ANNA, &format!("room@{ROOMS}/Bert"), content);
-
-    // The runtime has one thread, so no job runs before the next await. Each job holds the cache.
-    for _ in 0..5 {
-        let retraction = Retraction::of(&config(), &own, Sides::Sender).unwrap();
-        retraction.apply_in_background(cache.clone(), None, &LIMIT);
-    }
-    assert_eq!(Arc::strong_count(&cache), 1 + 2);
-    assert_eq!(LIMIT.available_permits(), 0);
-
-    let returned = timeout(Duration::from_secs(60), LIMIT.acquire_many(2)).await;
-    assert!(returned.is_ok(), "a finished job has kept its permit");
 }

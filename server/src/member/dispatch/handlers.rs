@@ -80,8 +80,9 @@ impl Handle<Dispatcher> for messages::Whispered {
 
         let stored = store_private_copy(&dispatcher.cache, &dispatcher.parts.writer, own);
         tasks::spawn(async move {
-            stored.await;
-            receipt.done();
+            if stored.await {
+                receipt.done();
+            }
         });
     }
 }
