@@ -232,9 +232,15 @@ async fn an_invitee_learns_the_inviters_name_and_her_own_user_name() -> Result<(
 
     // The web client opens the chat with the inviter.
     let sealed = page.between("name='login' value='", '\'')?;
-    let cookie = format!("Cookie: __Host-eider-chat={sealed}\r\n");
-    let login = request(&server, "POST /chat/login", &cookie, "").await?;
+    let opened = post(&server, "/chat/open", &format!("login={sealed}")).await?;
+    let cookie = format!("Cookie: {}\r\n", opened.between("set-cookie: ", ';')?);
+    let fragment = opened.between("location: ./#", '\r')?;
+    let login = request(&server, "POST /chat/login", &cookie, fragment).await?;
     login.expect(200, &[r#""chat":"anna@localhost""#]);
+
+    // A web server on another port gets the cookie too, but not the fragment.
+    let stolen = request(&server, "POST /chat/login", &cookie, "").await?;
+    stolen.expect(204, &[]);
     Ok(())
 }
 

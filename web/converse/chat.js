@@ -26,7 +26,8 @@ import { limitVCardRequests } from './plugins/vcards.js';
 
 /** @type {{domain: string, registration: boolean, omemo: boolean, sign_in: string?}} */
 const server = await (await fetch('server.json')).json();
-const handedOver = await fetch('login', { method: 'POST' });
+const body = location.hash.match(/login=[\w-]+/)?.[0];
+const handedOver = await fetch('login', { method: 'POST', body });
 /** @type {{jid?: string, password?: string, room?: string}} The login from the invitation page or the identity provider. */
 const login = handedOver.status === 200 ? await handedOver.json() : {};
 

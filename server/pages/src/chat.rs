@@ -1,6 +1,8 @@
 //! Hands a login over to the web client at `/chat`, after a sign-up or a sign-in at an OpenID Connect provider.
 //!
 //! The credentials travel encrypted in a short-lived cookie, which the client redeems when it starts. They are never in a URL.
+//! Only the end of the encrypted text is, in the fragment: browsers send a cookie to every port of a name, so the cookie alone
+//! must be useless.
 
 use std::sync::Arc;
 
@@ -19,6 +21,8 @@ use crate::{Pages, sign_in};
 
 const COOKIE: &str = "__Host-eider-chat";
 const COOKIE_SECONDS: u32 = 120;
+/// The length of the part in the fragment, which covers the authentication tag.
+const TAIL_LENGTH: usize = 24;
 
 #[derive(Serialize, Deserialize)]
 struct Login {
@@ -67,12 +71,9 @@ pub fn button(
 
 /// Sends the browser to the client, at this relative URL.
 pub fn redirect(url: &str, sealed: &str) -> Response {
-    with_cookie(
-        Redirect::to(url).into_response(),
-        COOKIE,
-        sealed,
-        COOKIE_SECONDS,
-    )
+    let (head, tail) = sealed.split_at(sealed.len().saturating_sub(TAIL_LENGTH));
+    let response = Redirect::to(&format!("{url}#login={tail}")).into_response();
+    with_cookie(response, COOKIE, head, COOKIE_SECONDS)
 }
 
 /// Answers [`button`]. If its login has expired, the client asks for the password.
@@ -82,10 +83,11 @@ pub async fn open(State(pages): State<Arc<Pages>>, form: Form) -> Response {
     redirect("./", if login.is_some() { sealed } else { "" })
 }
 
-/// Gives the client its login, and deletes the cookie. The form is empty, but reading it refuses requests from other sites.
-pub async fn redeem(State(pages): State<Arc<Pages>>, headers: HeaderMap, _: Form) -> Response {
-    let sealed = sign_in::cookie(&headers, COOKIE).unwrap_or_default();
-    let Some(login) = pages.tickets.unseal::<Login>(sealed, clock::timestamp()) else {
+/// Gives the client its login, and deletes the cookie. The form has the part from the fragment.
+pub async fn redeem(State(pages): State<Arc<Pages>>, headers: HeaderMap, form: Form) -> Response {
+    let head = sign_in::cookie(&headers, COOKIE).unwrap_or_default();
+    let sealed = format!("{head}{}", form.get("login"));
+    let Some(login) = pages.tickets.unseal::<Login>(&sealed, clock::timestamp()) else {
         return StatusCode::NO_CONTENT.into_response();
     };
     let json = serde_json::to_string(&login).expect("only texts");

@@ -129,7 +129,8 @@ export async function logIn(address, password) {
 
 /** The login from an invitation or an identity provider. @returns {Promise<HandedOverLogin | undefined>} */
 export async function fetchHandedOverLogin() {
-    const response = await fetch('login', { method: 'POST' }).catch(() => undefined);
+    const body = location.hash.match(/login=[\w-]+/)?.[0];
+    const response = await fetch('login', { method: 'POST', body }).catch(() => undefined);
     return response?.status === 200 ? response.json() : undefined;
 }
 
