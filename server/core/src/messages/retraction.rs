@@ -9,7 +9,7 @@ use std::sync::Arc;
 use eider_config::Config;
 use eider_storage::{AccountId, ArchivedRow, Error, Position, Storage, Tombstone};
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::retraction;
+use eider_xmpp::payload::{retraction, searchable};
 use eider_xmpp::stanza::{MessageType, Stanza};
 use futures_util::future::BoxFuture;
 
@@ -268,6 +268,10 @@ pub fn store_private_copy(
     mut own: Message,
 ) -> BoxFuture<'static, bool> {
     let config = cache.config().borrow().clone();
+    if config.archive.full_text && !own.rows.is_empty() {
+        own.text = searchable::indexed_text(&own.stanza);
+    }
+
     let Some(retraction) = Retraction::of(&config, &own, Sides::Sender) else {
         let stored = writer.submit_private_copy(own);
         return Box::pin(async move { matches!(stored.await, Ok(Ok(_))) });

@@ -279,6 +279,20 @@ impl Deliver for NoSessions {
 }
 
 #[tokio::test]
+async fn the_search_for_a_file_finds_a_private_message_in_a_room() {
+    let world = World::new("private").await;
+    let (storage, metrics) = (world.storage.clone(), Arc::new(Metrics::new()));
+    let (writer, task) = Writer::new(storage, Arc::new(NoSessions), metrics, 10, 1_000_000);
+    let running = tokio::spawn(task.run());
+
+    let mut own = message(ANNA, &format!("room@{ROOMS}/Bert"), &body_with(&[FILE]));
+    own.rows.push(archived(world.anna, true));
+    assert!(store_private_copy(&world.cache(), &writer, own).await);
+    world.assert_search_is_complete().await;
+    running.abort();
+}
+
+#[tokio::test]
 async fn a_private_retraction_fails_during_an_outage_and_can_be_repeated() {
     let world = World::new("outage").await;
     let storage = world.storage.clone();
