@@ -23,7 +23,7 @@ const URL_ATTRIBUTES: [&str; 4] = ["href", "src", "action", "data-events"];
 pub(super) struct UrlKey(String);
 
 impl UrlKey {
-    /// A new key, if a browser logs in. Programs such as curl do not ask for HTML, and send their cookie only where they are told.
+    /// A new key, if a browser logs in. Programs such as curl do not ask for HTML, and visit no other server's pages.
     pub(super) fn for_login(headers: &HeaderMap) -> Option<Self> {
         let accepted = headers.get(header::ACCEPT)?.to_str().ok()?;
         accepted
