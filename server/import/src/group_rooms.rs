@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::record::{Affiliation, GROUP_ROOMS};
 use crate::sink::Sink;
@@ -22,21 +22,31 @@ struct Grant<'a> {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     groups: &'a BTreeSet<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    ranks: Vec<Rank<'a>>,
+    ranks: Vec<Rank>,
 }
 
-/// An affiliation that gives way to `below` when the account has left these groups.
-#[derive(Serialize)]
-struct Rank<'a> {
-    affiliation: Standing,
-    below: Standing,
-    groups: &'a BTreeSet<String>,
+/// An affiliation that ends when the account has left all of these groups.
+#[derive(Serialize, Deserialize)]
+pub struct Rank {
+    pub affiliation: Standing,
+    /// The affiliation that the account would have without this rank.
+    pub below: Standing,
+    /// Empty once the account has left them.
+    pub groups: Vec<String>,
+}
+
+impl Rank {
+    /// Whether the end of the rank is a demotion, and the rank can be stored.
+    pub fn is_valid(&self) -> bool {
+        let is_demotion = self.affiliation <= Standing::Admin && self.affiliation < self.below;
+        is_demotion && !self.groups.iter().any(|name| name.contains('\0'))
+    }
 }
 
 /// An affiliation. If an account has several in one room, the first in this order counts.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Standing {
+pub enum Standing {
     Owner,
     Admin,
     Outcast,
@@ -44,7 +54,16 @@ pub(crate) enum Standing {
 }
 
 impl Standing {
-    pub fn named(affiliation: &str) -> Standing {
+    pub fn name(self) -> &'static str {
+        match self {
+            Standing::Owner => "owner",
+            Standing::Admin => "admin",
+            Standing::Outcast => "outcast",
+            Standing::Member => "member",
+        }
+    }
+
+    pub(crate) fn named(affiliation: &str) -> Standing {
         match affiliation {
             "owner" => Standing::Owner,
             "admin" => Standing::Admin,
@@ -76,7 +95,7 @@ struct Membership {
 
 impl Membership {
     /// Highest first.
-    fn ranks(&self) -> Vec<Rank<'_>> {
+    fn ranks(&self) -> Vec<Rank> {
         let lowest = self.personal.unwrap_or(Standing::Member);
         let below = self.ranks.keys().copied().skip(1).chain([lowest]);
         let ranks = self
@@ -86,7 +105,7 @@ impl Membership {
             .map(|((&affiliation, groups), below)| Rank {
                 affiliation,
                 below,
-                groups,
+                groups: groups.iter().cloned().collect(),
             });
         ranks.collect()
     }

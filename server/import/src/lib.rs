@@ -6,7 +6,7 @@ pub mod ejabberd;
 pub mod erlang;
 pub mod files;
 pub mod format;
-mod group_rooms;
+pub mod group_rooms;
 mod join_buffer;
 pub mod lua;
 pub mod openfire;

@@ -266,3 +266,24 @@ async fn a_later_pass_replaces_the_ranks_that_a_group_gave() -> Result<()> {
     assert_eq!(ranks(&server, "tomb")?, ["juliet nurse", "", ""]);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_later_pass_ends_a_personal_rank_in_a_groups_own_room() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    // `vault` is the group's own room.
+    let dump = dump_with_group(20)
+        + "INSERT INTO ofMucMember (roomID, jid, nickname) VALUES (10, 'c4======@localhost/0', NULL);\n";
+    let personal =
+        "INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES (9, 'nurse@localhost', 10);
+        INSERT INTO ofMucMember (roomID, jid, nickname) VALUES (10, 'nurse@localhost', NULL);\n";
+    import_twice(&server, &format!("{dump}{personal}"))?;
+    wait_until_applied(&server).await?;
+
+    // The nurse now owns `tomb`, and is in `vault`, only through the group.
+    import_twice(&server, &dump)?;
+    run(&server, "group set a@localhost --remove nurse@localhost")?;
+    wait_until_applied(&server).await?;
+    assert_eq!(ranks(&server, "tomb")?, ["juliet romeo", "", ""]);
+    assert_eq!(people(&server, "vault")?, "romeo");
+    Ok(())
+}

@@ -3,33 +3,11 @@
 use eider_core::account::succession::owners;
 use eider_core::presence::RoomChange;
 use eider_xmpp::jid::BareJid;
-use serde::{Deserialize, Serialize};
 
 use super::SharedGroups;
 use super::rooms::{Grant, IMPORTED};
 use crate::operations::rooms;
 use crate::protocol::Failure;
-
-/// An affiliation that ends when the account has left all of these groups.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Rank {
-    affiliation: String,
-    /// The affiliation that the account would have without this rank.
-    below: String,
-    /// Empty once the account has left them.
-    pub groups: Vec<String>,
-}
-
-impl Rank {
-    /// Whether the end of the rank is a demotion, and the rank can be stored.
-    pub fn is_valid(&self) -> bool {
-        let is_demotion = matches!(
-            (self.affiliation.as_str(), self.below.as_str()),
-            ("owner", "admin") | ("owner" | "admin", "member" | "outcast")
-        );
-        is_demotion && !self.groups.iter().any(|name| name.contains('\0'))
-    }
-}
 
 impl SharedGroups {
     /// Demotes the account to the highest rank that has not ended. An affiliation that was changed in the room is left alone.
@@ -51,8 +29,8 @@ impl SharedGroups {
         let room = crate::acting::address(&grant.room)?.bare();
         for rank in &grant.ranks[..ended] {
             let current = self.affiliation(account, grant.room_id).await?;
-            if current.as_ref() == Some(&rank.affiliation)
-                && !self.demote(account, &room, &rank.below).await?
+            if current.as_deref() == Some(rank.affiliation.name())
+                && !self.demote(account, &room, rank.below.name()).await?
             {
                 return Ok(false);
             }

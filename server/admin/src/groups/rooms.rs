@@ -21,6 +21,7 @@ use eider_base::clock;
 use eider_config::Config;
 use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
+use eider_import::group_rooms::Rank;
 use eider_storage::{AccountId, Error, GroupProgress, GroupState, SharedGroup, Storage};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::bookmarks::{Bookmark, List};
@@ -28,7 +29,6 @@ use serde::{Deserialize, Serialize};
 
 use super::SharedGroups;
 use super::channels::is_channel;
-use super::ranks::Rank;
 use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
@@ -133,6 +133,12 @@ pub async fn export_grants(storage: &dyn Storage, id: AccountId) -> Result<Optio
         grant.last_groups.clear();
     }
     Ok((!grants.is_empty()).then(|| encode(&grants)))
+}
+
+/// The groups that a result of [`export_grants`] names.
+pub fn named_groups(text: &str) -> BTreeSet<String> {
+    let grants = decode_text(text).into_iter();
+    grants.flat_map(|grant| grant.groups).collect()
 }
 
 /// Stores a result of [`export_grants`].

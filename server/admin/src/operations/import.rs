@@ -300,3 +300,8 @@ pub struct ImportSkip {
     /// Why.
     pub reason: String,
 }
+
+/// The entry that stands for a group's member in [`ImportGroupMark`].
+pub fn member_entry(jid: &str) -> String {
+    format!("member {jid}")
+}

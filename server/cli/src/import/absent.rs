@@ -7,6 +7,7 @@
 use eider_admin::operations::groups::{GroupList, GroupSet, GroupShow};
 use eider_admin::operations::import::{
     ImportBatch, ImportCompare, ImportGroupMark, ImportGroupMarked, ImportOwners, ImportedValue,
+    member_entry,
 };
 use eider_admin::protocol::Failure;
 use eider_base::clock;
@@ -17,7 +18,7 @@ use eider_import::{Kind, Owner, Record};
 use super::Job;
 use super::removals::{Removals, kinds_to_keep};
 use super::report::warn;
-use super::send::{address, is_refusal, member_entry};
+use super::send::{address, is_refusal};
 use super::target::Target;
 
 /// The configuration of a closed room. It must not get a default that deletes messages, or shows them to more people.

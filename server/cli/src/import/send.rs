@@ -27,7 +27,6 @@ use eider_import::staging::{Cursor, Origin, RecordOutcome, Staged, Staging};
 use eider_import::{Kind, Owner, Record};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-pub use self::groups::member_entry;
 use super::Job;
 use super::removals::{Removals, kinds_to_keep, kinds_to_keep_in_service};
 use super::target::Target;

@@ -8,7 +8,9 @@ use eider_storage::{Error, ImportMark, NO_OWNER, Storage};
 use eider_xmpp::payload::vcard::hex;
 
 use super::merge::{digest_of, encode};
-use crate::operations::import::{ImportGroupMark, ImportGroupMarked};
+use super::owner::Owner;
+use crate::groups::rooms::named_groups;
+use crate::operations::import::{ImportGroupMark, ImportGroupMarked, member_entry};
 
 /// The marks outlast the group and its members, so their keys are digests.
 fn key(host: &str, group: &str, entry: &str) -> String {
@@ -31,6 +33,31 @@ pub async fn get(storage: &dyn Storage, request: ImportGroupMarked) -> Result<Ve
     let marked: HashSet<String> = marks.into_iter().map(|mark| mark.key).collect();
     entries.retain(|entry| marked.contains(&key(&host, &name, entry)));
     Ok(entries)
+}
+
+/// Whether these grants name a group into which an import has put the account, and which it has since lost on Eider, also by a
+/// renaming. Such a grant would never end.
+pub(super) async fn names_lost_group(owner: &Owner<'_>, grants: &str) -> Result<bool, Error> {
+    let mut names = named_groups(grants);
+    if names.is_empty() {
+        return Ok(false);
+    }
+    for group in owner.storage.group_memberships(owner.id).await? {
+        names.remove(&group.name);
+    }
+
+    let entry = member_entry(owner.jid.as_str());
+    let keys = Vec::from_iter(
+        names
+            .iter()
+            .map(|name| key(owner.jid.domain(), name, &entry)),
+    );
+    Ok(!keys.is_empty()
+        && !owner
+            .storage
+            .import_marks(NO_OWNER, &keys)
+            .await?
+            .is_empty())
 }
 
 /// Sets and clears marks.

@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, HashMap};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use eider_import::Kind;
-use eider_import::record::Keys;
+use eider_import::record::{GROUP_ROOMS, Keys};
 use eider_storage::{Error, ImportMark, Timestamp};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::owner::{Owner, Values};
-use super::{Problem, service};
+use super::{Problem, group_marks, service};
 use crate::migration::export::settings;
 use crate::operations::import::ImportOutcome;
 
@@ -188,6 +188,10 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
     // not their mark.
     let may_overwrite = match &value.key {
         Key::Credentials => owner.is_unfinished,
+        // Eider itself records its progress in the grants, so a difference is nobody's decision. Its own grants are kept.
+        Key::Setting(name) if name == GROUP_ROOMS => {
+            !group_marks::names_lost_group(owner, &value.text).await?
+        }
         Key::Setting(name) => settings::is_revocation(name),
         _ => false,
     };

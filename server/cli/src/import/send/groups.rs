@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use eider_admin::operations::contact_policies::{ContactPolicySet, ContactPolicyShow};
 use eider_admin::operations::groups::{GroupAdd, GroupInfo, GroupSet, GroupShow};
 use eider_admin::operations::import::{
-    ImportGroupMark, ImportGroupMarked, ImportOutcome, ImportSkip,
+    ImportGroupMark, ImportGroupMarked, ImportOutcome, ImportSkip, member_entry,
 };
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_import::record::{DEFAULT_POLICY, Viewers};
@@ -18,10 +18,6 @@ use super::{Sender, is_refusal, refused};
 const GROUP: &str = "group";
 const EVERYBODY: &str = "everybody";
 const VIEWER: &str = "viewer ";
-
-pub fn member_entry(jid: &str) -> String {
-    format!("member {jid}")
-}
 
 fn viewer_entries(groups: &[String], everybody: bool) -> BTreeSet<String> {
     let groups = groups.iter().map(|name| format!("{VIEWER}{name}"));
