@@ -272,13 +272,14 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
         text: "Old topic".to_owned(),
         ..Subject::default()
     });
+    let id = |id: &str| format!("<occupant-id xmlns='urn:xmpp:occupant-id:0' id='{id}'/>");
     let mut records = vec![
         Record::Room(Room {
             subject,
             ..Room::default()
         }),
-        room_message("mine", ANNA, 1, ""),
-        room_message("spam", "eve@far.example", 2, ""),
+        room_message("mine", ANNA, 1, &id("a")),
+        room_message("spam", "eve@far.example", 2, &id("e")),
         Record::Archived(message("private", &format!("{ROOM}/nick"), 3)),
     ];
     let done = import(server, ROOM, 1, &records).await?;

@@ -310,8 +310,8 @@ pub struct Message {
     /// Whether its room hid the sender even from moderators. `peer` then only serves to leave out erased accounts, and is not stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_anonymous: bool,
-    /// Replaces `peer` if the room's `whois` has changed since. Only Eider's own export has it. It is a field of its own,
-    /// because a cluster member of 0.6.0 would show a `peer` to everybody.
+    /// Replaces `peer` if the room's `whois` may have changed since. It is a field of its own, because a cluster
+    /// member of 0.6.0 would show a `peer` to everybody.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hidden_sender: Option<String>,
     /// The `message`. In a room's archive, its `from` is the occupant's address in the room.

@@ -222,6 +222,33 @@ async fn no_occupant_id_links_anonymous_messages_to_a_time_with_addresses() -> R
     Ok(())
 }
 
+#[tokio::test]
+async fn data_that_marks_no_periods_links_no_nicknames() -> Result<()> {
+    let old = server_with_room("anyone").await?;
+    say(&old, "bert", "bert", "alpha").await?;
+    set_whois(&old, "moderators").await?;
+    say(&old, "bert", "Owl", "beta").await?;
+
+    // The room as 0.6.0 exports it.
+    let directory = old.directory.join("export").display().to_string();
+    run(&old, &["export", &directory]).await?;
+    let file = format!("{directory}/conference.localhost/lounge.xml");
+    let exported = std::fs::read_to_string(&file)?;
+    let unmarked = exported.replace(" marks-periods=", " unknown=");
+    std::fs::write(&file, unmarked.replace(" hidden-sender=", " sender="))?;
+    let new = Server::start(Kind::Eider, "")?;
+    run(&new, &["import", &directory]).await?;
+    assert_eq!(has_last_id(&new).await?, [false, true]);
+    assert_eq!(names_bert(&new, "anna").await?, [true; 2]);
+
+    // This server gave no occupant ids, so a reader could not tell that two nicknames were the same person's.
+    let other = Server::start(Kind::Eider, "")?;
+    import_room(&other, "moderators", "", &["alpha"]).await?;
+    say(&other, "bert", "Lark", "beta").await?;
+    assert_eq!(has_last_id(&other).await?, [false, true]);
+    Ok(())
+}
+
 /// A fully anonymous room from Tigase, in which Bert has reserved the nickname "Owl" and written under it.
 fn tigase_export(name: &str) -> String {
     let user = |name| format!("<user name='{name}' password='{PASSWORD}'/>");

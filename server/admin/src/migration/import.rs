@@ -194,13 +194,13 @@ async fn store(
     }
     outcome.awaited = holders::check(owner, erased, &mut values).await?;
     removals::protect_blocks(owner, batch.pass, &values).await?;
-    whois::note(owner, &batch.records).await?;
-    whois::end_pseudonyms(owner, batch.pass, &mut values, outcome).await?;
+    let found = whois::note(owner, &batch.records).await?;
+    whois::end_pseudonyms(owner, found, batch.pass, &mut values, outcome).await?;
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;
     starts::hold(owner, &batch.records).await?;
-    messages::store(owner, batch.pass, messages, outcome).await?;
+    messages::store(owner, found, batch.pass, messages, outcome).await?;
     retractions::apply(owner, &batch.records).await?;
     // The pass has sent all of the owner's records, so values that only earlier passes had are removed, except the kinds in
     // `keep`.
@@ -208,7 +208,7 @@ async fn store(
         removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
         starts::resolve(owner).await?;
         if batch.is_room {
-            whois::finish(owner).await?;
+            whois::finish(owner, found).await?;
             channels::set_importing(owner.storage, owner.id, false).await?;
         }
     }

@@ -28,6 +28,8 @@ pub(super) struct Senders {
     salt: Vec<u8>,
     /// The bare JIDs of the affiliated users.
     by_occupant_id: HashMap<String, String>,
+    /// Whether the room is non-anonymous now.
+    shows_jids: bool,
 }
 
 impl Senders {
@@ -36,16 +38,33 @@ impl Senders {
         STANDARD.encode(hmac::sign(&key, &self.salt))
     }
 
-    fn of(&self, message: &Element) -> Option<String> {
+    /// The sender of a message, and whether the room has logged her address.
+    fn of(&self, message: &Element) -> Option<(String, bool)> {
         let last = |name, ns| message.children().rfind(|child| child.is(name, ns));
         let logged = last("x", ns::MUC_USER).and_then(|x| x.child("item", ns::MUC_USER));
         let logged = logged.and_then(|item| item.attr("jid"));
-        let Some(id) = last("occupant-id", ns::OCCUPANT_ID).and_then(|id| id.attr("id")) else {
-            return logged.map(str::to_owned);
+        let id = last("occupant-id", ns::OCCUPANT_ID).and_then(|id| id.attr("id"));
+        match logged {
+            // Verify the logged address, because a sender could have forged it.
+            Some(jid) if id.is_none_or(|id| self.occupant_id(jid) == id) => {
+                Some((jid.to_owned(), true))
+            }
+            _ => Some((self.by_occupant_id.get(id?)?.clone(), false)),
+        }
+    }
+
+    /// Adds the sender of `element` to its record. She is hidden if the room had the other `whois` then.
+    fn add_to(&self, message: &mut Message, element: &Element) {
+        let Some((sender, is_logged)) = self.of(element) else {
+            return;
         };
-        // Verify the logged address, because a sender could have forged it.
-        let logged = logged.filter(|jid| self.occupant_id(jid) == id);
-        (logged.map(str::to_owned)).or_else(|| self.by_occupant_id.get(id).cloned())
+        // A tombstone may have lost the logged address. Taking it for anonymous would hide the senders of all earlier messages.
+        let shows_period = is_logged || element.child("body", ns::CLIENT).is_some();
+        if is_logged == self.shows_jids {
+            message.peer = Some(sender);
+        } else if shows_period {
+            message.hidden_sender = Some(sender);
+        }
     }
 }
 
@@ -92,7 +111,10 @@ impl Reader<'_> {
         };
         self.sink.record(at.place, &owner, Record::Room(room))?;
 
-        let mut senders = Senders::default();
+        let mut senders = Senders {
+            shows_jids: shows_jids(data),
+            ..Senders::default()
+        };
         (senders.salt).extend(data.get("occupant_id_salt").bytes().unwrap_or_default());
         let details: HashMap<_, _> = table.get("_affiliation_data").named().collect();
         // Older versions have a separate table. Newer ones put the JIDs beside fields such as `_data`, which are left out below.
@@ -129,15 +151,21 @@ impl Reader<'_> {
             return self.sink.warn(at.place, text);
         }
         let owner = at.room();
-        let message = Message {
+        let mut message = Message {
             id: entry.key,
             at: entry.at,
-            peer: (self.senders.get(&owner)).and_then(|senders| senders.of(&entry.element)),
             xml: stanzas::xml(&entry.element),
             ..Message::default()
         };
+        if let Some(senders) = self.senders.get(&owner) {
+            senders.add_to(&mut message, &entry.element);
+        }
         (self.sink).record(at.place, &owner, Record::Archived(message))
     }
+}
+
+fn shows_jids(data: &Value) -> bool {
+    data.get("whois").text() == Some("anyone")
 }
 
 /// Whether only members may send private messages in a room that others can join. Eider decides that by roles alone.
@@ -185,9 +213,10 @@ fn config(data: &Value) -> Fields {
             set(name, values);
         }
     }
-    let whois = match data.get("whois").text() {
-        Some("anyone") => "anyone",
-        _ => "moderators",
+    let whois = if shows_jids(data) {
+        "anyone"
+    } else {
+        "moderators"
     };
     set("whois", vec![whois.to_owned()]);
     set("allowpm", vec![private_senders(data).to_owned()]);

@@ -13,16 +13,25 @@ use super::{Reader, optional, time, xml};
 use crate::record::{Kind, Message, Owner, Record};
 use crate::sink::Error;
 
+/// How the real senders in a room's archive are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Senders {
+    AsGiven,
+    /// Each message may be from before a change of `whois`.
+    Hidden,
+    /// The room hides addresses even from its moderators.
+    Anonymous,
+}
+
 impl Reader<'_> {
-    /// `is_anonymous` is for a room that hides addresses even from its moderators.
     pub(super) fn archive(
         &mut self,
         document: &mut Document,
         owner: &Owner,
-        is_anonymous: bool,
+        senders: Senders,
     ) -> Result<(), Error> {
         self.each(document, owner, Kind::Archived, &|result| {
-            archived(&result, owner, is_anonymous)
+            archived(&result, owner, senders)
         })
     }
 
@@ -59,25 +68,29 @@ impl Repeats {
 }
 
 /// Converts a `result` of an archive. For rooms, Eider and Tigase put the real sender into its attribute `sender`.
-fn archived(result: &Element, owner: &Owner, is_anonymous: bool) -> Result<Record, String> {
+fn archived(result: &Element, owner: &Owner, senders: Senders) -> Result<Record, String> {
     let forwarded = result.child("forwarded", ns::FORWARD);
     let forwarded = forwarded.ok_or("it is not a result with a forwarded message")?;
     let delay = forwarded.child("delay", ns::DELAY);
     let at = time(delay.and_then(|delay| delay.attr("stamp"))).ok_or("it has no valid time")?;
     let message = forwarded.children().find(|child| child.name() == "message");
     let message = in_client_namespace(message.ok_or("it has no message")?.clone());
-    let peer = match message.attr("from") {
+    let mut peer = match message.attr("from") {
         _ if owner.is_room => optional(result, "sender"),
         Some(from) if !is_owner(from, owner) => Some(from.to_owned()),
         _ => optional(&message, "to"),
     };
+    let mut hidden_sender = optional(result, "hidden-sender");
+    if senders == Senders::Hidden {
+        hidden_sender = hidden_sender.or(peer.take());
+    }
     Ok(Record::Archived(Message {
         id: optional(result, "id"),
         at,
         peer,
         xml: xml(&message),
-        is_anonymous,
-        hidden_sender: optional(result, "hidden-sender"),
+        is_anonymous: senders == Senders::Anonymous,
+        hidden_sender,
     }))
 }
 

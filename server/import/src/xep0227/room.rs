@@ -3,6 +3,7 @@
 use eider_xmpp::{Element, ns};
 
 use super::document::Document;
+use super::messages::Senders;
 use super::{Reader, fields, optional, required, time, user};
 use crate::record::{Affiliation, Fields, Kind, Owner, PrivatePast, Record, Room, Subject};
 use crate::sink::{Error, Place};
@@ -55,7 +56,7 @@ impl Reader<'_> {
                 }
                 "archive" => {
                     has_named_nicks |= !is_anonymous;
-                    self.archive(document, &owner, is_anonymous)?;
+                    self.archive(document, &owner, senders(tag, &room.config))?;
                 }
                 _ => self.skip_unknown(document, service, &child)?,
             }
@@ -117,6 +118,19 @@ fn has_anonymity(config: &Fields, whois: &str, anonymity: &str) -> bool {
 
 fn is_fully_anonymous(config: &Fields) -> bool {
     has_anonymity(config, "none", "fullanonymous")
+}
+
+/// An export of 0.6.0 does not say which messages of an anonymous room are from a time when it showed addresses. Only their old
+/// occupant ids keep the two periods apart.
+fn senders(room: &Element, config: &Fields) -> Senders {
+    let is_unmarked = room.is("room", ns::EIDER_EXPORT) && room.attr("marks-periods").is_none();
+    if is_fully_anonymous(config) {
+        Senders::Anonymous
+    } else if is_unmarked && !has(config, WHOIS, "anyone") {
+        Senders::Hidden
+    } else {
+        Senders::AsGiven
+    }
 }
 
 /// Translates Tigase's own fields, which Eider would ignore. Returns what differs from the old room.

@@ -5,6 +5,7 @@ use eider_xmpp::{Element, boolean, ns};
 
 use super::credentials::{self, TIGASE_PLAIN};
 use super::document::Document;
+use super::messages::Senders;
 use super::{Reader, messages, optional, required, time, xml};
 use crate::record::{Account, Contact, Kind, Owner, Record, Upload};
 use crate::sink::Error;
@@ -75,7 +76,7 @@ impl Reader<'_> {
                 return self.each(document, owner, Kind::Blocked, &blocked);
             }
             (ns::PIE, "offline-messages") => return self.offline_messages(document, owner),
-            (ns::PIE_MAM, "archive") => return self.archive(document, owner, false),
+            (ns::PIE_MAM, "archive") => return self.archive(document, owner, Senders::AsGiven),
             (ns::PRIVACY, "query") => return self.privacy_lists(document, tag, owner),
             (ns::PUBSUB_OWNER, "pubsub") => return self.nodes(document, owner),
             (ns::PUBSUB, "pubsub") => return self.items(document, owner),

@@ -120,6 +120,39 @@ fn a_vcard_is_made_of_open_nodes_only() {
     assert!(found.of("juliet@example.org", Kind::VCard).is_empty());
 }
 
+#[test]
+fn a_sender_is_hidden_if_the_room_had_another_whois() {
+    let logged = "{ name = 'x', attr = { xmlns = 'http://jabber.org/protocol/muc#user' },
+        { name = 'item', attr = { jid = 'romeo@example.org' } } },";
+    let body = "{ name = 'body', attr = {}, 'Hello' },";
+    let hidden = "peer: None, is_anonymous: false, hidden_sender: Some(\"romeo@example.org\")";
+    for (whois, child, expected) in [
+        ("anyone", logged, "peer: Some(\"romeo@example.org\")"),
+        ("anyone", body, hidden),
+        (
+            "anyone",
+            "",
+            "peer: None, is_anonymous: false, hidden_sender: None",
+        ),
+        ("moderators", logged, hidden),
+    ] {
+        let room = format!(
+            "return {{ _jid = 'garden@example.org', _data = {{ occupant_id_salt = 'salt', whois = '{whois}' }},
+            ['romeo@example.org'] = 'owner' }}"
+        );
+        let log = format!(
+            "item({{ name = 'message', when = 1, {child} {{ name = 'occupant-id',
+            attr = {{ xmlns = 'urn:xmpp:occupant-id:0', id = '+RmfBuykpcvk6szr4h1ugNmO8ZLNMJjlmlZ16ufuWNs=' }} }} }})"
+        );
+        let files = [
+            ("~/config/garden.dat", room.as_str()),
+            ("~/muc_log/garden.list", log.as_str()),
+        ];
+        let found = read(directory("whois", &files));
+        assert_has(&found, "garden@example.org", Kind::Archived, expected);
+    }
+}
+
 /// The occupant-id is Prosody's HMAC of Romeo's address and the room's salt. It exposes the logged address `a@b` as forged.
 #[test]
 fn the_occupant_id_tells_the_sender() {

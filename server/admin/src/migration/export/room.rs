@@ -29,6 +29,7 @@ impl Export {
             ("xmlns", ns::EIDER_EXPORT),
             ("jid", jid),
             ("created", created.as_str()),
+            ("marks-periods", "true"),
         ];
         attributes.extend(past.iter().map(|(name, value)| (*name, value.as_str())));
         out.open("room", &attributes);

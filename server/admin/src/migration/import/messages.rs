@@ -28,6 +28,7 @@ use eider_xmpp::stanza::{Child, Kind, Stanza};
 use super::convert::{self, address, check_xml_text};
 use super::merge::{Key, digest_of, encode};
 use super::owner::{Owner, Values};
+use super::whois;
 use crate::operations::import::ImportOutcome;
 
 /// The limit on an old id.
@@ -45,7 +46,7 @@ pub(super) struct OldMessage<'a> {
     index: u32,
     pub message: &'a Message,
     is_offline: bool,
-    /// Whether its room has had another `whois` since. Nothing may then link it to its sender, except for moderators.
+    /// Whether its room may have had another `whois` then. Nothing may then link it to its sender, except for moderators.
     pub is_hidden: bool,
     /// The deduplication key: the old stanza-id, or else U+0001 and a digest. U+0002 before that tells an offline message from
     /// its archived copy. XML forbids both characters, so no stanza-id can collide with such a key.
@@ -201,6 +202,7 @@ async fn retire_nicks(owner: &mut Owner<'_>, messages: &[OldMessage<'_>]) -> Res
 /// Stores the messages that have not been imported before. `pass` identifies this run of `eider import`.
 pub(super) async fn store(
     owner: &mut Owner<'_>,
+    found: Option<whois::Found>,
     pass: i64,
     mut messages: Vec<OldMessage<'_>>,
     outcome: &mut ImportOutcome,
@@ -246,9 +248,7 @@ pub(super) async fn store(
     retire_nicks(owner, &messages).await?;
     let newest = messages.iter().map(|old| old.message.at).max();
     super::starts::hold_if_opened(owner, convert::time(newest)).await?;
-    if super::whois::has_changed(owner).await? {
-        messages.iter_mut().for_each(|old| old.is_hidden = true);
-    }
+    whois::hide_senders(owner, found, &mut messages);
     super::starts::hold_anonymous_time(owner, &messages).await?;
     if owner.accounts.sessions.is_empty() {
         return store_new(owner, &messages, outcome).await;

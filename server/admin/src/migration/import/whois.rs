@@ -3,14 +3,20 @@
 //! Such a message must not show its sender, nor get her present occupant id, which would link her address to anonymous messages.
 //! A reserved pseudonym is such a link too. The setting may have changed on either server since an earlier pass, and the data
 //! does not say when. So a mark records what the passes have found.
+//!
+//! A change before the first pass is recognised by the readers, which then fill in `Message::hidden_sender`.
 
 use std::collections::HashMap;
 
-use eider_import::record::Record;
+use eider_import::record::{Message, Record};
 use eider_muc::importing;
 use eider_storage::{Error, ImportMark, NO_OWNER};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Kind;
 
+use super::convert;
 use super::merge::{self, Key, Value, digest_of};
+use super::messages::OldMessage;
 use super::owner::{Owner, Values};
 use super::removals::PAGE_MARKS;
 use super::room::EndedPseudonym;
@@ -18,7 +24,7 @@ use crate::operations::import::ImportOutcome;
 
 /// The content of a room's mark, with one byte for each field.
 #[derive(Clone, Copy)]
-struct Found {
+pub(super) struct Found {
     /// The `whois` on the old server in the latest pass.
     shows_jids: bool,
     /// Whether the messages that are still to come may be from a time with another `whois`. It outlasts an interrupted pass.
@@ -53,17 +59,21 @@ async fn save(owner: &Owner<'_>, found: Found) -> Result<(), Error> {
     owner.storage.import_mark(NO_OWNER, 0, &[mark]).await
 }
 
-/// Notes a room's `whois` on both servers. It must run before the batch's configuration is stored.
-pub(super) async fn note(owner: &Owner<'_>, records: &[Record]) -> Result<(), Error> {
-    let (Values::Room(room), Some(Record::Room(given))) = (&owner.values, records.first()) else {
-        return Ok(());
+/// Notes a room's `whois` on both servers, and returns its mark for the rest of the batch. It must run before the batch's
+/// configuration is stored.
+pub(super) async fn note(owner: &Owner<'_>, records: &[Record]) -> Result<Option<Found>, Error> {
+    let Values::Room(room) = &owner.values else {
+        return Ok(None);
+    };
+    let earlier = load(owner).await?;
+    let Some(Record::Room(given)) = records.first() else {
+        return Ok(earlier);
     };
     let Ok(given) = importing::configuration(owner.host, &given.config, &mut Vec::new()) else {
-        return Ok(());
+        return Ok(earlier);
     };
 
     let shows_jids = importing::shows_jids(&given);
-    let earlier = load(owner).await?;
     let has_changed = room.shows_jids() == Some(!shows_jids)
         || earlier.is_some_and(|earlier| earlier.has_changed || earlier.shows_jids != shows_jids);
     let found = Found {
@@ -73,24 +83,45 @@ pub(super) async fn note(owner: &Owner<'_>, records: &[Record]) -> Result<(), Er
             || has_changed
             || earlier.is_some_and(|earlier| earlier.was_anonymous),
     };
-    save(owner, found).await
+    save(owner, found).await?;
+    Ok(Some(found))
 }
 
-/// Whether the new messages of this pass may have been written under the other `whois`.
-pub(super) async fn has_changed(owner: &Owner<'_>) -> Result<bool, Error> {
+/// Hides the senders of the new messages that may have been written under the other `whois`. In an anonymous room, that includes
+/// all to which the old server gave no occupant id: nothing there tied a sender's nicknames together.
+pub(super) fn hide_senders(
+    owner: &Owner<'_>,
+    found: Option<Found>,
+    messages: &mut [OldMessage<'_>],
+) {
     let Values::Room(room) = &owner.values else {
-        return Ok(false);
+        return;
     };
-    let found = load(owner).await?;
-    Ok(
-        found
-            .is_some_and(|found| found.has_changed || room.shows_jids() == Some(!found.shows_jids)),
-    )
+    let shows_jids = room.shows_jids();
+    let has_changed =
+        found.is_some_and(|found| found.has_changed || shows_jids == Some(!found.shows_jids));
+    for old in messages {
+        old.is_hidden |=
+            has_changed || (shows_jids != Some(true) && would_gain_id(owner, old.message));
+    }
+}
+
+/// Whether a message has a sender from whom to derive an occupant id, and had no such id on the old server.
+fn would_gain_id(owner: &Owner<'_>, message: &Message) -> bool {
+    if message.is_anonymous || message.peer.is_none() {
+        return false;
+    }
+    // The substring test avoids parsing these messages again.
+    if !message.xml.contains(ns::OCCUPANT_ID) {
+        return true;
+    }
+    let stanza = convert::stanza(&message.xml, Kind::Message, &owner.config.limits);
+    stanza.is_ok_and(|stanza| !stanza.has("occupant-id", ns::OCCUPANT_ID))
 }
 
 /// Records that all messages of the room are stored.
-pub(super) async fn finish(owner: &Owner<'_>) -> Result<(), Error> {
-    let Some(mut found) = load(owner).await? else {
+pub(super) async fn finish(owner: &Owner<'_>, found: Option<Found>) -> Result<(), Error> {
+    let Some(mut found) = found else {
         return Ok(());
     };
     if !std::mem::take(&mut found.has_changed) {
@@ -99,10 +130,11 @@ pub(super) async fn finish(owner: &Owner<'_>) -> Result<(), Error> {
     save(owner, found).await
 }
 
-/// Keeps pseudonyms from being reserved in a room that shows addresses and was anonymous. It must run after [`note`], and before
-/// `values` are merged. A configuration that changes `whois` is taken out and merged here, because the rest depends on it.
+/// Keeps pseudonyms from being reserved in a room that shows addresses and was anonymous. It must run before `values` are merged.
+/// A configuration that changes `whois` is taken out and merged here, because the rest depends on it.
 pub(super) async fn end_pseudonyms(
     owner: &mut Owner<'_>,
+    found: Option<Found>,
     pass: i64,
     values: &mut Vec<Value>,
     outcome: &mut ImportOutcome,
@@ -123,7 +155,7 @@ pub(super) async fn end_pseudonyms(
     }
 
     if shows_jids(owner)
-        && load(owner).await?.is_some_and(|found| found.was_anonymous)
+        && found.is_some_and(|found| found.was_anonymous)
         && let Values::Room(room) = &owner.values
     {
         let ended = room.strip_pseudonyms(values)?;
