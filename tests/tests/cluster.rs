@@ -23,6 +23,7 @@ mod idle;
 mod join_secret;
 mod joins;
 mod large_rooms;
+mod lost_pushes;
 mod moves;
 mod partitions;
 mod presence;

@@ -7,6 +7,7 @@ mod client_state;
 mod inbox;
 pub mod late;
 pub mod login_reads;
+pub mod lost_pushes;
 pub mod mirrors;
 pub mod remote_rooms;
 pub mod router;

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use eider_core::peers::messages::PaidPositions;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::joined_rooms::{Departures, Seats};
+use eider_core::sessions::known_versions::KnownVersions;
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::mailbox::{Gap, Origin};
 use eider_core::sessions::privacy::Privacy;
@@ -55,6 +56,8 @@ pub struct Saved {
     interested: bool,
     /// The same for its block list.
     blocking_interest: bool,
+    #[serde(default, skip_serializing_if = "KnownVersions::is_empty")]
+    pub(crate) known_versions: KnownVersions,
     /// Whether it has requested the conversation list with all groups, and so gets reports about them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     follows_groups: bool,
@@ -246,6 +249,7 @@ impl Saved {
             carbons: handle.carbons(),
             interested: handle.interested(),
             blocking_interest: handle.blocking_interest(),
+            known_versions: handle.known_versions(),
             follows_groups: handle.follows_groups(),
             directed: handle.directed().iter().map(ToString::to_string).collect(),
             hides_avatar: handle.hides_avatar(),
@@ -376,6 +380,7 @@ fn handle(
     if state.blocking_interest {
         handle.set_blocking_interest();
     }
+    handle.change_known_versions(|known| *known = state.known_versions);
     if state.follows_groups {
         handle.set_follows_groups();
     }

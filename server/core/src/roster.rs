@@ -26,7 +26,7 @@ use bytes::Bytes;
 use eider_base::errors::storage_error;
 use eider_base::metrics::Metrics;
 use eider_storage::{
-    AccountId, Expect, PendingRequest, RosterItem, Storage, Subscription, Timestamp,
+    AccountId, Expect, PendingRequest, RosterChange, RosterItem, Storage, Subscription, Timestamp,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -243,6 +243,37 @@ impl Rosters {
             Some(&version),
             items.iter().map(item_element),
         )))
+    }
+
+    /// The `<query/>` of a push for each item that has changed after the version `known`. Unlike a client's version, that one is
+    /// trusted. `floor` is the roster's floor, and not above `known`. Returns `None` if the floor has risen since.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn pushes_after(
+        &self,
+        account: AccountId,
+        floor: i64,
+        known: i64,
+    ) -> Result<Option<Vec<Element>>, eider_storage::Error> {
+        let view = self.view(account).await?;
+        let Some(mut changes) = self.storage.roster_changes(account, floor).await? else {
+            return Ok(None);
+        };
+        changes.retain(|change| change.version() > known);
+
+        let to_push = |change: RosterChange| {
+            let Some(view) = &view else {
+                return interim(&change);
+            };
+            let version = change.version();
+            let (jid, stored) = match change {
+                RosterChange::Set(item) => (item.jid.clone(), Some(item)),
+                RosterChange::Removed { jid, .. } => (jid, None),
+            };
+            Some(shared_push(version, &merged_item(Some(view), &jid, stored)))
+        };
+        Ok(Some(changes.into_iter().filter_map(to_push).collect()))
     }
 
     /// RFC 6121 §2.3 and §2.4: adds or updates an item, and returns the `<query/>` of the push. Callers that also act for the

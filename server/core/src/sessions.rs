@@ -11,6 +11,7 @@ pub mod federation;
 mod handle;
 pub mod inbox_wait;
 pub mod joined_rooms;
+pub mod known_versions;
 pub mod ledger;
 pub mod mailbox;
 pub mod outlet;

@@ -15,6 +15,7 @@ use bytes::{Buf, Bytes};
 use eider_base::fault::Pause;
 use eider_base::slots::{Run, Slot, Slots, View};
 use eider_base::{slots, tasks};
+use eider_c2s::lost_pushes::LostPushes;
 use eider_c2s::mirrors::{Inheritance, RunState};
 use eider_cluster::{
     ClosedSlots, KeeperElection, Moves, Serving, SlotReadiness, SlotWork, Version, WireEnd,
@@ -22,7 +23,7 @@ use eider_cluster::{
 use eider_core::peers::{Peers, Pipe, messages};
 use eider_net::stream::Transport;
 use eider_storage::{AccountId, Timestamp};
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, join_all, try_join};
 use raft_store::Expect;
 use raft_store::ids::MemberId;
 use tokio::sync::OnceCell;
@@ -317,9 +318,12 @@ impl Member {
     ) -> Option<()> {
         let (parts, inherited) = (&*core.parts, inheritance.sessions);
         Pause::BeforeClaim.sleep().await;
-        let progress = self
-            .retry(|| session_restore::read_progress(parts, &inherited))
-            .await?;
+        let read = || {
+            let progress = session_restore::read_progress(parts, &inherited);
+            let lost = LostPushes::find(&*parts.storage, &core.dispatcher.rosters, &inherited);
+            try_join(progress, lost)
+        };
+        let (progress, lost) = self.retry(read).await?;
 
         // The saved sessions come first, because they are newer than any copies. If a shutdown ends the attempts, those that were
         // taken so far are still restored, because the database no longer has them.
@@ -337,7 +341,7 @@ impl Member {
         Pause::SessionsClaimed.sleep().await;
 
         let mirrors = inherited.len();
-        arrivals.extend(session_restore::with_progress(inherited, &progress));
+        arrivals.extend(session_restore::with_progress(inherited, &progress, lost));
         let sessions = session_restore::restore(&core.parts, arrivals);
         tracing::info!(
             slots = slots.len(),

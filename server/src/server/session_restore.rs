@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::{clock, tasks};
+use eider_c2s::lost_pushes::LostPushes;
 use eider_c2s::mirrors::Inherited;
 use eider_c2s::saved::{Restored, Saved};
 use eider_c2s::session::{Session, SessionParts};
@@ -32,6 +33,7 @@ pub(crate) struct Arrival {
     session: Inherited,
     is_expired: bool,
     progress: DeliveryProgress,
+    lost_pushes: Option<LostPushes>,
 }
 
 /// Moves the saved sessions of the wanted accounts from the database into `arrivals`. Progress is kept after an error, so the
@@ -58,6 +60,7 @@ pub(crate) async fn take_saved(
                     saved,
                 },
                 progress,
+                lost_pushes: None,
             });
         }
     }
@@ -82,10 +85,12 @@ pub(crate) async fn read_progress(
     Ok(progress)
 }
 
-/// Combines inherited sessions with the result of [`read_progress`], and drops those whose account is gone.
+/// Combines inherited sessions with the results of [`read_progress`] and [`LostPushes::find`], and drops those whose
+/// account is gone.
 pub(crate) fn with_progress(
     sessions: Vec<Inherited>,
     progress: &HashMap<AccountId, DeliveryProgress>,
+    mut lost_pushes: HashMap<String, LostPushes>,
 ) -> Vec<Arrival> {
     let arrival = |session: Inherited| {
         let progress = match session.account {
@@ -94,6 +99,7 @@ pub(crate) fn with_progress(
         };
         Some(Arrival {
             is_expired: session.saved.time_left().is_zero(),
+            lost_pushes: lost_pushes.remove(&session.id),
             session,
             progress,
         })
@@ -127,6 +133,9 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, mut arrivals: Vec<Arrival>) -> 
         if arrival.is_expired {
             restored.sm.resume = Duration::ZERO;
             restored.handle.push.set_resume_seconds(0);
+        }
+        if let Some(lost) = arrival.lost_pushes {
+            lost.send(&restored.handle);
         }
         let known = acknowledged.entry(account).or_default();
         known.add(bind::acknowledged(&arrival.progress.watermark));

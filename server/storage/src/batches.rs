@@ -6,8 +6,37 @@ use async_trait::async_trait;
 use crate::sql::{Row, Sql, statement};
 use crate::{AccountId, Error, PubsubItem, PushRegistration};
 
+/// The versions of an account's roster and block list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ListVersions {
+    pub roster: i64,
+    /// The oldest roster version whose later changes are all known.
+    pub roster_floor: i64,
+    pub block_list: i64,
+}
+
 #[async_trait]
 pub trait Batches: Sql {
+    /// The list versions of those of these accounts that exist.
+    async fn batch_list_versions(
+        &self,
+        accounts: &[AccountId],
+    ) -> Result<Vec<(AccountId, ListVersions)>, Error> {
+        let sql = format!(
+            "SELECT id, roster_version, roster_floor, blocked_version FROM account WHERE id {}",
+            self.dialect().is_among("$1")
+        );
+        let rows = self.select(statement!(sql, accounts)).await?;
+        rows.all(|row| {
+            let versions = ListVersions {
+                roster: row.get(1)?,
+                roster_floor: row.get(2)?,
+                block_list: row.get(3)?,
+            };
+            Ok((row.get(0)?, versions))
+        })
+    }
+
     /// The accounts' push registrations, oldest first.
     async fn batch_push_registrations(
         &self,

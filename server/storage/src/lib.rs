@@ -105,7 +105,7 @@ pub use audit::{Audit, AuditEntry, AuditShare};
 pub use backup_file::{
     BackupFile, backup_meta, backup_unopened, backup_uploads, open_uncached, outdated_schema,
 };
-pub use batches::Batches;
+pub use batches::{Batches, ListVersions};
 pub use captchas::Captchas;
 pub use cause::Cause;
 pub use clients::{ClientLogout, ClientRecord, Clients};

@@ -7,10 +7,11 @@ use eider_core::account::cache::AccountCache;
 use eider_core::hooks::report_events;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::presence::Presence;
+use eider_core::sessions::known_versions::BLOCK_LIST_PUSH;
 use eider_core::sessions::mailbox::Delivery;
 use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spam::remote_strangers::PerMinute;
-use eider_storage::{AccountId, Report, Storage};
+use eider_storage::{AccountId, BlockList, Report, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -131,6 +132,7 @@ impl Blocking {
         session.set_blocking_interest();
         let list = self.storage.blocking_list(account).await;
         let list = list.map_err(|error| storage_error(&error))?;
+        session.change_known_versions(|known| known.block_list = Some(list.version));
         Ok(Some(block_list(list.jids.iter().map(String::as_str))))
     }
 
@@ -143,7 +145,7 @@ impl Blocking {
         change: Change,
     ) -> Answer {
         let texts = |jids: &[Jid]| jids.iter().map(|jid| jid.as_str().to_owned()).collect();
-        // On success, this holds the addresses that were unblocked.
+        // On success, this holds the list's new version and the addresses that were unblocked.
         let changed = match &change {
             Change::Block(jids) => {
                 if jids
@@ -155,18 +157,18 @@ impl Blocking {
                 let limit = request.config.limits.blocked_jids;
                 let jids: Vec<String> = texts(jids);
                 let added = self.storage.blocking_add(account, &jids, limit).await;
-                added.map(|_| Vec::new())
+                added.map(|list| (list.version, Vec::new()))
             }
             Change::Unblock(jids) => {
                 let removed: Vec<String> = texts(jids);
                 let removed = self.storage.blocking_remove(account, Some(&removed));
-                removed.await.map(|_| jids.clone())
+                removed.await.map(|list| (list.version, jids.clone()))
             }
             Change::UnblockAll => self.unblock_all(account).await,
         };
         // The cache is invalidated even after an error, because the change may have been stored.
         self.invalidate(&session.bare);
-        let unblocked = changed.map_err(|error| match error {
+        let (version, unblocked) = changed.map_err(|error| match error {
             eider_storage::Error::Conflict(_) => StanzaError::over("blocked_jids"),
             other => storage_error(&other),
         })?;
@@ -180,7 +182,7 @@ impl Blocking {
         request.afterwards.set(async move {
             for session in sessions.of(account.as_str()) {
                 if session.blocking_interest() {
-                    push(&session, change.to_element());
+                    push_version(&session, version, &change);
                 }
             }
             log_presence(&account, presence.unblocked(&account, &unblocked).await);
@@ -287,16 +289,20 @@ impl Blocking {
         Ok(())
     }
 
-    /// Empties the list, and returns the addresses that were on it.
-    async fn unblock_all(&self, account: AccountId) -> Result<Vec<Jid>, eider_storage::Error> {
+    /// Empties the list, and returns its new version and the addresses that were on it.
+    async fn unblock_all(
+        &self,
+        account: AccountId,
+    ) -> Result<(i64, Vec<Jid>), eider_storage::Error> {
         let before = self.storage.blocking_list(account).await?;
-        self.storage.blocking_remove(account, None).await?;
-        Ok(before
-            .jids
-            .iter()
-            .filter_map(|jid| Jid::parse(jid).ok())
-            .collect())
+        let after = self.storage.blocking_remove(account, None).await?;
+        Ok((after.version, addresses(&before)))
     }
+}
+
+fn addresses(list: &BlockList) -> Vec<Jid> {
+    let parsed = list.jids.iter().filter_map(|jid| Jid::parse(jid).ok());
+    parsed.collect()
 }
 
 /// The error for a block that is in force, but whose presence or reports have failed. Repeating the request completes it.
@@ -314,9 +320,30 @@ pub(crate) fn log_presence(account: &BareJid, updated: Result<(), eider_storage:
 
 /// §3.3: pushes a change to a session.
 pub(crate) fn push(session: &SessionHandle, change: Element) {
+    push_with_id(session, crate::pep::token(), change);
+}
+
+/// Pushes the change that leads to this version of the block list.
+fn push_version(session: &SessionHandle, version: i64, change: &Change) {
+    let id = format!("{BLOCK_LIST_PUSH}{version}-{}", crate::pep::token());
+    push_with_id(session, id, change.to_element());
+}
+
+/// Replaces a client's copy of the block list, whose changes are not recorded one by one.
+pub fn push_whole_list(session: &SessionHandle, list: &BlockList) {
+    let blocked = addresses(list);
+    if blocked.is_empty() {
+        push_version(session, list.version, &Change::UnblockAll);
+    } else {
+        push(session, Change::UnblockAll.to_element());
+        push_version(session, list.version, &Change::Block(blocked));
+    }
+}
+
+fn push_with_id(session: &SessionHandle, id: String, change: Element) {
     let push = Element::new("iq", ns::CLIENT)
         .with_attr("type", "set")
-        .with_attr("id", crate::pep::token())
+        .with_attr("id", id)
         .with_attr("to", session.full.as_str())
         .with_child(change);
     let _ = session

@@ -62,6 +62,12 @@ async fn get(rosters: &Rosters, request: Request) -> Answer {
         RosterReply::Whole(query) => (Some(query), Vec::new()),
         RosterReply::Changes(pushes) => (None, pushes),
     };
+    let newest = result.as_ref().or(pushes.last());
+    let version = newest.and_then(|newest| newest.attr("ver"));
+    if let Some(version) = version.or(known_version.as_deref()) {
+        session.change_known_versions(|known| known.note_roster(version));
+    }
+
     request.afterwards.set(async move {
         for push in pushes {
             let push = roster_push(&session, push);

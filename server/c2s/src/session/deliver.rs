@@ -139,6 +139,13 @@ impl Session {
         if let Some(since) = delivery.held_since.filter(|since| self.is_late(*since)) {
             delivery.stanza = with_delay(delivery.stanza, since, self.handle.bare.domain());
         }
+        // Only now may the mirror learn the new version, because it gets the push in the same update.
+        if delivery.origin == Origin::Push
+            && delivery.stanza.kind() == Kind::Iq
+            && let Some(id) = delivery.stanza.id()
+        {
+            (self.handle).change_known_versions(|known| known.note_push(&id));
+        }
         if delivery.stanza.is_error() {
             self.prepare_error(&mut delivery);
         }

@@ -33,6 +33,7 @@ use crate::roster::subscription::{
 };
 use crate::roster::{Limits, Removal};
 use crate::sessions::SessionHandle;
+use crate::sessions::known_versions::ROSTER_PUSH;
 use crate::sessions::mailbox::Delivery;
 
 /// How long the sender waits for the recipient's cluster member. After that the stanza stays queued, and the sender continues.
@@ -546,7 +547,7 @@ impl Presence {
 
 /// Builds a roster push (RFC 6121 §2.1.6). The roster version makes its id unique.
 pub fn roster_push(to: &SessionHandle, query: Element) -> Stanza {
-    let id = format!("roster-{}", query.attr("ver").unwrap_or_default());
+    let id = format!("{ROSTER_PUSH}{}", query.attr("ver").unwrap_or_default());
     let push = Element::new("iq", ns::CLIENT)
         .with_attr("type", "set")
         .with_attr("id", id)

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::sessions::federation::{OutboundRoute, ToServer};
 use crate::sessions::inbox_wait::InboxWait;
 use crate::sessions::joined_rooms::{Departures, Seat, Seats};
+use crate::sessions::known_versions::KnownVersions;
 use crate::sessions::mailbox::Mailbox;
 use crate::sessions::privacy::PrivacyCell;
 use crate::sessions::push_state::PushState;
@@ -99,6 +100,7 @@ pub struct SessionHandle {
     departures: Mutex<Departures>,
     subscriptions_lock: OnceLock<Box<tokio::sync::Mutex<()>>>,
     bookmarks_seen: Mutex<Box<[(u64, u64)]>>,
+    known_versions: Mutex<KnownVersions>,
     /// Counts changes to the state that is saved with the session.
     version: AtomicU32,
     /// The state of duplicate detection, for a client that may resend messages.
@@ -172,6 +174,7 @@ impl SessionHandle {
             departures: Mutex::default(),
             subscriptions_lock: OnceLock::new(),
             bookmarks_seen: Mutex::default(),
+            known_versions: Mutex::default(),
             version: AtomicU32::new(0),
             interests: Mutex::new(None),
             resends: Mutex::default(),
@@ -387,6 +390,15 @@ impl SessionHandle {
 
     pub fn set_blocking_interest(&self) {
         self.wants_block_list_pushes.store(true, Ordering::Release);
+        self.changed();
+    }
+
+    pub fn known_versions(&self) -> KnownVersions {
+        *self.known_versions.lock()
+    }
+
+    pub fn change_known_versions(&self, change: impl FnOnce(&mut KnownVersions)) {
+        change(&mut self.known_versions.lock());
         self.changed();
     }
 

@@ -13,17 +13,13 @@ use tokio::time::{Instant, sleep};
 
 use super::Site;
 use super::device::{Command, Device, Observations};
-use super::model::{
-    ACCOUNTS, Awaited, DEVICES, Expected, GUEST, Model, OWNER, RESOURCES, account_of,
-};
+use super::model::{ACCOUNTS, Awaited, DEVICES, Expected, GUEST, Model, RESOURCES, account_of};
 use super::view::View;
 use crate::load::server::HOST;
 
 /// Longer than it takes to replace a frozen member, with pause points and on a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// How long a device waits for a roster push after a crash.
-const ROSTER_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest pause between two steps.
 const PAUSE_MILLIS_MAX: u64 = 1_500;
 
@@ -139,31 +135,14 @@ impl Group {
 
     /// Waits until all devices agree with the model.
     pub async fn settle(&self) -> Result<()> {
-        let (began, mut requested_at) = (Instant::now(), Instant::now());
+        let began = Instant::now();
         while let Some(difference) = self.difference()? {
             if began.elapsed() > STEP_TIMEOUT {
                 bail!("{difference}");
             }
-            if self.has_crashed() && requested_at.elapsed() > ROSTER_INTERVAL {
-                self.request_stale_rosters();
-                requested_at = Instant::now();
-            }
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
-    }
-
-    /// A roster push can be lost with the member that has just stored the change (`docs/reference/guarantees.md`). The stored
-    /// roster must still be right.
-    fn request_stale_rosters(&self) {
-        for device in [OWNER, GUEST] {
-            let is_subscribed = self.observations.lock().views[device].is_subscribed();
-            if self.model.devices[device].is_online && is_subscribed != self.model.is_followed {
-                let id = self.unique("iq");
-                let query = "<query xmlns='jabber:iq:roster'/>";
-                self.send(device, format!("<iq type='get' id='{id}'>{query}</iq>"));
-            }
-        }
     }
 
     fn account(&self, device: usize) -> u32 {

@@ -107,13 +107,14 @@ impl Model {
             return Some("lacks the subscription request".to_owned());
         }
 
+        let is_subscribed = matches!(view.subscription.as_str(), "to" | "from");
         let status = self.shown_status();
         match device {
             // Presence can stay stale if a member crashes just as it passes it on (`docs/reference/guarantees.md`).
             GUEST if !has_crashed && view.contact_status != status => {
                 differs("sees the owner", &view.contact_status, &status)
             }
-            OWNER | GUEST => differs("is subscribed", view.is_subscribed(), self.is_followed),
+            OWNER | GUEST => differs("is subscribed", is_subscribed, self.is_followed),
             _ => None,
         }
     }

@@ -57,10 +57,6 @@ pub fn subject_change(subject: &str) -> String {
 }
 
 impl View {
-    pub fn is_subscribed(&self) -> bool {
-        matches!(self.subscription.as_str(), "to" | "from")
-    }
-
     /// Applies a stanza. After a crash, a request can run twice, and so repeat an event or fail the second time.
     pub fn observe(&mut self, stanza: &Node, room: &str, is_after_crash: bool) {
         let from = stanza.attr("from").unwrap_or_default();
@@ -76,10 +72,14 @@ impl View {
                 if !self.received.insert(id.to_owned()) && !is_after_crash {
                     self.violations.push(format!("gets two answers to {id}"));
                 }
-                self.roster_item(stanza);
             }
             (_, "error") => {}
-            ("iq", _) => self.roster_item(stanza),
+            ("iq", _) => {
+                let pushed = find(stanza, "item").and_then(|item| item.attr("subscription"));
+                if let Some(subscription) = pushed {
+                    subscription.clone_into(&mut self.subscription);
+                }
+            }
             ("presence", _) if sender == room => self.room_presence(stanza, nick, is_after_crash),
             ("presence", "subscribe") => self.has_subscription_request = true,
             ("presence", "" | "unavailable") if nick.starts_with(RESOURCES[OWNER]) => {
@@ -97,12 +97,6 @@ impl View {
             Some(0) if is_after_crash => {}
             Some(0) => self.violations.push(format!("again gets {event}")),
             Some(times) => *times -= 1,
-        }
-    }
-
-    fn roster_item(&mut self, iq: &Node) {
-        if let Some(subscription) = find(iq, "item").and_then(|item| item.attr("subscription")) {
-            subscription.clone_into(&mut self.subscription);
         }
     }
 

@@ -213,6 +213,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("conversation_items", "by the accounts' addresses"),
     ("conversation_items_stamp", "by the account's address"),
     ("batch_pubsub_items", "each row names its account"),
+    ("batch_list_versions", "each row names its account"),
     ("batch_private_xml", "each row names its account"),
     ("batch_push_registrations", "each row names its account"),
     ("room_owners_and_domain", "internal, to decide who may read"),
