@@ -185,6 +185,8 @@ async fn a_retraction_replaces_a_notification_from_before_a_restart() -> Result<
     // Emil's notification follows when those are finished, so only his can be sent again after the restart.
     backend.send("emil", "last", json!({})).await?;
     accept(&mut service).await?;
+    // The notification of Bert's message stays on the phone when Anna mutes him.
+    backend.set("bert", json!({ "muted": true })).await?;
     block_in_place(|| server.terminate())?;
     block_in_place(|| server.run())?;
 

@@ -101,6 +101,9 @@ pub struct Saved {
     /// The remote rooms in which only mentions wake its device.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     public_rooms: Vec<String>,
+    /// The rooms without an archive here for which its device shows a notification, each after the device's id.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    notified_rooms: Vec<(i64, String)>,
     /// The id of the device password of its login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     device_password: Option<i64>,
@@ -265,6 +268,7 @@ impl Saved {
             has_missed: false,
             hibernation: Hibernation::of(handle),
             public_rooms: handle.push.public_rooms(),
+            notified_rooms: handle.notified_rooms(),
             device_password: handle.device_password(),
             peer: handle.peer(),
             privacy,
@@ -374,6 +378,7 @@ fn handle(
         handle.push.set_resume_seconds(hibernation.seconds);
     }
     handle.push.set_public_rooms(state.public_rooms.clone());
+    handle.change_notified_rooms(|rooms| rooms.clone_from(&state.notified_rooms));
     if state.interested {
         handle.set_interested();
     }

@@ -351,6 +351,9 @@ impl Push {
     fn enqueue(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
         self.count_event(wake);
         let summary = &wake.summary;
+        if summary.clears() {
+            self.recall_notified_room(wake);
+        }
         for device in &wake.devices {
             let key = DeviceKey::new(wake.id, *device);
             if summary.message.is_retraction {

@@ -89,7 +89,7 @@ impl Change {
 
     fn apply(&self, states: &mut States, chat: &str, target: Target<'_>) {
         if let Some(mute) = self.mute {
-            states.muted.insert(chat.to_owned(), mute);
+            states.set_mute(chat, mute, eider_base::clock::timestamp());
         }
         // The value to store in a flag: the last id to set it, and `None` to clear it.
         let last_id_if = |is_set: bool| target.last_id.filter(|_| is_set).map(str::to_owned);

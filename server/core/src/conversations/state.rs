@@ -85,7 +85,9 @@ pub(super) struct Flags {
 /// The choices of one account, by bare JID. `limits.private_bytes` limits their number.
 #[derive(Debug, Clone)]
 pub struct States {
-    pub(super) muted: BTreeMap<String, Mute>,
+    muted: BTreeMap<String, Mute>,
+    /// When each mute began. Those that version 0.6 has written lack this.
+    muted_since: BTreeMap<String, Timestamp>,
     /// The rooms that the user has left and not joined since, newest first.
     pub(super) left: Vec<String>,
     pub(super) flags: BTreeMap<String, Flags>,
@@ -94,6 +96,7 @@ pub struct States {
 /// The choices of an account that has made none.
 pub(crate) static NO_STATES: States = States {
     muted: BTreeMap::new(),
+    muted_since: BTreeMap::new(),
     left: Vec::new(),
     flags: BTreeMap::new(),
 };
@@ -146,10 +149,11 @@ impl States {
             self.left = room_list::parse(Some(list));
         } else if list.is(MUTED, room_list::NS) {
             for (jid, entry) in entries(list) {
-                let end = entry
-                    .attr("until")
-                    .and_then(|end| datetime::parse(end).ok());
-                let mute = end.map_or(Mute::Always, |end| Mute::Until(Timestamp(end)));
+                let time = |name: &str| datetime::parse(entry.attr(name)?).ok().map(Timestamp);
+                if let Some(since) = time("since") {
+                    self.muted_since.insert(jid.clone(), since);
+                }
+                let mute = time("until").map_or(Mute::Always, Mute::Until);
                 self.muted.insert(jid, mute);
             }
         } else if list.is(FLAGS, ns::EIDER_CONVERSATIONS) {
@@ -185,20 +189,40 @@ impl States {
         }
         [
             room_list::build(LEFT, &self.left),
-            self.muted_list(now),
+            self.build_muted_list(now, &self.muted_since),
             flags,
         ]
     }
 
     /// The list of muted chats, without those whose time is over.
     pub fn muted_list(&self, now: Timestamp) -> Element {
+        self.build_muted_list(now, &BTreeMap::new())
+    }
+
+    fn build_muted_list(&self, now: Timestamp, starts: &BTreeMap<String, Timestamp>) -> Element {
         let current = self.muted.iter().filter(|(jid, _)| self.is_muted(jid, now));
         Element::new(MUTED, room_list::NS).with_children(current.map(|(jid, mute)| {
             let end = mute.end().map(|end| datetime::format_millis(end.0));
+            let start = starts.get(jid).map(|at| datetime::format_millis(at.0));
             Element::new("chat", room_list::NS)
                 .with_attr("jid", jid.as_str())
                 .with_attr_opt("until", end)
+                .with_attr_opt("since", start)
         }))
+    }
+
+    /// Starts, changes or ends a mute. One that is extended keeps its start.
+    pub(super) fn set_mute(&mut self, chat: &str, mute: Mute, now: Timestamp) {
+        if !self.is_muted(chat, now) {
+            self.muted_since.insert(chat.to_owned(), now);
+        }
+        self.muted.insert(chat.to_owned(), mute);
+    }
+
+    /// When the chat's current mute began, if it has one and that is known.
+    pub fn muted_since(&self, chat: &str, now: Timestamp) -> Option<Timestamp> {
+        let since = *self.muted_since.get(chat)?;
+        self.is_muted(chat, now).then_some(since)
     }
 
     fn mute(&self, chat: &str, now: Timestamp) -> Mute {

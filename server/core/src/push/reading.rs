@@ -150,6 +150,11 @@ impl Push {
             if client.resource() == Some(device.resource.as_str()) {
                 self.shown
                     .set_cleared(DeviceKey::new(account.id, device.id), chat, true);
+                if let Some(session) = self.session(account.bare(), &device.resource) {
+                    session.change_notified_rooms(|rooms| {
+                        rooms.retain(|(_, room)| room != chat.bare_str());
+                    });
+                }
             }
         }
         // Select every device that accepts silent notifications. When the event is queued, those that show nothing for this

@@ -282,8 +282,12 @@ fn select(
         return None;
     }
     let mut summary = summarise(stanza, kind, room, at, &notified)?;
-    summary.message.is_in_alerting_chat =
-        clears && !states.is_muted(chat, at) && wants_room(account, &notified, stanza, room);
+    if clears {
+        let muted_since = states.muted_since(chat, at);
+        summary.message.muted_since = muted_since.map(|since| since.0);
+        summary.message.is_in_alerting_chat = (muted_since.is_some() || !states.is_muted(chat, at))
+            && wants_room(account, &notified, stanza, room);
+    }
     Some(Wake {
         account: account.bare().clone(),
         id: account.id,

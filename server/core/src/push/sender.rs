@@ -294,6 +294,7 @@ impl Sender {
         for event in covered.iter().map(|event| &event.summary).chain([&summary]) {
             if event.silent.is_none() && device.accepts_retractions() {
                 self.push.shown.add(self.key, event);
+                self.push.save_notified_room(&self.account, device, event);
             }
         }
         let (push, owner) = (&self.push, (&self.account, self.key.account));

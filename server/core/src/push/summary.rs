@@ -48,7 +48,8 @@ pub(super) struct MessageDetails {
     pub attachment: Option<Attachment>,
     pub is_edit: bool,
     pub is_retraction: bool,
-    /// Whether this is a retraction in a chat that alerts the user, for every message or for a mention in the retracted one.
+    /// Whether this is a retraction in a chat that alerts the user, or did until `muted_since`, for every message or for a mention
+    /// in the retracted one.
     #[serde(skip)]
     pub is_in_alerting_chat: bool,
     /// The message that such a retraction has removed.
@@ -57,6 +58,9 @@ pub(super) struct MessageDetails {
     /// Set if the device is known to have got no notification for that chat since this time, but may show an older one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recorded_since: Option<i64>,
+    /// When the user muted the chat of a retraction. Later messages have caused no notification.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub muted_since: Option<i64>,
     /// Whether this unread message is shown instead of a retraction. It is decided for each attempt to notify a device.
     #[serde(skip)]
     pub replaces_retracted: bool,

@@ -393,6 +393,20 @@ impl SessionHandle {
         self.changed();
     }
 
+    /// The rooms without an archive here for which the session's device shows a notification, each after the device's id.
+    pub fn notified_rooms(&self) -> Vec<(i64, String)> {
+        self.push.notified_rooms.lock().clone()
+    }
+
+    pub fn change_notified_rooms(&self, change: impl FnOnce(&mut Vec<(i64, String)>)) {
+        let mut rooms = self.push.notified_rooms.lock();
+        let before = rooms.clone();
+        change(&mut rooms);
+        if *rooms != before {
+            self.changed();
+        }
+    }
+
     pub fn known_versions(&self) -> KnownVersions {
         *self.known_versions.lock()
     }

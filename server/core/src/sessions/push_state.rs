@@ -1,5 +1,5 @@
 //! What push notifications need to know about a session: whether its client keeps acknowledging, how long it may hibernate, and
-//! which of its remote rooms are public.
+//! which of its remote rooms are public or have caused a notification.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 
@@ -14,6 +14,7 @@ pub struct PushState {
     acknowledged_to: AtomicI64,
     has_unseen_removal: AtomicBool,
     public_rooms: Mutex<Vec<String>>,
+    pub(super) notified_rooms: Mutex<Vec<(i64, String)>>,
 }
 
 impl PushState {
