@@ -48,8 +48,8 @@ pub(super) struct MessageDetails {
     pub attachment: Option<Attachment>,
     pub is_edit: bool,
     pub is_retraction: bool,
-    /// Whether this is a retraction in a chat that alerts the user, or did until `muted_since`, for every message or for a mention
-    /// in the retracted one.
+    /// Whether this is a retraction in a chat that alerts the user, or did until `muted_since`, for every message or for a
+    /// mention in the retracted one.
     #[serde(skip)]
     pub is_in_alerting_chat: bool,
     /// The message that such a retraction has removed.
