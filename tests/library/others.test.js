@@ -193,6 +193,33 @@ test("a user and a private group on Prosody", async (t) => {
     await eventually(() => anna.chat.request("get", query, domain), 500);
   }
 
+  await t.test("a stranger cannot tell her session from one that is offline", async (t) => {
+    const [carla, dora] = await people(t, server, "carla", "dora");
+    romeo.send(`<message type='chat' to='${carla.address}'><body>Anybody?</body></message>`);
+    await carla.sees(ROMEO, "Anybody?");
+    await carla.chat.people.profile(ROMEO.address);
+    assert.doesNotMatch(carla.sent.join(), /to="romeo@/);
+
+    // He learns her full address from nothing that she sends, so the test takes it from a message to somebody else.
+    await carla.say(dora, "Hello");
+    const [session] = await archivedTexts(
+      server,
+      dora.address,
+      dora.address,
+      /from=.(carla[^'"]+)/,
+    );
+    const ping = "<ping xmlns='urn:xmpp:ping'/>";
+    async function answerTo(id, to) {
+      romeo.send(`<iq type='get' id='${id}' to='${to}'>${ping}</iq>`);
+      return (await romeo.gets(new RegExp(`<iq[^>]* id='${id}'[^>]*>(.*?)</iq>`)))[1];
+    }
+    assert.equal(await answerTo("on", session), await answerTo("off", `${carla.address}/offline`));
+
+    await carla.say(ROMEO, "Yes");
+    romeo.send(`<iq type='get' id='known' to='${session}'>${ping}</iq>`);
+    await romeo.gets(/<iq(?=[^>]* id='known')(?=[^>]* type='result')/);
+  });
+
   await t.test(
     "he has a name in his request, and his profile once both have accepted",
     async () => {

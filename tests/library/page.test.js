@@ -8,12 +8,14 @@ import { newestTimeline } from "../../web/chat/conversation/timelines.js";
 import { Unread } from "../../web/chat/conversation/unread.js";
 import { mutedMentions, NewReactions, signalFor } from "../../web/chat/notifications/rules.js";
 import { Layers, layers as pageLayers } from "../../web/chat/state/layers.js";
+import { loadProfile, refreshProfile } from "../../web/chat/state/profiles.js";
 import { openChat, route, startRouting } from "../../web/chat/state/route.js";
 import { session } from "../../web/chat/state/session.js";
 import { createChat } from "../../web/client/index.js";
+import { parse } from "../../web/client/vendor/xmpp.js";
 import { FakeClock } from "./support/fake-clock.js";
 import { FakeTab } from "./support/fake-history.js";
-import { ACCOUNT, FakeServer, SUBSCRIBED } from "./support/fake-server.js";
+import { ACCOUNT, FakeServer, JOINED, SUBSCRIBED } from "./support/fake-server.js";
 
 describe("layers", () => {
   /** `closed` has the layers that Back or Escape has closed, and `followed` the fragments that the user has asked for. */
@@ -388,6 +390,7 @@ test("a deletion warns of the administrators' copy if one of the accounts' hosts
 
 describe("strangers", () => {
   const [CONTACT, STRANGER] = ["bert@example.org", "sam@example.org"];
+  const REMOTE = "romeo@far.example";
 
   async function start(t) {
     const clock = new FakeClock(t);
@@ -436,5 +439,83 @@ describe("strangers", () => {
     const decline = () => chat.groups.leave(party);
     assert.equal(await sendsMarker(STRANGER, invitation, decline), false);
     assert.equal(await sendsMarker(CONTACT, invitation, decline), true);
+  });
+
+  test("only a contact's invitation to a local group is declined aloud", async (t) => {
+    const { clock, server, chat } = await start(t);
+    async function isTold(inviter, group) {
+      server.write(inviter, "bert", `<x xmlns='jabber:x:conference' jid='${group}'/>`);
+      await clock.pass(2000);
+      assert.equal(chat.groups.invitations.get().length, 1);
+      server.received.length = 0;
+      await clock.wait(chat.groups.leave(group));
+      assert.deepEqual(chat.groups.invitations.get(), []);
+      return server.received.some((frame) => frame.includes("<decline"));
+    }
+    assert.equal(await isTold(REMOTE, "one@rooms.far.example"), false);
+    assert.equal(await isTold(REMOTE, "two@rooms.example.org"), false);
+    assert.equal(await isTold(CONTACT, "three@rooms.far.example"), false);
+    assert.equal(await isTold(CONTACT, "four@rooms.example.org"), true);
+  });
+
+  test("a remote one is asked for his profile only once the user has written", async (t) => {
+    const { clock, server, chat } = await start(t);
+    const isAsked = (address) => server.received.some((frame) => frame.includes(`to="${address}"`));
+    t.after(chat.people.onProfile(refreshProfile));
+    server.write(REMOTE, "bert", "<body>Hello</body>");
+    await clock.wait(Promise.all([loadProfile(REMOTE), loadProfile(STRANGER)]));
+    await clock.pass(2000);
+    assert.deepEqual([isAsked(REMOTE), isAsked(STRANGER)], [false, true]);
+
+    server.write(REMOTE, "anna", "<body>Who are you?</body>");
+    await clock.pass(2000);
+    assert.equal(isAsked(REMOTE), true);
+  });
+
+  test("their requests are refused, also during the login", async (t) => {
+    const clock = new FakeClock(t);
+    const server = Object.assign(new FakeServer(clock), { contacts: [CONTACT] });
+    const PEN_PAL = "pia@far.example";
+    server.write(PEN_PAL, "anna", "<body>Written yesterday</body>");
+    server.write(REMOTE, "bert", "<body>Hello</body>");
+    const expected = {
+      "example.org": "result",
+      [`${ACCOUNT}/laptop`]: "result",
+      [`${CONTACT}/phone`]: "result",
+      [`${PEN_PAL}/phone`]: "result",
+      [`${JOINED}/anna`]: "result",
+      [`${STRANGER}/phone`]: "error",
+      [`${REMOTE}/phone`]: "error",
+      "far.example": "error",
+      "sub.example.org": "error",
+    };
+    const answers = { ping: {}, query: {} };
+    const payloads = {
+      ping: "<ping xmlns='urn:xmpp:ping'/>",
+      query: "<query xmlns='http://jabber.org/protocol/disco#info'/>",
+    };
+    let ask;
+    class WebSocket extends server.WebSocket {
+      constructor() {
+        super();
+        const { send } = this;
+        ask = (id) => {
+          for (const from of Object.keys(expected))
+            this.write(`<iq type='get' id='${id}' from='${from}'>${payloads[id]}</iq>`);
+        };
+        this.send = (frame) => {
+          const { name, attrs } = parse(frame);
+          if (name === "presence" && !attrs.to) ask("query");
+          if (!(attrs.id in answers)) return send(frame);
+          answers[attrs.id][attrs.to] = attrs.type;
+          this.handled++;
+        };
+      }
+    }
+    createChat({ url: "wss://example.org/ws", address: ACCOUNT, password: "secret", WebSocket });
+    await clock.pass(2000);
+    ask("ping");
+    await clock.pass(2000);
+    assert.deepEqual(answers, { ping: expected, query: expected });
   });
 });

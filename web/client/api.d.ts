@@ -554,7 +554,12 @@ export interface People {
     ): Promise<void>;
     /** Searches the contacts, the members of the user's private groups, and the host's user search by name. */
     find(words: string): Promise<{ address: string; name?: string }[]>;
-    /** The profile of a person, or the picture of a group. It is cached for five minutes. */
+    /**
+     * Whether the user has neither accepted a person or a group nor written there, as far as is known without a request. Read
+     * markers and typing notifications would show a stranger that she is online.
+     */
+    isStranger(address: string): boolean;
+    /** The profile of a person, or the picture of a group. It is cached for five minutes. A remote stranger is not asked. */
     profile(address: string): Promise<Profile>;
     /** The names of contacts and of this server's users, by address. It takes one request for 100 people, and is cached too. */
     names(addresses: readonly string[]): Promise<Map<string, string>>;

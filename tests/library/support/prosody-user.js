@@ -15,6 +15,7 @@ export async function prosodyUser(test, { port, address, password }) {
   const gets = (pattern) =>
     eventually(() => {
       if (!pattern.test(received)) throw new Error(`${pattern} is not in: ${received}`);
+      return received.match(pattern);
     });
   async function exchange(xml, pattern) {
     received = "";

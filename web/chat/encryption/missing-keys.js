@@ -1,6 +1,8 @@
 // Names the people and the new devices that could not read an encrypted message. The library refuses to send until
 // the user has decided.
 
+import { isStranger } from '../conversation/strangers.js';
+import { domainOf } from '../state/address.js';
 import { liveValue, useLive } from '../state/live.js';
 import { membersOf } from '../state/members.js';
 import { client, perAddress, summaryOf } from '../state/session.js';
@@ -24,6 +26,7 @@ import { encryptionOf } from './state.js';
  * @property {string[]} [unreachable]
  * @property {(Device & {person: string})[]} [waiting]
  * @property {boolean} [isImpossible] In a group that has become public or anonymous.
+ * @property {boolean} [isUnchecked] A stranger's keys are requested only when the user sends something.
  */
 
 /** Only some people's new keys are announced. */
@@ -43,6 +46,17 @@ export async function checkKeys(address) {
             gap.set({ people: [], isImpossible: true });
         else console.warn(error);
     }
+}
+
+/** The request would show another server that the user is online. A group can have members there. @param {string} address */
+const waitsForUser = (address) =>
+    isStranger(address) &&
+    (summaryOf(address).isGroup || domainOf(address) !== domainOf(client().address));
+
+/** @param {string} address */
+function checkUnasked(address) {
+    if (waitsForUser(address)) gapOf(address).set({ ...gapOf(address).get(), isUnchecked: true });
+    else checkKeys(address);
 }
 
 /** @param {string} address */
@@ -123,17 +137,25 @@ export function MissingKeys({ address, messages }) {
     // Somebody who has written probably has keys by now.
     const latest = people.length > 0 && summaryOf(address).latest?.key;
     useLayoutEffect(() => {
-        if (state === 'online') checkKeys(address);
-    }, [state, members, failures, notices, latest, summaryOf(address).isPublic]);
+        if (state === 'online') checkUnasked(address);
+    }, [
+        state,
+        members,
+        failures,
+        notices,
+        latest,
+        summaryOf(address).isPublic,
+        waitsForUser(address),
+    ]);
     useLayoutEffect(() => {
         if (state !== 'online' || people.length === 0) return undefined;
-        const timer = setInterval(() => document.hidden || checkKeys(address), RECHECK_MS);
+        const timer = setInterval(() => document.hidden || checkUnasked(address), RECHECK_MS);
         return () => clearInterval(timer);
     }, [address, state, people.length]);
     useLayoutEffect(
         () =>
             keys().onDevicesChanged(
-                (person) => peopleIn(address).includes(person) && checkKeys(address),
+                (person) => peopleIn(address).includes(person) && checkUnasked(address),
             ),
         [address],
     );
@@ -210,6 +232,13 @@ function Decision({ address, mayTurnOff, agree, close }) {
 
 /** The user's answer, if one is needed. @param {string} address @param {boolean} mayTurnOff */
 export function askAboutMissingKeys(address, mayTurnOff) {
+    if (gapOf(address).get().isUnchecked && client().status.get().state === 'online')
+        return checkKeys(address).then(() => askIfNeeded(address, mayTurnOff) ?? true);
+    return askIfNeeded(address, mayTurnOff);
+}
+
+/** @param {string} address @param {boolean} mayTurnOff */
+function askIfNeeded(address, mayTurnOff) {
     if (!needsDecision(address)) return undefined;
     const { waiting, isImpossible } = gapOf(address).get();
     return ask(

@@ -229,6 +229,7 @@ class Calls {
     #begin({ peer }) {
         const { session } = this.#parts;
         this.#capture = this.#since = undefined;
+        session.strangers.callPeer = peer;
 
         const leave = () => this.#apply({ type: 'leave' });
         globalThis.addEventListener?.('pagehide', leave);

@@ -111,7 +111,8 @@ export class Conversations {
         if (!isNews(this.get(conversation))) return;
 
         const group = groups.find(conversation);
-        if (group && !group.info) await this.#describe(group);
+        // A remote group that the user has left must not learn that she is online.
+        if (group && !group.info && (group.isLocal || group.takesPart)) await this.#describe(group);
         if (group && !canEncrypt(group)) return;
         await this.change(conversation, (known) => (isNews(known) ? { isEncrypted: true } : {}));
     }

@@ -174,7 +174,7 @@ export class EmptyMessages {
             return time >= (current?.time ?? 0) && isRested;
         };
         if (resourceOf(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
-        if (!(await this.#mayAnswer(connection, request))) return this.#postpone(request);
+        if (!(await this.#mayAnswer(request))) return this.#postpone(request);
 
         await this.send(connection, person, {
             isDue: (device) => device.id === id && isDue(device),
@@ -182,12 +182,12 @@ export class EmptyMessages {
         });
     }
 
-    /** @param {Connection} connection @param {Request} request */
-    async #mayAnswer(connection, { person, conversation }) {
+    /** @param {Request} request */
+    async #mayAnswer({ person, conversation }) {
         return (
-            person === connection.account ||
-            (await this.#acceptance.has(connection, conversation)) ||
-            this.#acceptance.has(connection, person)
+            person === this.#base.session.account ||
+            (await this.#acceptance.has(conversation)) ||
+            this.#acceptance.has(person)
         );
     }
 
@@ -217,7 +217,7 @@ export class EmptyMessages {
     /** @param {Connection} connection @param {Request} request One that was postponed. */
     async #resume(connection, request) {
         const { vault } = this.#base;
-        if (!(await this.#mayAnswer(connection, request))) return;
+        if (!(await this.#mayAnswer(request))) return;
         await this.#answer(connection, request);
         await vault.locked(() =>
             vault.waiting.update((all) => all.filter((one) => keyOf(one) !== keyOf(request))),
@@ -240,7 +240,7 @@ export class EmptyMessages {
 
     /** @param {Connection} connection @param {string} address @returns {Promise<'waits' | void>} */
     async #introduce(connection, address) {
-        const isAccepted = await this.#acceptance.has(connection, address);
+        const isAccepted = await this.#acceptance.has(address);
         if (!isAccepted && this.#base.groups.find(address)) return 'waits';
 
         const audience = isAccepted

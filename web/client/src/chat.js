@@ -26,6 +26,7 @@ import { peopleActions } from './people/actions.js';
 import { Contacts } from './people/contacts.js';
 import { Names } from './people/names.js';
 import { Profiles } from './people/profiles.js';
+import { Strangers } from './people/strangers.js';
 import { normalise } from './protocol/address.js';
 import * as ns from './protocol/ns.js';
 import { fromPlain, toPlain } from './protocol/xml.js';
@@ -69,6 +70,7 @@ export function createChat(options) {
     const markers = new Markers(base);
     const unlisted = new Unlisted({ ...base, markers });
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
+    session.strangers = new Strangers(parts);
     const list = new List(parts);
     const flags = new PendingFlags(parts, list);
     const summaries = withUnsent(flags.summaries, parts.outbox.entries);

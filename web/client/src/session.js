@@ -13,7 +13,13 @@ import {
 import { Signal, until, Value } from './live.js';
 import { RequestCache } from './protocol/cache.js';
 import { Connection } from './protocol/connection.js';
-import { answerTo, capabilities, findServices, OWN_FEATURES } from './protocol/discovery.js';
+import {
+    answerTo,
+    capabilities,
+    findServices,
+    OWN_FEATURES,
+    refusalOf,
+} from './protocol/discovery.js';
 import { Login } from './protocol/login.js';
 import * as ns from './protocol/ns.js';
 import { AccountStorage } from './storage.js';
@@ -28,6 +34,8 @@ const CONNECTION_WAIT_MS = 15_000;
 const STABLE_MS = 5000;
 /** How long a pause waits for unsent messages and marks. A phone suspends an app in the background a little later. */
 const FLUSH_MS = 3000;
+/** The most requests that wait for the decision whether their sender is a stranger. Further ones are refused. */
+const UNDECIDED_MAX = 200;
 const PAUSED = { code: 'paused', message: 'The app has paused the connection.' };
 
 export class Session {
@@ -53,6 +61,8 @@ export class Session {
     handlers = new Map();
     /** @type {import('./cipher.js').Cipher | undefined} */
     cipher;
+    /** `createChat` sets it at once. @type {import('./people/strangers.js').Strangers} */
+    strangers = /** @type {never} */ (undefined);
     /** This runs once the store is open, before the first connection. */
     prepare = async () => {};
     isStopped = false;
@@ -68,6 +78,7 @@ export class Session {
     #pause;
     /** Whether the last connection was ended for a pause. */
     #hasPaused = false;
+    #undecided = 0;
     #endWait = () => {};
 
     /** @param {Options} options */
@@ -264,15 +275,33 @@ export class Session {
         await this.storage.device.update((device) => device && { ...device, services });
     }
 
+    /**
+     * A stranger gets the server's answer for a device that is offline (RFC 6121 §8.5.3.2.3).
+     * @param {Element} request
+     * @param {Connection} connection
+     */
+    async #answer(request, connection) {
+        const { from = this.account } = request.attrs;
+        let isKnown = this.strangers.isKnown(from);
+        if (!isKnown && this.#undecided < UNDECIDED_MAX) {
+            this.#undecided++;
+            isKnown = await this.strangers.isKnownByNow(from).catch(() => false);
+            this.#undecided--;
+        }
+
+        const handler = this.handlers.get(request.getChildElements()[0]?.getNS());
+        if (!isKnown) connection.send(refusalOf(request));
+        else if (handler) handler(request, connection);
+        else connection.send(answerTo(request, this.account, this.features));
+    }
+
     /** @param {Connection} connection */
     async #start(connection) {
         /** @type {Element[]} */
         const held = [];
         connection.received.on((element) => {
             const isRequest = element.is('iq') && ['get', 'set'].includes(element.attrs.type ?? '');
-            const handler = isRequest && this.handlers.get(element.getChildElements()[0]?.getNS());
-            if (handler) return handler(element, connection);
-            if (isRequest) connection.send(answerTo(element, this.account, this.features));
+            if (isRequest) this.#answer(element, connection).catch(logUnexpected);
             else if (!element.is('message') && !element.is('presence')) return;
             if (this.connection === connection) this.stanzas.emit(element);
             else held.push(element);

@@ -174,7 +174,9 @@ export class GroupActions {
         await this.#groups.removeInvitation(address);
         const to = normalise(address);
         this.#markers.markInvitationRead(to);
-        if (invitation) {
+        // The refusal shows that the user is online, and a remote group can name any inviter.
+        const isLocal = this.#groups.find(to)?.isLocal;
+        if (invitation && isLocal && this.#session.strangers.isAccepted(invitation.from)) {
             connection.send(
                 xml(
                     'message',

@@ -210,7 +210,8 @@ export class Groups {
     /** @param {Element} stanza */
     #receiveNotice(stanza) {
         const group = this.find(stanza.attrs.from ?? '');
-        if (!group) return;
+        // A remote group that the user has left could provoke a request, and so learn that she is online.
+        if (!group || (!group.isLocal && group.membership === 'left')) return;
         const notice = eventOf(stanza, ns.MUCSUB_CONFIG)?.getChild('item')?.getChild('message');
         const isAboutMembers = notice?.getChild('members-changed', ns.EIDER_MEMBERSHIP);
         const source = isAboutMembers ? notice : stanza;

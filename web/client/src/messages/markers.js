@@ -178,13 +178,15 @@ export class Markers {
 
     /** An invitation that has been answered has been read, even if its chat was not opened. @param {string} group */
     markInvitationRead(group) {
-        const { entries, contacts } = this.#parts;
+        const { entries, session } = this.#parts;
         for (const address of entries.addresses()) {
             const [entry, arrived] = [entries.get(address), entries.arrived(address)];
             const latest = arrived.at(-1) ?? entry?.latest;
             const unread = (entry?.unread ?? 0) + arrived.length;
             if (unread === 1 && latest?.kind === 'message' && latest.content.invitesTo === group)
-                this.markRead(fold([latest]), { isPrivate: !contacts.has(address) });
+                this.markRead(fold([latest]), {
+                    isPrivate: !session.strangers.isAccepted(address),
+                });
         }
     }
 

@@ -60,6 +60,7 @@ export function peopleActions(parts) {
                 report,
             );
         },
+        isStranger: (address) => !session.strangers.isAccepted(normalise(address)),
         find: (words) => finder.find(words),
         async names(addresses) {
             await names.load(addresses);

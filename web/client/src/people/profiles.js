@@ -96,9 +96,8 @@ export class Profiles {
     /** @param {string} address */
     async nickname(address) {
         if (domainOf(address) === this.#session.services?.rooms) return undefined;
-        this.#noteReading(address);
         const items = await itemsOf(
-            this.#session.request('get', pubsub(xml('items', { node: ns.NICKNAME })), address),
+            this.#read(address, pubsub(xml('items', { node: ns.NICKNAME }))),
         );
         return nameIn(items.at(-1)) ?? this.#introductions.get(address);
     }
@@ -133,18 +132,17 @@ export class Profiles {
         this.changed.emit(address);
     }
 
-    /** @param {string} address */
-    #noteReading(address) {
+    /** A remote stranger is not asked. @param {string} address @param {Element} query */
+    async #read(address, query) {
+        const connection = await this.#session.connected();
         if (!this.#contacts.hasAccepted(address)) this.#strangers.add(address);
+        if (!(await this.#session.strangers.mayAsk(address))) return undefined;
+        return connection.request('get', query, address);
     }
 
     /** @param {string} address */
-    async #card(address) {
-        const connection = await this.#session.connected();
-        this.#noteReading(address);
-        return connection
-            .request('get', xml('vCard', { xmlns: ns.VCARD }), address)
-            .catch(ignoreRefusal);
+    #card(address) {
+        return this.#read(address, xml('vCard', { xmlns: ns.VCARD })).catch(ignoreRefusal);
     }
 }
 

@@ -35,6 +35,12 @@ export const OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
 export const capabilities = ({ hash } = OWN_FEATURES) =>
     xml('c', { xmlns: ns.CAPS, hash: 'sha-1', node: 'urn:eider:client', ver: hash });
 
+/** @param {Element} request */
+export function refusalOf({ attrs: { id, from } }) {
+    const condition = xml('service-unavailable', { xmlns: ns.STANZA_ERRORS });
+    return xml('iq', { type: 'error', id, to: from }, xml('error', { type: 'cancel' }, condition));
+}
+
 /** @param {Element} request @param {string} account */
 export function answerTo(request, account, features = OWN_FEATURES) {
     const { id, from } = request.attrs;
@@ -42,14 +48,7 @@ export function answerTo(request, account, features = OWN_FEATURES) {
     const namespace = request.getChildElements()[0]?.getNS();
     const isPush =
         (from ?? account) === account && (namespace === ns.ROSTER || namespace === ns.BLOCKING);
-    if (!query && !isPush && namespace !== ns.PING) {
-        const condition = xml('service-unavailable', { xmlns: ns.STANZA_ERRORS });
-        return xml(
-            'iq',
-            { type: 'error', id, to: from },
-            xml('error', { type: 'cancel' }, condition),
-        );
-    }
+    if (!query && !isPush && namespace !== ns.PING) return refusalOf(request);
     const info =
         query &&
         xml(
