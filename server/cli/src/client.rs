@@ -19,6 +19,8 @@ pub enum Client {
         page: Page,
     },
     /// End a device's token, push notifications and session, or delete a device password
+    ///
+    /// The device can no longer log in with its saved password, if Eider can recognise it. `/chat` deletes its encryption keys.
     Revoke {
         /// The account, such as anna@example.org
         account: String,

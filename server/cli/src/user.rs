@@ -72,7 +72,8 @@ pub enum User {
     },
     /// Erase an account for good, and show what is gone and what remains
     ///
-    /// This deletes what `eider user remove` does. In addition, the account is erased again if a backup that has it is restored.
+    /// This deletes everything that `eider user remove` does, and also the files that the account has sent. The account is erased
+    /// again if a backup that has it is restored.
     Erase(erase::Erase),
     /// Delete an account's archived messages, except undelivered ones
     ClearHistory {

@@ -34,7 +34,7 @@ section! {
         pub profile_days: u32 = 0,
         /// Maximum days to keep a file for which the client sets an expiry time. 0 means no limit.
         pub ephemeral_days: u32 = 30,
-        /// Days after which files uploaded as permanent are deleted. 0 keeps them as long as the account exists.
+        /// Days after which files uploaded as permanent are deleted. 0 keeps them for ever.
         pub permanent_days: u32 = 0,
         /// An S3-compatible bucket for uploaded files, instead of a directory. Clients transfer files directly, using
         /// presigned URLs that are valid for minutes. All members of a cluster share one bucket.
