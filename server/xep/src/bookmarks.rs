@@ -10,7 +10,7 @@ mod by_server;
 mod read_positions;
 mod stores;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 pub use by_server::still_joining;
