@@ -286,12 +286,13 @@ impl Presence {
         self.cache.load(account).await?;
         let (mut gained, mut lost) = (Vec::new(), Vec::new());
         // No stored version changes, so numbers that count up from the current time make the pushes' versions and ids unique.
-        for (jid, version) in contacts.iter().zip(clock::timestamp().0..) {
+        // The letter keeps `KnownVersions` from taking them for stored versions.
+        for (jid, time) in contacts.iter().zip(clock::timestamp().0..) {
             let own = stored.remove(jid);
             let before = merged_item(old.as_ref(), jid, own.clone());
             let after = merged_item(new.as_ref(), jid, own);
             if before != after && !(before.hidden && after.hidden) {
-                self.push_roster(account, &shared_push(version, &after));
+                self.push_roster(account, &shared_push(format!("t{time}"), &after));
             }
             gained.extend(extra_subscriptions(&after, &before));
             lost.extend(extra_subscriptions(&before, &after));

@@ -1,5 +1,7 @@
 //! RFC 6121 §2.1.6: builds roster items and pushes.
 
+use std::fmt::Display;
+
 use eider_storage::{RosterChange, RosterItem};
 use eider_xmpp::element::Element;
 use eider_xmpp::payload::roster::{ItemView, query};
@@ -35,13 +37,13 @@ pub(super) fn push(version: i64, item: Element) -> Element {
 }
 
 /// A push for a roster with shared contacts. These have no history, so a client with this version gets the whole roster.
-pub(crate) fn shared_push(number: i64, item: &RosterItem) -> Element {
+pub(crate) fn shared_push(version: impl Display, item: &RosterItem) -> Element {
     let element = if item.hidden {
         removed(&item.jid)
     } else {
         item_element(item)
     };
-    query(Some(&format!("push-{number}")), [element])
+    query(Some(&format!("push-{version}")), [element])
 }
 
 /// One interim push (RFC 6121 §2.6.3).

@@ -26,9 +26,10 @@ impl KnownVersions {
         *self == KnownVersions::default()
     }
 
-    /// Records the `ver` of a roster result or push. With shared contacts, it has a prefix or a suffix.
+    /// Records the `ver` of a roster result or push. With shared contacts, it has a prefix or a suffix. The push for a change of
+    /// a shared group names no stored version, and changes nothing here.
     pub fn note_roster(&mut self, version: &str) {
-        self.roster = number_in(version);
+        self.roster = number_in(version).or(self.roster);
     }
 
     /// Records the version that a push with this id leads to, if it names one.
@@ -38,5 +39,21 @@ impl KnownVersions {
         } else if let Some(version) = id.strip_prefix(BLOCK_LIST_PUSH) {
             self.block_list = number_in(version);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_of_a_shared_group_keeps_the_known_version() {
+        let mut known = KnownVersions::default();
+        known.note_roster("7-1234");
+        known.note_push("roster-push-t1800000000000000");
+        assert_eq!(known.roster, Some(7));
+
+        known.note_push("roster-push-8");
+        assert_eq!(known.roster, Some(8));
     }
 }
