@@ -209,9 +209,11 @@ pub trait Maintenance: Sql {
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error>;
 
     /// Rebuilds SQLite's search index if it has words of deleted messages. It works in short steps, and reads all texts.
+    /// It then empties the write-ahead log, unless a backup is reading that.
     async fn forget_deleted_words(&self, size: IndexSize) -> Result<(), Error>;
 
     /// Returns the space of deleted messages to the file system. It works in short steps, but can take a long time in total.
+    /// It empties SQLite's write-ahead log too.
     async fn reclaim_space(&self) -> Result<(), Error>;
 
     /// Deletes a batch of obsolete rows: the data of removed accounts, rooms and nodes, resend keys and room name reservations

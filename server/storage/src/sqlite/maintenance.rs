@@ -160,13 +160,15 @@ impl Maintenance for Sqlite {
     }
 
     async fn forget_deleted_words(&self, size: IndexSize) -> Result<(), Error> {
-        self.rebuild_search_index(size).await
+        self.rebuild_search_index(size).await?;
+        self.writer.truncate_log().await
     }
 
     async fn reclaim_space(&self) -> Result<(), Error> {
         while self.write(free_space::step).await? {
             tokio::time::sleep(RECLAIM_PAUSE).await;
         }
+        self.writer.truncate_log().await?;
         let path = self.config.path.clone();
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || reserve::create(&path)).await {
             tracing::info!(%error, "cannot reserve disk space for deletions on a full disk");

@@ -34,6 +34,9 @@ const EXIT_DISK_FAILED: i32 = 74;
 /// Pending texts are indexed after this long without a write.
 const INDEX_AFTER_IDLE: Duration = Duration::from_millis(100);
 
+/// How long writes wait for readers to leave the write-ahead log, so that it can be truncated.
+const TRUNCATE_TIMEOUT: Duration = Duration::from_millis(100);
+
 /// The state that the writer thread keeps between transactions.
 #[derive(Default)]
 pub(crate) struct WriterState {
@@ -44,6 +47,8 @@ pub(crate) struct WriterState {
     pub next_message: i64,
     /// An estimate of the message texts not yet in the full-text index. Indexing starts when it reaches `WORDS_STEP_TEXTS`.
     pub unindexed: u32,
+    /// Whether the write-ahead log is truncated after the current transaction.
+    should_truncate_log: bool,
 }
 
 /// The progress of a read or a write, which determines the error if its caller times out.
@@ -224,7 +229,7 @@ impl Writer {
         let waiting = Arc::new(AtomicU32::new(0));
         let (counter, record) = (waiting.clone(), damage.clone());
         let thread = spawn("sqlite-writer", move || {
-            write_loop(&connection, &receiver, &counter, &record)
+            write_loop(&connection, &receiver, &counter, &record, deadline)
         })?;
         Ok(Writer(Threads {
             sender: Mutex::new(Some(sender)),
@@ -275,6 +280,14 @@ impl Writer {
         answer.await.unwrap_or_else(|| Err(cancel_write(&stage)))
     }
 
+    /// Empties the write-ahead log, whose old pages still have deleted rows. A long reader, such as a backup, prevents that.
+    pub(crate) fn truncate_log(&self) -> Outcome<'_, ()> {
+        self.run(|_, state| {
+            state.should_truncate_log = true;
+            Ok(())
+        })
+    }
+
     pub(crate) fn waiting(&self) -> u32 {
         self.0.waiting.load(Ordering::Relaxed)
     }
@@ -297,6 +310,7 @@ fn write_loop(
     receiver: &Receiver<Box<dyn Write>>,
     waiting: &AtomicU32,
     damage: &DamageRecord,
+    busy_timeout: Duration,
 ) {
     let mut state = WriterState {
         // An earlier process may have left texts unindexed.
@@ -319,6 +333,13 @@ fn write_loop(
             if !connection.is_autocommit() {
                 drop(connection.execute_batch("ROLLBACK"));
             }
+        }
+        if std::mem::take(&mut state.should_truncate_log) {
+            drop(connection.busy_timeout(TRUNCATE_TIMEOUT));
+            if let Err(failure) = connection.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)") {
+                tracing::warn!(%failure, "cannot truncate the write-ahead log");
+            }
+            drop(connection.busy_timeout(busy_timeout));
         }
         for job in group {
             job.finish(outcome.clone());

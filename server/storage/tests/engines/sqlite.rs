@@ -106,6 +106,31 @@ async fn words_are_found_before_and_after_they_are_indexed() {
     s.close().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn maintenance_removes_deleted_text_from_the_log_unless_a_backup_reads_it() {
+    let (bench, directory) = start().await;
+    let s = &bench.storage;
+    let is_readable = || {
+        ["eider.db", "eider.db-wal"].into_iter().any(|name| {
+            // Closing the file in this process would release SQLite's locks.
+            let mut grep = std::process::Command::new("grep");
+            grep.args(["-q", "xylophone"]).arg(directory.file(name));
+            grep.status().expect("runs").success()
+        })
+    };
+    s.meta_set("secret", b"xylophone").await.expect("writes");
+    let backup = rusqlite::Connection::open(directory.file("eider.db")).expect("opens");
+    let begun = backup.execute_batch("BEGIN; SELECT count(*) FROM meta");
+    begun.expect("reads");
+    s.meta_remove("secret").await.expect("deletes");
+    s.reclaim_space().await.expect("does not wait");
+    assert!(is_readable());
+
+    backup.execute_batch("COMMIT").expect("ends");
+    s.reclaim_space().await.expect("runs");
+    assert!(!is_readable());
+}
+
 /// Any change of the index can start a merge, whose work FTS5 does not limit if most of its rows are deleted.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deletion_leaves_the_search_index_to_a_rebuild() {
