@@ -239,6 +239,33 @@ async fn a_later_account_of_the_same_name_is_kept() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failing_room_keeps_no_restored_account() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    server.add_accounts(&["carl".to_owned()], PASSWORD).await?;
+    let backup = backup_with_anna(&server).await?;
+    run(&server, "user erase anna@localhost --room-messages", "").await?;
+    run(&server, "user erase carl@localhost", "").await?;
+    server.terminate()?;
+    let restore = format!("restore --replace {}", backup.display());
+    run(&server, &restore, "").await?;
+
+    let file = server.directory.join("data/eider.sqlite");
+    let sql = "CREATE TRIGGER failing BEFORE UPDATE ON archive WHEN old.peer = 'anna@localhost'
+               BEGIN SELECT RAISE(ABORT, 'not yet'); END";
+    rusqlite::Connection::open(&file)?.execute_batch(sql)?;
+    server.run()?;
+    logged(&server, "erasures are unfinished", 1).await?;
+    let left = run(&server, "user list --names", "").await?;
+    ensure!(left == "bert@localhost\n", "{left}");
+    server.terminate()?;
+
+    rusqlite::Connection::open(&file)?.execute_batch("DROP TRIGGER failing")?;
+    server.run()?;
+    server.terminate()?;
+    has_no_traces(&file)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     let users = ["anna", "bert"].map(str::to_owned);

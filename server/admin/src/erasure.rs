@@ -93,6 +93,29 @@ impl Eraser {
         account: &Account,
         scope: Option<RoomScope>,
     ) -> Result<(bool, Retracted), Failure> {
+        self.revoke_jwts(config, account).await?;
+        let messages = self.retract(config, account, scope).await?;
+        Ok((self.remove(config, account, scope).await?, messages))
+    }
+
+    /// Like [`Eraser::delete`], but removes the account even if a room fails. The due entry finds the remaining messages again.
+    async fn delete_restored(
+        &self,
+        config: &Arc<Config>,
+        account: &Account,
+        scope: Option<RoomScope>,
+    ) -> Result<(), Failure> {
+        self.revoke_jwts(config, account).await?;
+        let retracted = self.retract(config, account, scope).await;
+        self.remove(config, account, scope).await?;
+        tracing::warn!(
+            account = account.jid(),
+            "erased an account again that a restore had brought back"
+        );
+        retracted.map(drop)
+    }
+
+    async fn revoke_jwts(&self, config: &Config, account: &Account) -> Result<(), Failure> {
         // An account that logs in with JWTs has the tokens issued so far revoked. This comes first, because its apps log in again
         // as soon as their sessions are closed.
         if config
@@ -101,6 +124,16 @@ impl Eraser {
         {
             Mark::TokensRevoked(account).set(&*self.storage).await?;
         }
+        Ok(())
+    }
+
+    /// Erases the account's room messages.
+    async fn retract(
+        &self,
+        config: &Arc<Config>,
+        account: &Account,
+        scope: Option<RoomScope>,
+    ) -> Result<Retracted, Failure> {
         let mut messages = Retracted::default();
         if let Some(scope) = scope {
             let rooms = self
@@ -124,6 +157,16 @@ impl Eraser {
             // Retract the messages without a reason, and also remove the sender from their tombstones.
             messages = retraction.run(None, true).await?;
         }
+        Ok(messages)
+    }
+
+    /// Deletes the account and all data that the rooms do not hold. Returns whether it existed.
+    async fn remove(
+        &self,
+        config: &Arc<Config>,
+        account: &Account,
+        scope: Option<RoomScope>,
+    ) -> Result<bool, Failure> {
         // This comes before the sessions are closed, so that each device learns of the erasure when it reconnects.
         log_out_for_erasure(&*self.storage, account).await?;
         // Leftovers are deleted before the account as well as after it, because removing the account is what purges deleted words
@@ -143,7 +186,7 @@ impl Eraser {
         let hooks = &self.changes.sessions.hooks;
         hooks.forget_creator(&*self.storage, &account.jid()).await?;
         components::forget_creator(&*self.storage, &account.jid()).await?;
-        Ok((existed, messages))
+        Ok(existed)
     }
 
     /// Deletes the rows that still refer to the account. The sweep deletes the data of all removed accounts and rooms. It runs to
@@ -226,18 +269,18 @@ impl Eraser {
     /// Erases the restored accounts, and only then clears the entries' due marks, so that a failed attempt is repeated.
     ///
     /// # Errors
-    /// If the database fails, or a room cannot be reached.
+    /// If the database fails, or a room cannot be reached. The other erasures are still applied.
     pub async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {
         let due = list::read(&*self.storage, true).await?;
+        let mut outcome = Ok(());
         for (account, _, scope) in restored_accounts(&*self.storage, &due).await? {
-            self.delete(config, &account, scope).await?;
-            tracing::warn!(
-                account = account.jid(),
-                "erased an account again that a restore had brought back"
-            );
+            let deleted = self.delete_restored(config, &account, scope).await;
+            outcome = outcome.and(deleted);
         }
-        self.erase_room_messages(config, &due).await?;
+        let in_rooms = self.erase_room_messages(config, &due).await;
         files::end_kept_of_erased(&*self.storage).await?;
+        outcome.and(in_rooms)?;
+
         for entry in &due {
             self.storage.erasure_finish(entry).await?;
         }
@@ -266,42 +309,26 @@ impl Eraser {
 
         let restored = DueErasures::parse(due);
         let mut digests = BTreeSet::new();
+        let mut outcome = Ok(());
         for (jid, mut sender) in senders::find(&*self.storage, config, &erasures).await? {
             let Ok(address) = BareJid::parse(&jid) else {
                 continue;
             };
-            let account = Account::of(&address);
-            let mut messages = 0;
-            // A restore also brings back the other leftovers of a removed account. They are found by the address alone, so they
-            // are deleted only if the name has had no later holder.
-            if let Some(Some(scope)) = restored.widest_since(&jid, sender.wrote_at) {
-                let holder = self
-                    .storage
-                    .account_login(&account.host, &account.localpart);
-                if holder.await?.is_none() {
-                    messages += self.delete(config, &account, Some(scope)).await?.1.messages;
-                }
+            let restored_scope = restored.widest_since(&jid, sender.wrote_at).flatten();
+            let mut own = erasures.of(&jid);
+            if !is_upgraded {
+                sender.is_waiting |= own.iter().any(|(_, scope)| scope.is_some());
+                own.clear();
             }
-            for (at, scope) in erasures.of(&jid) {
-                let Some(scope) = scope else { continue };
-                if is_upgraded {
-                    messages += self.retract_until(config, &address, scope, at).await?;
-                } else {
-                    sender.is_waiting = true;
-                }
-            }
-            if messages > 0 {
-                self.forget_deleted_words().await;
-                tracing::warn!(
-                    account = jid,
-                    messages,
-                    "erased the room messages of a removed account"
-                );
-            }
+            let erased = self
+                .erase_sender(config, &address, restored_scope, own)
+                .await;
+            outcome = outcome.and(erased);
             if sender.is_waiting {
                 digests.extend(erasures.salts.iter().map(|salt| list::digest(salt, &jid)));
             }
         }
+        outcome?;
 
         let (mut unfinished, finished): (Vec<String>, Vec<String>) =
             entries.iter().cloned().partition(|text| {
@@ -312,6 +339,45 @@ impl Eraser {
             unfinished.push(line);
         }
         waiting::update(&*self.storage, &unfinished, &finished).await
+    }
+
+    /// Erases the room messages of a removed account. `restored_scope` is that of a due erasure after its newest message.
+    async fn erase_sender(
+        &self,
+        config: &Arc<Config>,
+        address: &BareJid,
+        restored_scope: Option<RoomScope>,
+        erasures: Vec<(Timestamp, Option<RoomScope>)>,
+    ) -> Result<(), Failure> {
+        let account = Account::of(address);
+        let mut messages = 0;
+        // A restore also brings back the other leftovers of a removed account. They are found by the address alone, so they are
+        // deleted only if the name has had no later holder.
+        if restored_scope.is_some() {
+            let holder = self
+                .storage
+                .account_login(&account.host, &account.localpart);
+            if holder.await?.is_none() {
+                messages += self
+                    .delete(config, &account, restored_scope)
+                    .await?
+                    .1
+                    .messages;
+            }
+        }
+        for (at, scope) in erasures {
+            let Some(scope) = scope else { continue };
+            messages += self.retract_until(config, address, scope, at).await?;
+        }
+        if messages > 0 {
+            self.forget_deleted_words().await;
+            tracing::warn!(
+                account = address.as_str(),
+                messages,
+                "erased the room messages of a removed account"
+            );
+        }
+        Ok(())
     }
 
     /// Erases a sender's messages in the served rooms up to the time of its erasure, and returns their number.

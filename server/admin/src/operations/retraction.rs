@@ -170,7 +170,8 @@ pub(crate) struct Retraction<'a> {
 }
 
 impl Retraction<'_> {
-    /// Retracts the messages. With `erase`, it also removes the sender from their tombstones.
+    /// Retracts the messages. With `erase`, it also removes the sender from their tombstones, and a room that fails does not
+    /// keep it from the others.
     pub(crate) async fn run(
         &self,
         reason: Option<&str>,
@@ -181,6 +182,7 @@ impl Retraction<'_> {
             sender: sender.as_str().to_owned(),
             ..Retracted::default()
         };
+        let mut first_failure = None;
         for host in &self.config.hosts {
             if self.host.is_some_and(|only| only != host.name) {
                 continue;
@@ -222,12 +224,16 @@ impl Retraction<'_> {
                             done.messages
                         );
                         let failure = Failure::new(FailureKind::OutcomeUnknown, what);
-                        return Err(failure.hint("run the command again to retract the rest"));
+                        let failure = failure.hint("run the command again to retract the rest");
+                        if !erase {
+                            return Err(failure);
+                        }
+                        first_failure.get_or_insert(failure);
                     }
                     done.rooms += u64::from(messages > 0);
                 }
             }
         }
-        Ok(done)
+        first_failure.map_or(Ok(done), Err)
     }
 }
