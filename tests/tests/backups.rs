@@ -220,7 +220,8 @@ async fn a_directory_keeps_files_while_they_are_needed() -> Result<()> {
     logged(&server, FAILED, 1).await?;
     refused(&server, "restore --list", "cannot use backup.directory").await?;
     refused(&server, "backup", "cannot use backup.directory").await?;
-    ensure!(!directory.exists() && findings(&server)? == "backup-missing");
+    ensure!(!directory.exists() && findings(&server)?.contains("backup-missing"));
+    ensure!(findings(&server)?.contains("backup-revocations-unread"));
     fs::create_dir(&directory)?;
     let browser = Browser::new(&server, None)?;
     share(

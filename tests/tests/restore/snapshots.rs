@@ -1,9 +1,10 @@
 //! A server that starts from an old snapshot while its destination is away gets the later revocations when that is back.
 
 use anyhow::{Result, ensure};
-use eider_tests::harness::{Kind, Server};
+use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::load::scram::Hash;
 use eider_tests::scripts::client::{Client, Transport};
+use tokio::task::block_in_place;
 
 use super::contacts::pubsub;
 use super::{CONFIG, PASSWORD, file};
@@ -14,6 +15,8 @@ use crate::waiting::until;
 
 const ROLLING_BACK: &str = "rm -f data/eider.sqlite* data/erased-accounts data/revocations
                             cp snapshot/eider.sqlite* snapshot/revocations data";
+/// The record of a database that was last used long ago.
+const LONG_DOWNTIME: &str = r#"{"since":1,"unread":[]}"#;
 
 async fn until_logged(server: &Server, text: &str, count: usize) -> Result<()> {
     let is_logged = async || Ok(server.log_of_run().matches(text).count() >= count);
@@ -50,15 +53,20 @@ async fn start_behind(server: &Server) -> Result<()> {
     until("the revocation is in the data directory", is_copied).await
 }
 
-async fn revoked_and_rolled_back() -> Result<Server> {
-    let server = with_snapshot().await?;
+async fn revoke(server: &Server) -> Result<()> {
     for command in [
         "token remove leaked",
         "user passwd anna@localhost",
         "user erase erased@localhost",
     ] {
-        run(&server, command, "second-password\n").await?;
+        run(server, command, "second-password\n").await?;
     }
+    Ok(())
+}
+
+async fn revoked_and_rolled_back() -> Result<Server> {
+    let server = with_snapshot().await?;
+    revoke(&server).await?;
     shell(&server, None, ROLLING_BACK)?;
     start_behind(&server).await?;
     Ok(server)
@@ -127,6 +135,64 @@ async fn a_server_that_has_missed_nothing_keeps_running_and_sends_its_own() -> R
     assert_eq!(login, "success");
     ensure!(!server.log_of_run().contains("restarting"));
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn after_a_long_downtime_the_start_waits_for_the_destination() -> Result<()> {
+    let server = with_snapshot().await?;
+    revoke(&server).await?;
+    shell(&server, None, ROLLING_BACK)?;
+    shell(&server, None, "mv destination away")?;
+    let sql = "UPDATE meta SET value = ?1 WHERE key = 'backup_downtime'";
+    rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?
+        .execute(sql, [LONG_DOWNTIME.as_bytes()])?;
+
+    let server = std::sync::Arc::new(server);
+    let starting = server.clone();
+    let starting = tokio::task::spawn_blocking(move || starting.run());
+    until_logged(&server, "waiting up to 5 minutes", 1).await?;
+    ensure!(!server.log_of_run().contains("ready_ms"));
+    shell(&server, None, "mv away destination")?;
+    starting.await??;
+    ensure!(!server.log_of_run().contains("cannot read the erasures"));
+    check_revoked(&server).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_without_the_files_reads_the_destination_on_postgresql() -> Result<()> {
+    let cluster = Cluster::start(1, "")?;
+    let member = &*cluster.members[0];
+    let users = ["anna", "erased"].map(str::to_owned);
+    member.add_accounts(&users, PASSWORD).await?;
+    run(member, "token add leaked --scope accounts:read", "").await?;
+    let backup = member.directory.join("backup");
+    run(member, &format!("backup {}", backup.display()), "").await?;
+    let directory = member.directory.join("destination");
+    std::fs::create_dir(&directory)?;
+    member.change_config(&format!("backup.directory = '{}'", directory.display()))?;
+    run(member, "reload", "").await?;
+    revoke(member).await?;
+    let sent =
+        "test -s destination/*/erased-accounts && grep -q '\"token ' destination/*/revocations &&
+                grep -q '\"account .*anna' destination/*/revocations";
+    until("the records are sent", async || {
+        Ok(shell(member, None, sent).is_ok())
+    })
+    .await?;
+
+    // Like PostgreSQL's own tools, this restore sees neither the files nor the destination.
+    member.kill();
+    let dsn = cluster.database.database("restored")?;
+    member.change_config(&format!("storage.dsn = '{dsn}'"))?;
+    shell(
+        member,
+        None,
+        "rm -f data/erased-accounts data/revocations; mv destination away",
+    )?;
+    run(member, &format!("restore {}", backup.display()), "").await?;
+    shell(member, None, "mv away destination")?;
+    block_in_place(|| cluster.run(&[0]))?;
+    check_revoked(member).await
 }
 
 async fn anna(server: &Server) -> Result<Client> {

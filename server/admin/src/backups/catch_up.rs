@@ -1,8 +1,8 @@
-//! Takes over the destination's records from the [`downtime`] of a single server, whose disk may be an old snapshot.
+//! Takes over the destination's records from the [`downtime`] of a server or a cluster, whose database may be an old snapshot.
 //!
-//! A destination that fails must not stop the start. The server is then *behind*: it serves, keeps its revocations to itself, and
-//! tries again. If it finds that it has missed revocations, it applies them and restarts, which also ends the sessions and reloads
-//! the rooms and hosts that they concern.
+//! A destination that fails delays the start after a long downtime, but must not prevent it. The server is then *behind*: it
+//! serves, keeps its revocations to itself, and tries again. If it finds that it has missed revocations, it applies them and
+//! restarts, which also ends the sessions and reloads the rooms and hosts that they concern.
 
 use std::io;
 use std::path::Path;
@@ -10,13 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use eider_base::lifecycle::Lifecycle;
+use eider_base::{random, tasks};
 use eider_config::{Config, Sources};
 use eider_storage::{Error, Storage, Timestamp, identity};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::downtime::{self, Downtime};
+use super::downtime::{self, Downtime, RUNNING_INTERVAL};
 use super::write::{self, Source};
 use super::{TEMPORARY_PREFIX, blocking, cannot, holder, records};
 use crate::commands::{Answers, Commands, while_keeper};
@@ -26,8 +28,12 @@ use crate::{erasure, revocations};
 
 /// The database entry of a server that is behind: the time of the newest revocation that it knew before it began to serve.
 const BEHIND_KEY: &str = "backup_revocations_known_until";
+/// The database entry that changes when a member has applied missed revocations, so that the other members restart too.
+const MISSED_KEY: &str = "backup_revocations_missed";
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// A server whose backup disk has died in a power cut must come back without its operator.
+const HOLD_TIMEOUT: Duration = Duration::from_mins(5);
 const RETRY_TIMEOUT: Duration = Duration::from_mins(5);
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -35,8 +41,14 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Whether the attempt at this process's start has failed.
 static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
-fn reads_destination(config: &Config) -> bool {
-    !config.cluster.is_on() && config.backup.has_destination()
+/// The times whose records the database may lack.
+async fn unread_times(storage: &dyn Storage, config: &Config) -> Result<Downtime, Error> {
+    let times = Downtime::read(storage).await?;
+    Ok(if config.cluster.is_on() {
+        times.of_cluster()
+    } else {
+        times
+    })
 }
 
 async fn known_until(storage: &dyn Storage) -> Result<Option<Timestamp>, Error> {
@@ -46,8 +58,8 @@ async fn known_until(storage: &dyn Storage) -> Result<Option<Timestamp>, Error> 
 }
 
 /// Whether the server has started without the destination's records, and has not read them since.
-pub(super) async fn is_behind(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
-    Ok(reads_destination(config) && known_until(storage).await?.is_some())
+pub(crate) async fn is_behind(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
+    Ok(config.backup.has_destination() && known_until(storage).await?.is_some())
 }
 
 async fn mark_behind(storage: &dyn Storage, config: &Config) -> Result<(), Error> {
@@ -65,7 +77,7 @@ async fn fetch(source: &Source<'_>, directory: &Path) -> Result<(), Failure> {
     // This fails for a disk that is not mounted, which would seem to have no records.
     holder::destination_doubt(source, &destination).await?;
     let database = identity::id(source.storage).await?;
-    let times = Downtime::read(source.storage).await?;
+    let times = unread_times(source.storage, source.config).await?;
     let fetched = records::fetch_all(&destination, &database, directory, &times).await?;
     for warning in fetched.warnings {
         tracing::warn!("{warning}");
@@ -93,6 +105,12 @@ async fn take_over(
         let applied = missed::apply(storage, config, fetched, known_until).await;
         let failed = |error| cannot("apply the revocations")(io::Error::other(error));
         has_missed = applied.map_err(failed)?;
+    } else if config.cluster.is_on() {
+        // Once the database counts as caught up, other members serve without reading the destination.
+        revocations::apply_at_start(storage, config).await?;
+    }
+    if has_missed && config.cluster.is_on() {
+        storage.meta_set(MISSED_KEY, &random::bytes::<16>()).await?;
     }
     downtime::caught_up(storage).await?;
     storage.meta_remove(BEHIND_KEY).await?;
@@ -127,13 +145,53 @@ async fn attempt(
     result
 }
 
-/// Makes the first attempt, before the server applies its revocations and accepts logins.
-pub async fn at_start(storage: &dyn Storage, config: &Config) {
+/// Whether this member joins a running cluster that has read everything.
+async fn is_up_to_date(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
+    let has_no_downtime = unread_times(storage, config).await?.is_empty();
+    Ok(has_no_downtime && known_until(storage).await?.is_none())
+}
+
+/// Makes one attempt, or after a long downtime repeats it for [`HOLD_TIMEOUT`].
+async fn hold_start(
+    storage: &dyn Storage,
+    config: &Config,
+    lifecycle: &Lifecycle,
+) -> Result<(), Failure> {
+    let deadline = Instant::now() + HOLD_TIMEOUT;
+    let mut pause = FIRST_PAUSE;
+    loop {
+        if is_up_to_date(storage, config).await? {
+            // If this member becomes the keeper, the time before its start must not count as a downtime.
+            return Ok(downtime::caught_up(storage).await?);
+        }
+        let Err(failure) = attempt(storage, config, None, START_TIMEOUT).await else {
+            return Ok(());
+        };
+        if Instant::now() >= deadline || !Downtime::read(storage).await?.is_long() {
+            return Err(failure);
+        }
+
+        if pause == FIRST_PAUSE {
+            let phase = "waiting up to 5 minutes for the backup destination, in case the database is an old snapshot";
+            tracing::warn!(problem = failure.what, "{phase}");
+            lifecycle.begin(phase.to_owned());
+        }
+        let stop = lifecycle.soft_stop();
+        if stop.run_until_cancelled(sleep(pause)).await.is_none() {
+            return Err(failure);
+        }
+        pause = PAUSE_MAX.min(pause * 2);
+    }
+}
+
+/// Reads the destination before the server applies its revocations and accepts logins.
+pub async fn at_start(shared: &Arc<dyn Storage>, config: &Config, lifecycle: &Lifecycle) {
     downtime::started();
-    if !reads_destination(config) {
+    if !config.backup.has_destination() {
         return;
     }
-    let Err(failure) = attempt(storage, config, None, START_TIMEOUT).await else {
+    let storage = &**shared;
+    let Err(failure) = Box::pin(hold_start(storage, config, lifecycle)).await else {
         return;
     };
     tracing::warn!(
@@ -144,6 +202,36 @@ pub async fn at_start(storage: &dyn Storage, config: &Config) {
     if let Err(error) = mark_behind(storage, config).await {
         tracing::warn!(%error, "cannot record that the revocations beside the backups are unread");
     }
+    if config.cluster.is_on() {
+        let before = storage.meta_get(MISSED_KEY).await.unwrap_or_default();
+        let watching = restart_if_missed(shared.clone(), before, lifecycle.clone());
+        let stop = lifecycle.soft_stop().clone();
+        tasks::spawn(stop.run_until_cancelled_owned(watching));
+    }
+}
+
+/// Waits until any member has caught up, and restarts this one if [`MISSED_KEY`] has changed.
+async fn restart_if_missed(
+    storage: Arc<dyn Storage>,
+    before: Option<Vec<u8>>,
+    lifecycle: Lifecycle,
+) {
+    loop {
+        sleep(PAUSE_MAX).await;
+        if matches!(known_until(&*storage).await, Ok(None))
+            && let Ok(now) = storage.meta_get(MISSED_KEY).await
+        {
+            if now != before {
+                restart(&lifecycle);
+            }
+            return;
+        }
+    }
+}
+
+fn restart(lifecycle: &Lifecycle) {
+    tracing::warn!("restarting, because the server has been serving with revoked access");
+    lifecycle.restart();
 }
 
 /// Repeats a failed first attempt until it succeeds, or this future is dropped.
@@ -152,20 +240,32 @@ pub fn run(answers: watch::Receiver<Answers>) -> BoxFuture<'static, ()> {
 }
 
 async fn keep_trying(commands: Arc<Commands>) {
+    let storage = &*commands.storage;
+    // The server may also be behind from an earlier run, and get its destination back by a reload.
+    if HAS_FAILED.load(Ordering::Relaxed) || !matches!(known_until(storage).await, Ok(None)) {
+        retry(&commands).await;
+    }
+
+    // A member that starts later can fail too.
+    while commands.config.get().cluster.is_on() {
+        sleep(RUNNING_INTERVAL).await;
+        let config = commands.config.get();
+        if matches!(is_behind(storage, &config).await, Ok(true)) {
+            retry(&commands).await;
+        }
+    }
+}
+
+async fn retry(commands: &Commands) {
     let (Some(live), storage) = (&commands.live, &*commands.storage) else {
         return;
     };
-    // The server may also be behind from an earlier run, and get its destination back by a reload.
-    if !HAS_FAILED.load(Ordering::Relaxed) && matches!(known_until(storage).await, Ok(None)) {
-        return;
-    }
-
     let mut pause = FIRST_PAUSE;
     let has_missed = loop {
         sleep(pause).await;
         pause = PAUSE_MAX.min(pause * 2);
         let config = commands.config.get();
-        if !reads_destination(&config) || mark_behind(storage, &config).await.is_err() {
+        if !config.backup.has_destination() || mark_behind(storage, &config).await.is_err() {
             continue;
         }
         let sources = Some(live.reloader.sources());
@@ -176,7 +276,6 @@ async fn keep_trying(commands: Arc<Commands>) {
     };
     tracing::info!("read the erasures and revocations beside the backups");
     if has_missed {
-        tracing::warn!("restarting, because the server has been serving with revoked access");
-        live.lifecycle.restart();
+        restart(&live.lifecycle);
     }
 }

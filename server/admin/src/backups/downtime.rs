@@ -1,9 +1,10 @@
-//! The times in which a single server was not running, as far as its database knows.
+//! The times in which a single server or a whole cluster was not running, as far as its database knows.
 //!
 //! Only for those does it take over the destination's records. For an old snapshot, that is all the time since it was taken. A
 //! record from a time in which the server was running is either its own, or a clone's.
 
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use eider_base::clock;
 use eider_storage::{Error, Storage, Timestamp};
@@ -12,6 +13,10 @@ use serde::{Deserialize, Serialize};
 /// The database entry with the [`Downtime`], as JSON.
 const KEY: &str = "backup_downtime";
 const UNREAD_MAX: usize = 32;
+/// How often a single server, or a cluster's keeper, records that it is running.
+pub(super) const RUNNING_INTERVAL: Duration = Duration::from_secs(60);
+/// A downtime up to this length is taken for a restart.
+const RESTART_SECONDS: u64 = 600;
 
 /// When this process began to serve.
 static STARTED: OnceLock<i64> = OnceLock::new();
@@ -29,6 +34,24 @@ impl Downtime {
     pub fn contains(&self, at: Timestamp) -> bool {
         let mut unread = self.unread.iter();
         at.0 > self.since || unread.any(|(from, to)| (*from..=*to).contains(&at.0))
+    }
+
+    /// Whether the database is known to have been out of use for longer than a restart takes, so that it may be a snapshot.
+    pub fn is_long(&self) -> bool {
+        (1..clock::timestamp().minus_seconds(RESTART_SECONDS).0).contains(&self.since)
+    }
+
+    /// Leaves out the time since the keeper's last record if that is recent, because the cluster is then still running.
+    pub fn of_cluster(mut self) -> Downtime {
+        let recent = clock::timestamp().minus_seconds(2 * RUNNING_INTERVAL.as_secs());
+        if self.since > recent.0 {
+            self.since = i64::MAX;
+        }
+        self
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.since == i64::MAX && self.unread.is_empty()
     }
 
     fn note_running(&mut self, started: i64, now: i64) {
@@ -61,7 +84,8 @@ pub(super) fn started() -> i64 {
 
 /// Records that the data directory has the records of all downtimes so far.
 pub(super) async fn caught_up(storage: &dyn Storage) -> Result<(), Error> {
-    let (since, unread) = (started(), Vec::new());
+    // A keeper that has started later must not take the time until then for a downtime.
+    let (since, unread) = (started().max(clock::timestamp().0), Vec::new());
     Downtime { since, unread }.save(storage).await
 }
 
@@ -75,6 +99,22 @@ pub(super) async fn note_running(storage: &dyn Storage) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_running_cluster_has_no_downtime_and_a_restart_is_not_long() {
+        for (seconds, is_running, is_long) in
+            [(70, true, false), (300, false, false), (900, false, true)]
+        {
+            let since = clock::timestamp().minus_seconds(seconds).0;
+            let downtime = Downtime {
+                since,
+                unread: Vec::new(),
+            };
+            assert_eq!(downtime.is_long(), is_long);
+            assert_eq!(downtime.of_cluster().is_empty(), is_running);
+        }
+        assert!(!Downtime::default().is_long());
+    }
 
     #[test]
     fn a_downtime_is_remembered_until_its_records_are_read() {

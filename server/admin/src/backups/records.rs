@@ -14,7 +14,7 @@ use eider_uploads::store::{Files, Keys};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
-use super::downtime::{self, Downtime};
+use super::downtime::{self, Downtime, RUNNING_INTERVAL};
 use super::schedule::destination_name;
 use super::store::{Scratch, Store};
 use super::write::{self, Source};
@@ -29,8 +29,6 @@ const BYTES_PER_SECOND: u64 = 256 << 10;
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// How long a stopping server waits for the destination.
 const LAST_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often a single server records that it is running.
-const RUNNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The version of each record that this process has last sent, and where to. It is locked while one is sent.
 static SENT: Mutex<BTreeMap<Record, (String, Version)>> = Mutex::const_new(BTreeMap::new());
@@ -236,8 +234,7 @@ pub(super) async fn follow(source: &Source<'_>, config: &ConfigWatch) {
 }
 
 async fn note_running(storage: &dyn Storage, config: &Config) {
-    if !config.cluster.is_on()
-        && config.backup.has_destination()
+    if config.backup.has_destination()
         && let Err(error) = downtime::note_running(storage).await
     {
         // The health check reports a database that is away.
@@ -295,10 +292,11 @@ async fn send_last(
 
 /// Sends the latest changes before a single server closes the database. In a cluster, the next keeper sends them.
 pub async fn send_before_closing(storage: &dyn Storage, config: &Config, sources: &Sources) {
+    if config.cluster.is_on() {
+        return;
+    }
     let _ = timeout(LAST_TIMEOUT, note_running(storage, config)).await;
-    if !config.cluster.is_on()
-        && let Ok(Err(failure)) =
-            timeout(LAST_TIMEOUT, send_last(storage, config, Some(sources))).await
+    if let Ok(Err(failure)) = timeout(LAST_TIMEOUT, send_last(storage, config, Some(sources))).await
     {
         tracing::warn!("{failure}");
     }

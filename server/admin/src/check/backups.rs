@@ -50,10 +50,19 @@ const REPLACED: Kind = Kind {
     remedy: "delete it, unless you still need it as a fallback, or for the messages that a backup lacked",
 };
 
+const UNREAD: Kind = Kind {
+    id: "backup-revocations-unread",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the server has not read the erasures and revocations in the backup destination since its start",
+    effect: "if the database is an old snapshot, revoked passwords and tokens work, and erased accounts are back",
+    remedy: "make the destination reachable; the log has the reason, and the server tries again by itself",
+};
+
 /// How long the operator may need a replaced database to check the new one.
 const REPLACED_SECONDS: u64 = 8 * 86_400;
 
-pub const KINDS: &[&Kind] = &[&MISSING, &SAME_DISK, &VERSIONED, &REPLACED];
+pub const KINDS: &[&Kind] = &[&MISSING, &SAME_DISK, &VERSIONED, &REPLACED, &UNREAD];
 
 pub fn finding(protection: Protection) -> Option<Finding> {
     match protection {
@@ -63,9 +72,16 @@ pub fn finding(protection: Protection) -> Option<Finding> {
     }
 }
 
-pub(super) async fn check(server: &dyn Server) -> Option<Finding> {
+pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     // Other checks report a database that cannot be used.
-    finding(server.call(BackupStatus {}).await.ok()?.protection)
+    let Ok(status) = server.call(BackupStatus {}).await else {
+        return Vec::new();
+    };
+    let mut findings = Vec::from_iter(finding(status.protection));
+    if status.has_unread_revocations {
+        findings.push(UNREAD.finding(&[]));
+    }
+    findings
 }
 
 /// Only the operator can tell whether a replaced database is still needed, so Eider does not delete it.

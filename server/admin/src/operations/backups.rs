@@ -6,6 +6,7 @@ use eider_xmpp::datetime;
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation};
+use crate::backups::catch_up;
 use crate::backups::write::{self, BackupWritten, Source};
 use crate::monitoring::backups::{self, BackupState, Schedule};
 use crate::protocol::Failure;
@@ -44,6 +45,9 @@ pub struct BackupSummary {
     pub protection: Protection,
     /// When the last one was written.
     pub written_at: Option<String>,
+    /// Whether the server has started without the destination's erasures and revocations, and has not read them since.
+    #[serde(default)]
+    pub has_unread_revocations: bool,
 }
 
 /// What a command backs up. `files` is the context's upload store.
@@ -110,6 +114,7 @@ impl Operation for BackupStatus {
         Ok(BackupSummary {
             protection,
             written_at: written.map(|at| datetime::format(at.0)),
+            has_unread_revocations: catch_up::is_behind(storage, config).await?,
         })
     }
 }
