@@ -37,7 +37,7 @@ use std::time::Duration;
 use eider_base::metrics::{HostCounters, Metrics};
 use eider_base::tasks;
 use eider_base::trace::Tracer;
-use eider_config::{Action, Config, ConfigWatch, Feature};
+use eider_config::{Action, Config, ConfigWatch, Feature, ListenerKind};
 use eider_core::messages::writer::Writer;
 use eider_core::presence::Presence;
 use eider_core::sessions::control::{Control, MovePreparation, Resume};
@@ -246,10 +246,15 @@ impl Session {
         }
     }
 
-    /// Whether an access rule would refuse this session's login now. Without a known address, the next resumption decides.
+    /// Whether an access rule would refuse this session's connection or login now. Without a known address, the next resumption
+    /// decides.
     fn is_login_denied(&self) -> bool {
         let subject = self.identity.subject(self.handle.peer());
-        subject.address.is_some() && !self.parts.policy.allows(Action::Login, &subject)
+        let policy = &self.parts.policy;
+        subject.address.is_some_and(|address| {
+            policy.denial(ListenerKind::C2s, address).is_some()
+                || !policy.allows(Action::Login, &subject)
+        })
     }
 
     /// Whether the session's host is still configured.

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::Shared;
-use crate::stream::{ComponentChannel, handshake, serve_as};
+use crate::stream::{ComponentChannel, Origin, handshake, serve_as};
 
 /// Starts a task for each configured outbound connection that has none.
 pub fn begin(shared: &Arc<Shared>, config: &Config) {
@@ -48,7 +48,7 @@ async fn keep_connected(shared: Arc<Shared>, target: (String, String)) {
             None => break,
             Some(Ok(Ok((channel, peer)))) => {
                 failures = 0;
-                serve_as(&shared, component, channel, peer, true).await;
+                serve_as(&shared, component, channel, peer, Origin::Outgoing).await;
                 "the stream has ended".to_owned()
             }
             Some(Ok(Err(end))) => end.to_string(),

@@ -1,6 +1,6 @@
 //! Reads a component's stream. Its stanzas must come from its own domains, and are then routed like those of a remote server.
 
-use eider_config::{COMPONENTS, Config, ExternalComponent};
+use eider_config::{COMPONENTS, Config, ExternalComponent, ListenerKind};
 use eider_core::sessions::federation::Outbound;
 use eider_s2s::channel::{Reader, Relayed, StreamEnd};
 use eider_s2s::flow_control::InboundFlowControl;
@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::Shared;
 use crate::gateway::{Connection, Gateway};
+use crate::stream::Origin;
 
 /// The receiving side of one component connection.
 pub struct Reading<'a> {
@@ -21,6 +22,7 @@ pub struct Reading<'a> {
     component: ExternalComponent,
     gateway: &'a Gateway,
     connection: &'a Connection,
+    origin: Origin,
     has_sent_stanza: bool,
     /// The stanzas that were read and are not handled yet.
     pub intake: InboundFlowControl,
@@ -32,24 +34,33 @@ impl<'a> Reading<'a> {
         component: &ExternalComponent,
         gateway: &'a Gateway,
         connection: &'a Connection,
+        origin: Origin,
     ) -> Reading<'a> {
         Reading {
             shared,
             component: component.clone(),
             gateway,
             connection,
+            origin,
             has_sent_stanza: false,
             intake: InboundFlowControl::new(shared.parts.arrivals.clone()),
         }
     }
 
-    /// Applies reloaded names, secret and traffic class to the open stream.
+    /// Applies reloaded names, secret, access rules and traffic class to the open stream.
     fn reconfigure(&mut self, config: &Config) -> Result<(), StreamEnd> {
         let component = config.component(&self.component.name);
         let component = component.filter(|component| component.name == self.component.name);
         let component = component.ok_or(StreamCondition::HostGone)?;
         if component.secret != self.component.secret {
             let text = "the component's secret has changed";
+            return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
+        }
+        let (policy, address) = (&self.shared.parts.policy, self.connection.peer.ip());
+        if self.origin != Origin::Outgoing
+            && policy.denial(ListenerKind::Component, address).is_some()
+        {
+            let text = "the connection is not allowed by the access rules";
             return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
         }
         let class = component.class.as_deref().unwrap_or(COMPONENTS);

@@ -45,6 +45,17 @@ pub struct Accepted {
     pub has_tls: bool,
 }
 
+/// How a connection was opened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// By the component, to this member's listener.
+    Listener,
+    /// By the component, to another member, which has the socket and forwards the stream. Balancing can prefer the other kinds.
+    Forwarded,
+    /// By this server, so the access rules do not apply.
+    Outgoing,
+}
+
 pub type ComponentChannel = Channel<Box<dyn Bytes>>;
 
 /// Serves a connection to its end.
@@ -87,7 +98,12 @@ pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> 
         match begun {
             Ok(component) => {
                 channel.reader.set_limits(limits_after_login(&config));
-                serve_as(&shared, &component, channel, peer, permit.is_some()).await;
+                let origin = if permit.is_some() {
+                    Origin::Listener
+                } else {
+                    Origin::Forwarded
+                };
+                serve_as(&shared, &component, channel, peer, origin).await;
             }
             Err(end) => {
                 // `eider check` and load balancers disconnect without sending a header.
@@ -106,16 +122,15 @@ pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> 
     })
 }
 
-/// Serves an authenticated component until its stream ends. `is_local` is false if another member has the socket and forwards the
-/// stream; balancing can prefer local connections.
+/// Serves an authenticated component until its stream ends.
 pub async fn serve_as(
     shared: &Arc<Shared>,
     component: &ExternalComponent,
     mut channel: ComponentChannel,
     peer: SocketAddr,
-    is_local: bool,
+    origin: Origin,
 ) {
-    let end = run(shared, component, &mut channel, peer, is_local).await;
+    let end = run(shared, component, &mut channel, peer, origin).await;
     let closing = channel.writer.close_after(&end, &shared.parts.metrics);
     close_promptly(&shared.stop, Box::pin(closing)).await;
 }
@@ -204,15 +219,16 @@ async fn run(
     component: &ExternalComponent,
     channel: &mut ComponentChannel,
     peer: SocketAddr,
-    is_local: bool,
+    origin: Origin,
 ) -> StreamEnd {
     let name = component.name.as_str();
     let gateway = shared.gateway(component);
     let text = "replaced by a new connection for this component";
     let replaced = StreamError::with_text(StreamCondition::Conflict, text);
+    let is_local = origin != Origin::Forwarded;
     let connection = gateway.add_connection(component, peer, is_local, replaced);
     tracing::info!(%peer, name, "a component is connected");
-    let mut reading = Reading::new(shared, component, &gateway, &connection);
+    let mut reading = Reading::new(shared, component, &gateway, &connection, origin);
     let mut writing = Writing::new(shared, name, &gateway, &connection);
     let (reader, writer) = (&mut channel.reader, &mut channel.writer);
     let end = tokio::select! {

@@ -75,9 +75,14 @@ impl Policy {
         self.current.read().rules.may_log_in(account)
     }
 
+    /// The rule that denies connections from `address` to this kind of listener. Open connections ask after a reload.
+    pub fn denial(&self, listener: ListenerKind, address: IpAddr) -> Option<Denial> {
+        self.current.read().rules.denial(listener, address)
+    }
+
     /// Whether the rules let `peer` connect to this kind of listener. If not, the log names the rule.
     pub fn may_connect(&self, listener: ListenerKind, peer: SocketAddr) -> bool {
-        let denial = self.current.read().rules.denial(listener, peer.ip());
+        let denial = self.denial(listener, peer.ip());
         if let Some(error) = denial {
             // The log drops repetitions of one `error`, so a flood of connections does not fill it.
             tracing::warn!(%peer, %error, "a connection was refused");

@@ -47,6 +47,8 @@ pub struct Accepted {
 
 /// The authentication state of an incoming stream.
 pub struct Login {
+    /// The remote address, to which the access rules apply.
+    pub address: SocketAddr,
     /// The deadline for authenticating the first domain.
     pub deadline: Instant,
     /// The `from` domain of the current stream header.
@@ -90,7 +92,7 @@ async fn serve_after_tls(
     let negotiation = Box::pin(async {
         let (secured, connection) = secured.await?;
         match secured.serve_or_forward(shared, connection).await {
-            Ok((channel, peer)) => begin(shared, channel, peer, deadline).await.map(Ok),
+            Ok((channel, server)) => begin(shared, channel, server, peer, deadline).await.map(Ok),
             Err(to_forward) => Ok(Err(to_forward)),
         }
     });
@@ -112,10 +114,12 @@ async fn begin(
     shared: &Arc<Shared>,
     channel: Channel<Secure>,
     peer: Peer,
+    address: SocketAddr,
     deadline: Instant,
 ) -> Result<Box<Stream>, StreamEnd> {
     let mut stream = Box::new(Stream::new(shared, channel, peer));
     stream.login = Some(Login {
+        address,
         deadline,
         claimed: None,
         to: None,

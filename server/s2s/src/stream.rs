@@ -13,7 +13,7 @@ use eider_base::fault;
 use eider_base::fault::Point;
 use eider_base::lifecycle::{STOP_CLOSE_TIMEOUT, STOP_SILENCE_TIMEOUT, close_promptly};
 use eider_base::metrics::Counted;
-use eider_config::{Config, Direction};
+use eider_config::{Config, Direction, ListenerKind};
 use eider_core::sessions::federation::{InboundStreamEvent, Outbound};
 use eider_net::stream::limits_after_login;
 use eider_xmpp::element::Element;
@@ -308,6 +308,16 @@ impl Stream {
     /// Applies a reloaded configuration. Returns false if it forbids this stream.
     fn reconfigure(&mut self) -> bool {
         self.config = self.shared.config.borrow().clone();
+        if let Some(login) = &self.login
+            && let Some(error) = self
+                .shared
+                .policy
+                .denial(ListenerKind::S2s, login.address.ip())
+        {
+            tracing::info!(peer = %login.address, %error, "closing the stream of a remote server");
+            return false;
+        }
+
         let allowed = |proof, direction| self.peer.allowed(&self.shared, proof, direction);
         let proven = self.handle.incoming_proofs.lock().clone();
         let incoming = proven.iter().map(|p| allowed(p, Direction::Incoming));
