@@ -21,6 +21,12 @@ pub fn xmpp_addresses(certificate: &[u8]) -> Vec<String> {
     other_names(&certificate, XMPP_ADDR, UTF8_STRING)
 }
 
+/// The certificate's `notBefore` in Unix seconds, which is all that it tells of when it was issued.
+pub fn valid_from(certificate: &[u8]) -> Option<i64> {
+    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
+    Some(certificate.validity().not_before.timestamp())
+}
+
 /// The `SRVName` entries, as `_xmpp-server.example.org`, in lower case.
 pub(crate) fn service_names(certificate: &X509Certificate<'_>) -> Vec<String> {
     let mut names = other_names(certificate, SRV_NAME, IA5_STRING);

@@ -29,7 +29,7 @@ use acme::{Issued, Published};
 pub use certificate::{HostCertificate, covers, dns_names};
 pub use certificates::{CertificateSet, ascii};
 pub use choice::Origin;
-pub use client_identity::xmpp_addresses;
+pub use client_identity::{valid_from, xmpp_addresses};
 pub use config::ALPN_HTTP;
 use config::ConfigFactory;
 pub use directory::{Directory, IgnoredFile, UsableCertificate};

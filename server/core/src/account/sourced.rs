@@ -31,6 +31,7 @@ use eider_sources::oidc::ReplacedToken;
 use eider_sources::{AccountSources, Fault, Found, HostSource, Person, Sender};
 use eider_storage::{
     AccountId, AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
+    Timestamp,
 };
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
@@ -38,7 +39,7 @@ use futures_util::future::BoxFuture;
 
 use self::revocation::ErasedAt;
 use crate::account::cache::AccountCache;
-use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
+use crate::account::changes::{Account, AccountChanges, Change, Error, Mark, NewAccount};
 
 /// Tells an administrator what to do about [`binding::Binding::Mismatch`].
 pub const MISMATCH: &str = "the account may belong to an earlier user of this name in the source; \
@@ -331,6 +332,18 @@ impl SourcedAccounts {
 impl SourceAccounts for SourcedAccounts {
     fn sources(&self) -> &AccountSources {
         &self.sources
+    }
+
+    fn certificates_revoked_at<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Option<Timestamp>, eider_storage::Error>> {
+        Box::pin(async move {
+            let account = Account::of(account);
+            Mark::CertificatesRevoked(&account)
+                .get(&*self.changes.storage)
+                .await
+        })
     }
 
     /// Asks the source whether an account is still allowed, at a login in which the source had no part, such as one with a device

@@ -10,8 +10,8 @@ use std::time::Instant;
 use eider_base::metrics::LoginOutcome;
 use eider_base::random;
 use eider_config::Host;
-use eider_storage::LoginRecord;
-use eider_tls::xmpp_addresses;
+use eider_storage::{LoginRecord, Timestamp};
+use eider_tls::{valid_from, xmpp_addresses};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl::scram::downgrade_hash;
 use eider_xmpp::sasl::{self, ClientFirst, Failure, Mechanism, Plain, ScramError, ScramHash};
@@ -218,6 +218,16 @@ impl Negotiation<'_> {
         let login = self.check(&account).look_up().await?;
         match login {
             Some(mut login) => {
+                let revoked_at = self.parts.accounts.certificates_revoked_at(&account).await;
+                let revoked_at =
+                    revoked_at.map_err(|error| super::check::unavailable(&error, &account))?;
+                if revoked_at.is_some_and(|at| self.certificate_predates(at)) {
+                    tracing::warn!(%account, "login refused: the certificate is that of a removed account");
+                    return Err(Refusal::malformed(Failure::NotAuthorized)
+                        .account(&account)
+                        .into());
+                }
+
                 self.check(&account).confirm(&mut login).await?;
                 // The certificate's CA vouches for somebody who may never send her password.
                 if let Some(confirmation) = Confirmation::of(&self.config, &account, login.id) {
@@ -230,6 +240,16 @@ impl Negotiation<'_> {
                 .account(&account)
                 .into()),
         }
+    }
+
+    /// Whether the client certificate was valid before the second of `at`. A script may replace it within that second.
+    fn certificate_predates(&self, at: Timestamp) -> bool {
+        let certificate = self
+            .tls
+            .as_ref()
+            .and_then(|tls| tls.client_certificate.as_ref());
+        let start = certificate.and_then(|certificate| valid_from(certificate));
+        start.is_none_or(|seconds| seconds < at.0 / 1_000_000)
     }
 
     /// The accounts of this host that the client certificate names.

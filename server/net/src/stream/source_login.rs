@@ -50,6 +50,12 @@ pub trait SourceAccounts: Send + Sync {
         id: AccountId,
         token: ReplacedToken,
     ) -> BoxFuture<'a, Result<(), Fault>>;
+
+    /// When an earlier account of this name was removed, if that has revoked its client certificates.
+    fn certificates_revoked_at<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Option<eider_storage::Timestamp>, eider_storage::Error>>;
 }
 
 /// Why somebody whom the source knows gets no account.

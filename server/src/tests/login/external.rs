@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use eider_base::clock;
 use eider_config::Config;
+use eider_core::account::changes::{Account, AccountChanges, Change};
 use rcgen::{
     BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     OtherNameValue, SanType, date_time_ymd,
@@ -13,7 +15,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::version::{TLS12, TLS13};
 use tokio::net::TcpStream;
 
-use super::client::{Client, HEADER, Identity, PASSWORD, Server};
+use super::client::{Client, HEADER, Identity, PASSWORD, Server, credentials};
 
 /// A CA for client certificates.
 struct Authority {
@@ -40,10 +42,20 @@ impl Authority {
 
     /// The same, valid until the end of a year.
     fn issue_until(&self, addresses: &[&str], year: i32) -> Identity {
+        self.issue_with(addresses, |params| {
+            params.not_after = date_time_ymd(year, 12, 31);
+        })
+    }
+
+    fn issue_with(
+        &self,
+        addresses: &[&str],
+        change: impl FnOnce(&mut CertificateParams),
+    ) -> Identity {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(Vec::new()).expect("params");
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        params.not_after = date_time_ymd(year, 12, 31);
+        change(&mut params);
         for address in addresses {
             let value = OtherNameValue::Utf8String((*address).to_owned());
             let oid = vec![1, 3, 6, 1, 5, 5, 7, 8, 5];
@@ -124,6 +136,35 @@ async fn a_certificate_that_names_the_account_logs_in() {
             let login = server.logins.recv().await.expect("a login");
             assert_eq!(login.identity.account.as_str(), "juliet@localhost");
         }
+    }
+}
+
+#[tokio::test]
+async fn a_removed_accounts_certificate_does_not_open_the_next_one_of_that_name() {
+    let authority = Authority::new();
+    let server = Server::start(|config| authority.trust(config)).await;
+    let (storage, config) = (&server.parts.storage, server.parts.config.borrow().clone());
+    let changes = AccountChanges::without_running_server(storage.clone(), config.clone());
+    let account = Account {
+        localpart: "juliet".to_owned(),
+        host: "localhost".to_owned(),
+    };
+    let removed = changes.change(config, account, Change::Remove, None).await;
+    removed.expect("removed");
+
+    // The new certificate is older than the new account.
+    let new = authority.issue_with(&["juliet@localhost"], |params| {
+        params.not_before = clock::now().into();
+    });
+    let keys = credentials(PASSWORD);
+    let created = storage.account_create("localhost", "juliet", &keys, clock::timestamp(), &[]);
+    created.await.expect("a new account");
+
+    let old = authority.issue(&["juliet@localhost"]);
+    for (identity, answer) in [(old, "<not-authorized/>"), (new, "<success")] {
+        let (mut client, _) = open(&server, Some(identity)).await;
+        let reply = client.auth_raw("EXTERNAL", "=").await;
+        assert!(reply.contains(answer), "{reply}");
     }
 }
 

@@ -20,7 +20,7 @@ pub struct HashedMark {
 
 impl HashedMark {
     /// The marks that refuse something after their account is gone, as their keys name them.
-    pub const KINDS: [&str; 3] = ["banned", "held", "tokens"];
+    pub const KINDS: [&str; 4] = ["banned", "certificates", "held", "tokens"];
 
     /// The salts of a host's marks.
     ///

@@ -34,6 +34,9 @@ pub enum Mark<'a> {
     Enabled(&'a Account),
     /// The account's JWTs were last revoked, or the account was removed. Tokens that were issued until then are refused.
     TokensRevoked(&'a Account),
+    /// The account was removed from a host that accepts client certificates. Those that were valid by then are refused, also
+    /// after the name is released.
+    CertificatesRevoked(&'a Account),
     /// The user last logged out of the account page. Its earlier tickets and login forms are refused.
     LoggedOut(&'a Account),
     /// The account was removed while the room of a shared group had banned it. The ban itself is deleted with the account.
@@ -113,6 +116,7 @@ impl<'a> Mark<'a> {
             | Mark::Disabled(account)
             | Mark::Enabled(account)
             | Mark::TokensRevoked(account)
+            | Mark::CertificatesRevoked(account)
             | Mark::LoggedOut(account)
             | Mark::Banned(account)
             | Mark::FirstLink(account)
@@ -136,6 +140,7 @@ impl<'a> Mark<'a> {
             Mark::Disabled(account) => ("disabled", account),
             Mark::Enabled(account) => ("enabled", account),
             Mark::TokensRevoked(account) => ("tokens", account),
+            Mark::CertificatesRevoked(account) => ("certificates", account),
             Mark::LoggedOut(account) => ("page-logout", account),
             Mark::Banned(account) => ("banned", account),
             Mark::FirstLink(account) => ("first", account),
@@ -456,6 +461,9 @@ impl AccountChanges {
             Mark::Taken(account).clear(storage).await?;
         } else {
             Mark::Held(account).set(storage).await?;
+            if config.host(host).is_some_and(|host| host.external) {
+                Mark::CertificatesRevoked(account).set(storage).await?;
+            }
             // `Taken` holds the name after a restore, but lets a source or `user add` pass the rights on.
             if account.is_privileged(config) {
                 Mark::Held(account).keep_through_restores(storage).await?;
