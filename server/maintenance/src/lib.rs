@@ -13,6 +13,7 @@ mod deleted_chats;
 pub mod files;
 pub mod health;
 pub mod interrupted_uploads;
+mod old_bookmarks;
 mod old_listings;
 mod old_retractions;
 pub mod ownership;
@@ -30,7 +31,7 @@ use eider_config::{Config, ConfigWatch, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::automatic;
 use eider_core::automatic::{Pace, PaceWatch};
-use eider_core::peers::Peers;
+use eider_core::peers::{FeatureLevel, Peers};
 use eider_storage::{AccountId, Cause, Error, IndexSize, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -224,9 +225,17 @@ async fn forget_words_if_due(storage: &dyn Storage, due: &mut Instant) {
 /// Corrects what releases before 0.7.0 have stored.
 async fn correct_old_data(storage: &dyn Storage, config: &Config, peers: &Peers) {
     let withdrawn = old_listings::withdraw(storage, config, peers).await;
-    if withdrawn.is_ok() {
-        let applied = old_retractions::apply(storage, config, peers).await;
-        rows_or_warn("applying earlier retractions", applied.map(|()| 0));
+    // A member of 0.6.0 may store more of the same.
+    if withdrawn.is_ok() && peers.all_support(FeatureLevel::V0_7) {
+        let corrected = async {
+            // The progress of the retractions also records that the bookmarks are done.
+            if !old_retractions::has_begun(storage).await? {
+                old_bookmarks::make_private(storage).await?;
+            }
+            old_retractions::apply(storage, config).await
+        };
+        let corrected = corrected.await.map(|()| 0);
+        rows_or_warn("correcting earlier bookmarks and retractions", corrected);
     }
     rows_or_warn("withdrawing earlier listings in the user search", withdrawn);
 }

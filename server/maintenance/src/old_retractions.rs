@@ -7,7 +7,6 @@ use std::time::Duration;
 use eider_base::retry;
 use eider_config::Config;
 use eider_core::messages::retraction::apply_stored;
-use eider_core::peers::{FeatureLevel, Peers};
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
 };
@@ -40,14 +39,15 @@ pub(super) async fn is_done(storage: &dyn Storage) -> Result<bool, Error> {
     Ok(storage.meta_get(PROGRESS_KEY).await?.as_deref() == Some(DONE))
 }
 
-/// Continues the work for one round, unless it is done. It waits while a member may run a release that stores more of them.
-pub(super) async fn apply(
-    storage: &dyn Storage,
-    config: &Config,
-    peers: &Peers,
-) -> Result<(), Error> {
+/// Whether the work is done, or a round has stored its progress.
+pub(super) async fn has_begun(storage: &dyn Storage) -> Result<bool, Error> {
+    Ok(storage.meta_get(PROGRESS_KEY).await?.is_some())
+}
+
+/// Continues the work for one round, unless it is done. All members must have been upgraded.
+pub(super) async fn apply(storage: &dyn Storage, config: &Config) -> Result<(), Error> {
     let stored = storage.meta_get(PROGRESS_KEY).await?.unwrap_or_default();
-    if stored == DONE || !peers.all_support(FeatureLevel::V0_7) {
+    if stored == DONE {
         return Ok(());
     }
 

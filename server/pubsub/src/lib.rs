@@ -44,7 +44,7 @@ pub use form::NODE as NODE_FIELD;
 use futures_util::future::BoxFuture;
 pub use key_backup::NODES as KEY_BACKUP_NODES;
 pub use nodes::deletion_notification;
-pub use ownership::Authority;
+pub use ownership::{Authority, is_private_node};
 use prometheus_client::metrics::counter::Counter;
 use quota::Quotas;
 pub use recipients::Addressee;

@@ -6,6 +6,11 @@ use eider_xmpp::ns;
 
 use crate::config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
 
+/// Whether a PEP node holds bookmarks or read positions, which are not meant for contacts.
+pub fn is_private_node(node: &str) -> bool {
+    [ns::BOOKMARKS, ns::BOOKMARKS_OLD, ns::DISPLAYED].contains(&node)
+}
+
 /// The rights and limits that apply to one request.
 #[derive(Debug, Clone)]
 pub struct Authority {
@@ -48,7 +53,7 @@ impl Authority {
                 send_last_published_item: SendLast::Never,
                 ..defaults
             },
-            ns::BOOKMARKS_OLD => NodeConfig {
+            _ if is_private_node(node) => NodeConfig {
                 access_model: AccessModel::Whitelist,
                 ..defaults
             },

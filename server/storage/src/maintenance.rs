@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use crate::sql::{Sql, statement};
+use crate::sql::{Dialect, Sql, statement};
 use crate::{AccountId, Error, Location, Timestamp};
 
 /// The maximum number of steps in one transaction of a sweep. Each step deletes a batch of a removed account's or room's archive,
@@ -129,6 +129,37 @@ pub type Progress<'a> = &'a (dyn Fn(&str, u64) + Send + Sync);
 /// Server-wide values and operations on the whole database.
 #[async_trait]
 pub trait Maintenance: Sql {
+    /// Changes the access model of PEP nodes with these names from `presence` to `whitelist`, among the next `limit` nodes with
+    /// ids above `after`. Returns the last of those ids, or `None` if there are no more nodes.
+    async fn pubsub_hide_from_contacts(
+        &self,
+        names: &[String],
+        after: i64,
+        limit: u32,
+    ) -> Result<Option<i64>, Error> {
+        let sql = "SELECT id FROM (SELECT id FROM pubsub_node WHERE id > $1 ORDER BY id LIMIT $2) n ORDER BY id DESC LIMIT 1";
+        let rows = self.select(statement!(sql, after, limit)).await?;
+        let Some(last) = rows.first(|row| row.get::<i64>(0))? else {
+            return Ok(None);
+        };
+
+        let models = r#"'"access_model":"presence"', '"access_model":"whitelist"'"#;
+        let dialect = self.dialect();
+        let hidden = match dialect {
+            Dialect::Sqlite => format!("CAST(replace(CAST(config AS TEXT), {models}) AS BLOB)"),
+            Dialect::Postgres => {
+                format!("convert_to(replace(convert_from(config, 'UTF8'), {models}), 'UTF8')")
+            }
+        };
+        let sql = format!(
+            "UPDATE pubsub_node SET config = {hidden}, version = version + 1
+             WHERE id > $1 AND id <= $2 AND node {} AND service LIKE '%@%' AND config <> {hidden}",
+            dialect.is_among("$3")
+        );
+        self.execute(statement!(sql, after, last, names)).await?;
+        Ok(Some(last))
+    }
+
     /// Reads a server-wide value from the key-value table `meta`.
     async fn meta_get(&self, key: &str) -> Result<Option<Vec<u8>>, Error>;
 

@@ -15,7 +15,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use eider_config::Limits;
 use eider_import::record::{Item, Node, Subscription};
-use eider_pubsub::{AccessModel, Amount, KEY_BACKUP_NODES, NodeConfig, pep_items_max};
+use eider_pubsub::{
+    AccessModel, Amount, KEY_BACKUP_NODES, NodeConfig, is_private_node, pep_items_max,
+};
 use eider_storage::{
     Cause, Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode, PubsubRelation,
     PubsubRetention, Storage, Timestamp,
@@ -71,6 +73,10 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
                 "the value of {var} is invalid, so it has the default"
             )),
         }
+    }
+    // This is the default of a node that an app has created without options, and bookmarks contain the passwords of rooms.
+    if is_private_node(&name) && config.access_model == AccessModel::Presence {
+        config.access_model = AccessModel::Whitelist;
     }
     let mut values = vec![(Key::Node(name.clone()), Some(encode(&config)))];
     for (jid, affiliation) in &node.affiliations {
