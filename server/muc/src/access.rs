@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use eider_base::errors::storage_error;
 use eider_config::{Config, Host};
 use eider_core::account::cache::AccountCache;
-use eider_core::account::reach::{self, PrivacyList};
+use eider_core::account::reach::PrivacyList;
 use eider_core::added_by::AddedBy;
 use eider_core::conversations::{Group, ReadableRoom};
 use eider_core::spec::Component;
@@ -188,21 +188,12 @@ impl Access<'_> {
         accounts: &AccountCache,
         user: &BareJid,
     ) -> Result<bool, Error> {
-        if self.affiliations.owners.is_empty() || is_of_same_host(self.jid, user) {
+        if is_of_same_host(self.jid, user) {
             return Ok(false);
         }
-        for owner in &self.affiliations.owners {
-            // An owner of the user's own domain, or one who is not a local account, never excludes her.
-            let account = match BareJid::parse(owner) {
-                Ok(owner) if owner.domain() != user.domain() => accounts.load_local(&owner).await?,
-                _ => None,
-            };
-            let verdict = account.map(|account| account.check(&user.to_jid(), PrivacyList::Skip));
-            if verdict != Some(Err(reach::Refusal::ContactPolicy)) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        accounts
+            .owners_exclude(&self.affiliations.owners, user)
+            .await
     }
 
     /// Whether all rules let a user who is not an occupant get the room's messages.

@@ -48,7 +48,7 @@ pub struct Rights {
     pub groups: Vec<String>,
     /// The entity's explicit subscription to the node.
     pub subscription: SubscriptionState,
-    /// Whether the account blocks the entity (XEP-0191).
+    /// Whether the account blocks the entity (XEP-0191), or the contact policies of all owners exclude it.
     pub blocked: bool,
     /// The ids of the entity's subscriptions. PEP subscriptions have none.
     pub subids: Vec<String>,

@@ -130,6 +130,7 @@ impl Engine {
             if sole.is_some_and(|owner| (jid.bare() == *owner) != is_owner) {
                 return Err(Problem::NotAcceptable);
             }
+            self.check_grant(call, jid, *affiliation).await?;
         }
         wanted.retain(|(jid, _)| call.authority.sole_owner != Some(jid.bare()));
         let relations: Vec<_> = wanted

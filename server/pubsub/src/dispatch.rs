@@ -267,17 +267,17 @@ impl Engine {
         if call.authority.is_owner(&bare) {
             return Ok(as_contact);
         }
+        // For an outsider, the same query also finds the owners.
+        let is_outsider = call.is_outsider(entity);
         let affiliations = self.storage.pubsub_affiliations(
             call.service.as_str(),
             Some(&node.name),
-            Some(bare.as_str()),
+            (!is_outsider).then_some(bare.as_str()),
         );
-        let affiliation = affiliations
-            .await?
-            .first()
-            .map_or(Affiliation::None, |found| {
-                Affiliation::from_word(&found.state).unwrap_or(Affiliation::None)
-            });
+        let affiliations = affiliations.await?;
+        let is_excluded = is_outsider && self.excludes(&affiliations, &bare).await?;
+        let own = affiliations.iter().find(|row| row.jid == bare.as_str());
+        let affiliation = own.and_then(|row| Affiliation::from_word(&row.state));
         let (mut subscription, mut subids) = (SubscriptionState::None, Vec::new());
         // Subscriptions of both the bare and the full JID count. If any of them is `Subscribed`, that is the entity's state.
         let resource = Some(entity).filter(|jid| !jid.is_bare());
@@ -293,9 +293,10 @@ impl Engine {
         }
         subids.retain(|id| !id.is_empty());
         Ok(Rights {
-            affiliation,
+            affiliation: affiliation.unwrap_or(Affiliation::None),
             subscription,
             subids,
+            blocked: as_contact.blocked || is_excluded,
             ..as_contact
         })
     }

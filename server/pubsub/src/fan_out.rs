@@ -83,6 +83,8 @@ struct EventContext<'a> {
     /// The node that the event is about. Here its `owners` include the service's administrators.
     subject: Subject,
     admins: Vec<BareJid>,
+    /// The subscribers of this page whom the owners' contact policies exclude.
+    excluded: BTreeSet<String>,
     /// `None` for an event that sends nothing, and only has the subscriptions rechecked.
     message: Option<Stanza>,
     /// Whether the event is about items rather than nodes. A subscription to a collection can be limited to either kind.
@@ -162,6 +164,9 @@ impl Engine {
             page.retain(|recipient| recipient.jid() != last);
         }
         let admins = notifier.admins(&event.service);
+        let excluded = self
+            .excluded_recipients(&event.service, &admins, &subject, &page)
+            .await?;
         subject.owners.extend(admins.iter().cloned());
         let has_event = |names: &[&str]| {
             message
@@ -172,6 +177,7 @@ impl Engine {
             admits_all: admits_all(&subject.config),
             subject,
             admins,
+            excluded,
             is_about_items: has_event(&["items", "purge"]),
             is_deletion: has_event(&["delete"]),
             message,
@@ -205,6 +211,7 @@ impl Engine {
             page.chunk_by(|a, b| a.jid() == b.jid()).collect();
         // Skip the subscribers who were notified before an interruption.
         remaining.retain(|subscriptions| !progress.includes(subscriptions[0].jid()));
+        remaining.retain(|subscriptions| !context.excluded.contains(subscriptions[0].jid()));
         let mut attempts = 0;
         while attempts < ATTEMPTS_MAX {
             let failed = self.notify_once(context, &remaining, notifier, token).await;

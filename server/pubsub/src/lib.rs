@@ -10,6 +10,7 @@ mod affiliations;
 mod authorization;
 mod collections;
 mod config;
+mod contact_policies;
 mod deletions;
 mod disco;
 mod dispatch;
@@ -87,6 +88,13 @@ pub trait Audience: Send + Sync {
         &'a self,
         account: &'a BareJid,
     ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>>;
+
+    /// Whether there are owners, and all their contact policies exclude `other`.
+    fn owners_exclude<'a>(
+        &'a self,
+        owners: &'a BTreeSet<String>,
+        other: &'a BareJid,
+    ) -> BoxFuture<'a, Result<bool, eider_storage::Error>>;
 
     /// The groups in the account's roster.
     fn groups<'a>(

@@ -396,6 +396,7 @@ impl Engine {
             return Ok(());
         }
         if let Some(message) = self.last_item_notification(call, node).await? {
+            let to = self.without_excluded(call, node, to).await?;
             push_notice(answer, to, message);
         }
         Ok(())

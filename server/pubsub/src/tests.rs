@@ -118,6 +118,14 @@ impl Audience for World {
         })
     }
 
+    fn owners_exclude<'a>(
+        &'a self,
+        _: &'a BTreeSet<String>,
+        _: &'a BareJid,
+    ) -> BoxFuture<'a, Result<bool, eider_storage::Error>> {
+        Box::pin(std::future::ready(Ok(false)))
+    }
+
     fn groups<'a>(
         &'a self,
         _: &'a BareJid,

@@ -3,14 +3,16 @@
 //! Four rules apply: the account's contact policy, the barriers of the hosts, its block list (XEP-0191) and its privacy lists
 //! (XEP-0016). Every route asks [`CachedAccount::check`]. A route that deliberately ignores a rule matches on the [`Refusal`].
 
+use std::collections::BTreeSet;
+
 use eider_base::errors::separated;
 use eider_config::Feature;
 use eider_xmpp::error::StanzaError;
-use eider_xmpp::jid::Jid;
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::payload::privacy::{Traffic, denied};
 
-use super::cache::CachedAccount;
+use super::cache::{AccountCache, CachedAccount};
 use super::privacy::CachedLists;
 use crate::sessions::{SessionHandle, Sessions};
 
@@ -46,6 +48,31 @@ pub enum PrivacyList<'a> {
     /// XEP-0016 §2.2: the list of the session that has this address of the account. Without such a session, the stanza is refused
     /// if all sessions that could get it refuse it, or, if there are none, if the default list does.
     At(&'a Sessions, &'a Jid, Traffic),
+}
+
+impl AccountCache {
+    /// Whether a room or a pubsub node has owners, and all their contact policies exclude the user.
+    ///
+    /// # Errors
+    /// If an owner's account cannot be read.
+    pub async fn owners_exclude(
+        &self,
+        owners: &BTreeSet<String>,
+        user: &BareJid,
+    ) -> Result<bool, eider_storage::Error> {
+        for owner in owners {
+            // An owner of the user's own domain, or one who is not a local account, never excludes her.
+            let account = match BareJid::parse(owner) {
+                Ok(owner) if owner.domain() != user.domain() => self.load_local(&owner).await?,
+                _ => None,
+            };
+            let verdict = account.map(|account| account.check(&user.to_jid(), PrivacyList::Skip));
+            if verdict != Some(Err(Refusal::ContactPolicy)) {
+                return Ok(false);
+            }
+        }
+        Ok(!owners.is_empty())
+    }
 }
 
 impl CachedAccount {

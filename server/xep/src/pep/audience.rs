@@ -126,6 +126,14 @@ impl Audience for Accounts {
         })
     }
 
+    fn owners_exclude<'a>(
+        &'a self,
+        owners: &'a BTreeSet<String>,
+        other: &'a BareJid,
+    ) -> BoxFuture<'a, Result<bool, eider_storage::Error>> {
+        Box::pin(self.cache.owners_exclude(owners, other))
+    }
+
     fn groups<'a>(
         &'a self,
         account: &'a BareJid,
