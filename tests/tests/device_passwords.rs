@@ -6,7 +6,7 @@
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use eider_tests::harness::{Kind, Server, Slapd};
+use eider_tests::harness::{Kind, Server, Slapd, WEBHOOK_SECRET, Webhook};
 use eider_tests::load::fast::initial_response;
 use eider_tests::load::scram::{Exchange, Hash, KeyCache};
 use eider_tests::scripts::client::{Client, Received, SASL, SM, TIMEOUT, Transport};
@@ -272,6 +272,45 @@ async fn expire_login(change: &str, is_client_kept: bool) -> Result<()> {
     })
     .await?;
     ensure!(registered()?.contains("phone"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_browser_whose_login_is_forgotten_is_notified_without_the_text() -> Result<()> {
+    const ENABLE: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
+        <field var='service'><value>webhook</value></field><field var='device_id'><value>USER</value></field>\
+        <field var='browser'><value>true</value></field></x></enable>";
+    let mut push = Webhook::start().await?;
+    let config = format!(
+        "[[push.services]]\nkind = 'webhook'\nurl = '{}'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['text']\n",
+        push.url
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    for user in ["anna", "bert"] {
+        let login = (user, PASSWORD);
+        let mut page = Client::log_in(Transport::Direct, &server, login, "eider-a#tab1").await?;
+        page.ask("set", "push", &ENABLE.replace("USER", user))
+            .await?;
+        page.close().await?;
+    }
+
+    // Both have registered long ago, and only bert's browser has logged in since.
+    server.terminate()?;
+    rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?.execute_batch(
+        "INSERT INTO client (account, id, software, device, resource, first_seen, last_seen, keys_fingerprint)
+         SELECT account, 'b', '', '', 'eider-a#tab2', enabled_at, enabled_at, 0 FROM push_registration
+         WHERE account = (SELECT id FROM account WHERE localpart = 'bert');
+         UPDATE push_registration SET enabled_at = enabled_at - 31 * 86400000000",
+    )?;
+    server.run()?;
+    for (to, from, has_text) in [("anna", "bert", false), ("bert", "anna", true)] {
+        let send = format!("send {to}@localhost secret --from {from}@localhost");
+        run(&server, &send, "").await?;
+        let sent = push.call().await?.answer(200, "");
+        assert_eq!(sent["notification"]["body"] == "secret", has_text, "{sent}");
+    }
     Ok(())
 }
 

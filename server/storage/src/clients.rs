@@ -83,8 +83,8 @@ pub trait Clients: Sql {
         rows.all(read_client)
     }
 
-    /// Adds a client, or replaces all its fields except the resource. Keeps only the account's `clients_max` most recently seen
-    /// clients.
+    /// Adds a client, or replaces all its fields except the resource. Keeps only `clients_max` of the account's clients: this
+    /// one, then those with a push registration, which only their record can end with their login, then the most recently seen.
     async fn client_add(
         &self,
         account: AccountId,
@@ -112,12 +112,18 @@ pub trait Clients: Sql {
             client.password_tag
         );
         let offset = self.dialect().offset();
+        let registered = without_tab(self.dialect(), "p.resource");
+        let bound = without_tab(self.dialect(), "c.resource");
         let sql = format!(
             "DELETE FROM client WHERE account = $1 AND id IN
-             (SELECT id FROM client WHERE account = $1 ORDER BY last_seen DESC {offset} $2)"
+             (SELECT c.id FROM client c WHERE c.account = $1 ORDER BY c.id = $2 DESC,
+              EXISTS (SELECT 1 FROM push_registration p WHERE p.account = $1 AND {registered} = {bound}) DESC,
+              c.last_seen DESC {offset} $3)"
         );
-        let transaction = Transaction::of([insert, statement!(sql, account, clients_max)]);
-        self.transact(transaction).await.map(drop)
+        let trim = statement!(sql, account, client.id, clients_max);
+        self.transact(Transaction::of([insert, trim]))
+            .await
+            .map(drop)
     }
 
     /// Updates all fields except the resource. Returns false if there is no client with this `id` and `first_seen`.
@@ -164,7 +170,8 @@ pub trait Clients: Sql {
         rows.first(|row| row.get(0))
     }
 
-    /// Remembers a logout instead of an earlier one of that client, and forgets the account's oldest if it has too many.
+    /// Remembers a logout instead of an earlier one of that client. If the account then has too many, its oldest other one is
+    /// forgotten, and one that refuses a password only if all do.
     async fn client_logout_add(&self, logout: &ClientLogout) -> Result<(), Error> {
         let (account, client) = (logout.account, &logout.client);
         let sql = "INSERT INTO client_logout
@@ -188,9 +195,10 @@ pub trait Clients: Sql {
         let offset = self.dialect().offset();
         let sql = format!(
             "DELETE FROM client_logout WHERE id IN
-             (SELECT id FROM client_logout WHERE account = $1 ORDER BY logged_out_at DESC {offset} $2)"
+             (SELECT id FROM client_logout WHERE account = $1
+              ORDER BY id = $2 DESC, refuses_password DESC, logged_out_at DESC {offset} $3)"
         );
-        let trim = statement!(sql, account, LOGOUTS_MAX);
+        let trim = statement!(sql, account, client.id, LOGOUTS_MAX);
         self.transact(Transaction::of([insert, trim]))
             .await
             .map(drop)
@@ -386,6 +394,16 @@ pub trait Clients: Sql {
 const SELECT: &str =
     "SELECT id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry,
                       previous_expiry, password_tag FROM client";
+
+/// SQL for the part of a resource that the tabs of a browser share.
+fn without_tab(dialect: Dialect, resource: &str) -> String {
+    match dialect {
+        Dialect::Sqlite => {
+            format!("substr({resource}, 1, instr({resource} || '#tab', '#tab') - 1)")
+        }
+        Dialect::Postgres => format!("split_part({resource}, '#tab', 1)"),
+    }
+}
 
 fn read_client(row: &Row) -> Result<ClientRecord, Error> {
     Ok(ClientRecord {

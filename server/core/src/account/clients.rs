@@ -38,7 +38,7 @@ pub fn is_session_of(session: &SessionHandle, resource: &str) -> bool {
 /// The name that `/chat` reports as its software.
 const WEB_CHAT: &str = "Web chat";
 /// The start of each resource that the client library binds.
-const LIBRARY_RESOURCE: &str = "eider-";
+pub(crate) const LIBRARY_RESOURCE: &str = "eider-";
 
 impl Client {
     /// Whether it may have saved the account's own password. `/chat` keeps only a token.

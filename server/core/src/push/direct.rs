@@ -151,7 +151,8 @@ impl Push {
                 let error = StanzaError::new(StanzaCondition::NotAcceptable);
                 return Outcome::Undeliverable(error.text(text));
             }
-            let mut content = self.content(&service, account, summary).await;
+            let browser = target.is_web_page().then_some(device);
+            let mut content = self.content(&service, account, browser, summary).await;
             let key = (account.1, device);
             let last_alert = service.last_alerts.get(&key);
             content.follows_other_chat = last_alert.is_some_and(|tag| tag != content.tag);

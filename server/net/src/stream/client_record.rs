@@ -22,7 +22,7 @@ use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
 use super::source_login::accepts_own_password;
 
-/// The maximum number of client records per account. A new one replaces the least recently seen.
+/// The maximum number of client records per account. A new one replaces the least recently seen without push.
 const CLIENTS_MAX: u32 = 50;
 /// The most characters that are stored of a software or device name.
 const NAME_CHARS: usize = 100;

@@ -22,6 +22,7 @@ use tokio::time::timeout;
 use super::jwt;
 use super::names::NameCache;
 use super::service::Service;
+use crate::account::clients::{LIBRARY_RESOURCE, is_same_client, is_session_of};
 use crate::push::Push;
 use crate::push::summary::{FIELD_BYTES_MAX, RING_SECONDS, Silent, Summary, describe};
 
@@ -34,6 +35,7 @@ const LOOKUP_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The most notifications of a service for which the database is read at once. Logins use the same connections.
 const LOOKUPS_MAX: usize = 4;
 const CACHED_ROOMS_MAX: usize = 1_024;
+const CACHED_BROWSERS_MAX: usize = 16_384;
 
 /// The `type` of a notification. The last three have nothing to show: `Read` removes a chat's notification, `Sync` makes the app
 /// connect, and `Badge` updates the unread count on the app's icon.
@@ -205,6 +207,8 @@ pub(super) struct Lookups {
     /// The ids of local rooms by address and current minute, so that a message costs one query however many devices it wakes. An
     /// entry goes out of use when its minute ends.
     rooms: Cache<(String, i64), Option<AccountId>>,
+    /// The browsers that had a client record, by account, device and current hour.
+    known_browsers: Cache<(AccountId, i64, i64), ()>,
 }
 
 impl Lookups {
@@ -213,6 +217,7 @@ impl Lookups {
             permits: Semaphore::new(LOOKUPS_MAX),
             names: NameCache::new(),
             rooms: Cache::new(CACHED_ROOMS_MAX),
+            known_browsers: Cache::new(CACHED_BROWSERS_MAX),
         }
     }
 
@@ -249,10 +254,12 @@ fn details(account: &BareJid, summary: &Summary) -> Map<String, Value> {
 }
 
 impl Push {
+    /// `browser` is the id of the device, if it is a browser.
     pub(super) async fn content(
         &self,
         service: &Service,
         (account, id): (&BareJid, AccountId),
+        browser: Option<i64>,
         summary: &Summary,
     ) -> Content {
         let (settings, lookups) = (&service.settings, &service.lookups);
@@ -281,7 +288,9 @@ impl Push {
             has_text: false,
             details: own_data.collect(),
         };
-        if !self.may_show_content(account, id).await {
+        if !self.may_show_content(account, id).await
+            || self.is_forgotten(lookups, (account, id), browser).await
+        {
             return content;
         }
         if settings.includes(PushDetail::Text) && matches!(kind, Kind::Message | Kind::Edit) {
@@ -313,6 +322,50 @@ impl Push {
             }
         }
         content
+    }
+
+    /// Whether this is a browser of the client library that has neither a session nor a client record. Its login may have expired
+    /// without its registration, as in 0.6.0. That is not removed, because a web app without login tokens looks the same.
+    async fn is_forgotten(
+        &self,
+        lookups: &Lookups,
+        (account, id): (&BareJid, AccountId),
+        browser: Option<i64>,
+    ) -> bool {
+        let Some(browser) = browser else {
+            return false;
+        };
+        let Ok(devices) = self.devices(account).await else {
+            return true;
+        };
+        let Some(device) = devices.iter().find(|device| device.id == browser) else {
+            return false;
+        };
+
+        // The login that has made a newer registration cannot have expired.
+        let days = u64::from(self.config.borrow().login.client_days);
+        let is_recent = device.enabled_at > clock::timestamp().minus_seconds(days * 86_400);
+        let resource = device.resource.as_str();
+        if is_recent || !resource.starts_with(LIBRARY_RESOURCE) {
+            return false;
+        }
+
+        let sessions = self.sessions.of(account.as_str());
+        let has_session = sessions.iter().any(|one| is_session_of(one, resource));
+        let key = (id, browser, jwt::now() / 3_600);
+        if has_session || lookups.known_browsers.get(&key).is_some() {
+            return false;
+        }
+
+        let reading = async { self.storage.client_list(id).await.ok() };
+        let clients = lookups.run(reading).await.unwrap_or_default();
+        let has_record = clients
+            .iter()
+            .any(|client| is_same_client(&client.resource, resource));
+        if has_record {
+            lookups.known_browsers.insert(key, ());
+        }
+        !has_record
     }
 
     async fn room(&self, lookups: &Lookups, occupant: &Jid) -> Option<AccountId> {

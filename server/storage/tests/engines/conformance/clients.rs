@@ -3,7 +3,7 @@
 //! `account_upgrade_keys` and the `_swap` methods take the expected old value and then the new one. They change nothing and
 //! return false if the stored value is not the expected one.
 
-use eider_storage::{Cause, ClientLogout, ClientRecord, OwnPassword};
+use eider_storage::{Cause, ClientLogout, ClientRecord, OwnPassword, PushRegistration};
 
 use super::*;
 
@@ -71,7 +71,24 @@ pub async fn clients_are_kept_updated_and_forgotten(bench: &mut Bench) {
         None
     );
 
-    s.client_add(alice, &client("d", 7), 2).await.unwrap();
+    // A browser that another of its tabs has registered for push outlasts newer clients.
+    s.client_add(alice, &client("d#tab1", 7), 2).await.unwrap();
+    let registration = PushRegistration {
+        device: 1,
+        resource: "Conversations/d#tab2".to_owned(),
+        request: "<enable/>".to_owned(),
+        enabled_at: at_second(7),
+        refusals: 0,
+    };
+    s.push_register(alice, &registration, 9).await.unwrap();
+    for (id, seen) in [("e", 8), ("f", 9)] {
+        s.client_add(alice, &client(id, seen), 2).await.unwrap();
+    }
+    assert_eq!(
+        s.client_list(alice).await.unwrap(),
+        [client("f", 9), client("d#tab1", 7)]
+    );
+
     s.account_remove(alice, &[], Cause::Request).await.unwrap();
     assert_eq!(s.client_list(alice).await.unwrap(), []);
 }
@@ -197,6 +214,19 @@ pub async fn logouts_outlast_their_account_within_limits(bench: &mut Bench) {
         assert_eq!(swept.unwrap(), expected);
     }
     assert!(s.client_logout_get("100").await.unwrap().is_some());
+
+    // The logouts of browsers do not let a lost phone return.
+    let bob = account(s, "bob").await;
+    s.client_logout_add(&logout(bob, "phone", 0)).await.unwrap();
+    for second in 1..=100 {
+        let browser = ClientLogout {
+            refuses_password: false,
+            ..logout(bob, &format!("browser{second}"), second)
+        };
+        s.client_logout_add(&browser).await.unwrap();
+    }
+    assert!(s.client_logout_get("phone").await.unwrap().is_some());
+    assert_eq!(s.client_logout_get("browser1").await.unwrap(), None);
 }
 
 /// Makes each call for one account, and returns its name and whether another account's status is unchanged.
