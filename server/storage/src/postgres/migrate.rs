@@ -15,6 +15,9 @@ const LOCK_PREFIX: &str = "-- first: ";
 
 pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 
+/// The migration that revokes the rights which 0.6.0 and older have left to Supabase's public roles.
+const UNPUBLISHES: i64 = 50;
+
 /// The advisory lock that serialises the migrations of servers that start together. Its bytes are "eider" and a 1.
 const LOCK: i64 = 0x6569_6465_7200_0001;
 
@@ -63,6 +66,10 @@ async fn step(
             .await?;
     }
     pooled.script(rights::with_private_tables(sql)).await?;
+    if version_made == UNPUBLISHES {
+        let revoke = rights::unpublish_tables_of(MIGRATIONS);
+        pooled.script(revoke).await?;
+    }
     pooled
         .execute(
             sqlx::query("INSERT INTO schema_migration (version) VALUES ($1)").bind(version_made),

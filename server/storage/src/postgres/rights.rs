@@ -43,6 +43,41 @@ pub(super) fn with_private_tables(sql: &str) -> AssertSqlSafe<String> {
     AssertSqlSafe(format!("{sql}\n;{REVOKE_PUBLISHED}"))
 }
 
+/// A script that revokes the rights of Supabase's public roles on the tables and views that `scripts` have created, and on their
+/// partitions. Other applications may share the schema and the role, so no pattern selects the tables. It skips what it may not
+/// revoke, which [`readers`] then reports.
+pub(super) fn unpublish_tables_of(scripts: &[&str]) -> AssertSqlSafe<String> {
+    let statements = scripts.iter().flat_map(|sql| sql.split("CREATE "));
+    let names = Vec::from_iter(statements.filter_map(created_table)).join(",");
+    AssertSqlSafe(format!(
+        "DO $$ DECLARE reader regrole; published regclass; BEGIN
+         FOR reader IN SELECT oid FROM pg_roles WHERE rolname IN ('anon', 'authenticated') ORDER BY oid LOOP
+             FOR published IN SELECT c.oid FROM pg_class c
+                 JOIN pg_class root ON root.oid = coalesce(pg_partition_root(c.oid)::oid, c.oid)
+                 JOIN pg_namespace n ON n.oid = root.relnamespace AND n.nspname = current_schema()
+                 WHERE root.relname::text = ANY (string_to_array('schema_migration,{names}', ','))
+                 AND c.relacl IS NOT NULL AND c.relowner <> reader::oid ORDER BY c.oid LOOP
+                 BEGIN
+                     EXECUTE format('REVOKE ALL ON %s FROM %s', published, reader);
+                 EXCEPTION WHEN OTHERS THEN NULL;
+                 END;
+             END LOOP;
+         END LOOP; END $$"
+    ))
+}
+
+/// The name of the table or view in the text that follows `CREATE`.
+fn created_table(statement: &str) -> Option<&str> {
+    let statement = statement.trim_start_matches("UNLOGGED ");
+    let (kind, rest) = statement.split_once(' ')?;
+    if !matches!(kind, "TABLE" | "VIEW") {
+        return None;
+    }
+    let rest = rest.trim_start_matches("IF NOT EXISTS ");
+    rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+        .next()
+}
+
 /// The role whose rights count, and its database. Both names are quoted for SQL.
 struct Role {
     name: String,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::postgres::VERSION_5;
 use crate::server::Postgres;
 use eider_storage::{Config, Finding, Members, PostgresConfig, Run, Storage};
 
@@ -99,6 +100,21 @@ async fn other_roles_that_can_read_the_tables_are_reported() {
     let warnings = s.describe().await.expect("describes").warnings;
     assert!(warnings[0].problem.ends_with(": anon"), "{warnings:?}");
     s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_upgrade_takes_only_eiders_tables_from_supabases_roles() {
+    let server = server_after("CREATE ROLE anon; CREATE ROLE authenticated");
+    open(config_of(&server, "postgres")).await.close().await;
+    server.sql("eider", VERSION_5).expect("downgrades");
+    let publish = "CREATE TABLE message_board (); GRANT ALL ON ALL TABLES IN SCHEMA public TO anon, authenticated";
+    server.sql("eider", publish).expect("runs");
+
+    open(config_of(&server, "postgres")).await.close().await;
+    let readable = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p', 'v')
+                    AND (has_table_privilege('anon', oid, 'SELECT') OR has_table_privilege('authenticated', oid, 'SELECT'))";
+    let readable = server.sql("eider", readable).expect("runs");
+    assert_eq!(readable.trim(), "message_board");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

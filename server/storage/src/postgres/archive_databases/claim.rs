@@ -225,7 +225,8 @@ async fn record_holder(archive: &mut PooledConnection, holder: &Location) -> Res
 async fn extend_tables(archive: &mut PooledConnection) -> Result<bool, Error> {
     let sql =
         "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive_claim') IS NULL,
-               to_regclass('archive_holder') IS NULL";
+               to_regclass('archive_holder') IS NULL, obj_description(to_regclass('archive_identity'), 'pg_class') IS NULL
+               AND EXISTS (SELECT FROM pg_roles WHERE rolname IN ('anon', 'authenticated'))";
     let row = archive.one(sqlx::query(sql)).await?;
     if !get::<bool>(&row, 0)? {
         return Ok(false);
@@ -240,5 +241,26 @@ async fn extend_tables(archive: &mut PooledConnection) -> Result<bool, Error> {
             archive.end(added).await?;
         }
     }
+    if get::<bool>(&row, 3)? {
+        unpublish(archive).await?;
+    }
     Ok(true)
+}
+
+/// Revokes the rights that 0.6.0 has left to Supabase's public roles. A comment records that, so that later grants stay.
+async fn unpublish(archive: &mut PooledConnection) -> Result<(), Error> {
+    let scripts = [
+        include_str!("schema.sql"),
+        include_str!("rows.sql"),
+        include_str!("blocks/schema.sql"),
+        include_str!("additions.sql"),
+        HOLDER_TABLE,
+    ];
+    let revoke = rights::unpublish_tables_of(&scripts);
+    archive.script(revoke).await?;
+
+    let record = "DO $$ BEGIN COMMENT ON TABLE archive_identity IS 'Eider has revoked the rights of anon and authenticated.';
+                  EXCEPTION WHEN OTHERS THEN NULL; END $$";
+    archive.script(AssertSqlSafe(record.to_owned())).await?;
+    Ok(())
 }
