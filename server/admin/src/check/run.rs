@@ -239,6 +239,7 @@ async fn machine_findings(
     let mut findings = of_disks.unwrap_or_default();
     findings.extend(system::check(config, now, running));
     findings.extend(super::backups::check_replaced(config));
+    findings.extend(uploads::check_replaced(config));
     findings
 }
 

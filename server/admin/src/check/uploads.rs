@@ -1,11 +1,12 @@
 //! Checks uploads (XEP-0363) by uploading and downloading a small file as a web client would, with a directory or a bucket.
 
 use std::fmt::Display;
+use std::path::Path;
 
 use axum::http::{HeaderName, Method, StatusCode, Uri, header};
 use eider_base::dns::Dns;
 use eider_config::{Config, UploadPlace};
-use eider_uploads::store::Bucket;
+use eider_uploads::store::{Bucket, is_id};
 
 use super::browser::{Answer, Browser};
 use super::finding::{Finding, Kind, Severity, Symptom};
@@ -77,6 +78,15 @@ const VERSIONED: Kind = Kind {
     remedy: "add a lifecycle rule with NoncurrentVersionExpiration to {bucket}, or suspend versioning",
 };
 
+const REPLACED: Kind = Kind {
+    id: "bucket-replaced-directory",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "uploads are stored in a bucket, but {replaced} still has files",
+    effect: "expiry and erasures do not reach these files",
+    remedy: "check that an earlier upload can be downloaded, and then delete the directory",
+};
+
 /// The CORS rules that a bucket needs. They allow any origin, because a redirected browser sends `Origin: null`.
 pub(super) const RULES: &str = concat!(
     r#"{"CORSRules": [{"AllowedOrigins": ["*"], "#,
@@ -91,6 +101,7 @@ pub const KINDS: &[&Kind] = &[
     &REFUSED,
     &NO_CORS,
     &VERSIONED,
+    &REPLACED,
 ];
 
 /// S3 error codes for a wrong key or missing permissions.
@@ -114,6 +125,20 @@ pub async fn check_versioning(config: &Config) -> Option<Finding> {
         .await
         .ok()?;
     keeps.then(|| VERSIONED.finding(&[("bucket", &name)]))
+}
+
+/// Warns of the files that a move to a bucket has left behind. Only the operator knows whether all of them were copied.
+pub(super) fn check_replaced(config: &Config) -> Option<Finding> {
+    let UploadPlace::Bucket(..) = config.upload_place()? else {
+        return None;
+    };
+    let directory = config.uploads.directory.clone();
+    let directory = directory.unwrap_or_else(|| config.data_directory.join("uploads"));
+
+    let entries = |path: &Path| std::fs::read_dir(path).into_iter().flatten().flatten();
+    let mut files = entries(&directory).flat_map(|folder| entries(&folder.path()));
+    let has_files = files.any(|file| file.file_name().to_str().is_some_and(is_id));
+    has_files.then(|| REPLACED.finding(&[("replaced", &directory.display())]))
 }
 
 /// Reports that the server refused an upload slot.
@@ -311,6 +336,25 @@ fn error_message(body: &str) -> &str {
 mod tests {
     use super::*;
     use crate::protocol::FailureKind;
+
+    #[test]
+    fn files_that_a_move_to_a_bucket_has_left_are_reported() {
+        let name = format!("eider-replaced-uploads-{}", std::process::id());
+        let mut config = Config {
+            data_directory: std::env::temp_dir().join(name),
+            ..Config::default()
+        };
+        let folder = config.data_directory.join("uploads/00");
+        let id = (1..200).map(|n| "0".repeat(n)).find(|id| is_id(id));
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join(id.unwrap()), "photo").unwrap();
+        assert!(check_replaced(&config).is_none());
+
+        config.uploads.bucket.name = Some("files".to_owned());
+        assert!(check_replaced(&config).is_some());
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+        assert!(check_replaced(&config).is_none());
+    }
 
     #[test]
     fn a_wrong_region_is_named() {
