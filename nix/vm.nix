@@ -1,7 +1,7 @@
 # Machines of their own with the module: one server, and three of which one is killed.
 { pkgs, module }:
 let
-  databaseAddress = "postgres://eider@database/eider";
+  databaseAddress = "postgres://eider@database/eider?sslmode=disable";
   joinSecret = "0123456789abcdef0123456789abcdef";
   password = "a-password-for-tests";
   machine = {

@@ -30,7 +30,7 @@ def start_database(directory: Path) -> str:
         subprocess.Popen([*AS_POSTGRES, PROGRAMS / "postgres", "-D", data, *options], stdout=log, stderr=log)
     is_ready = [PROGRAMS / "pg_isready", "-q", "-h", GATEWAY]
     until("the database runs", lambda: subprocess.run(is_ready, check=False).returncode == 0, 60)
-    return f"postgres://eider@{GATEWAY}/postgres"
+    return f"postgres://eider@{GATEWAY}/postgres?sslmode=disable"
 
 
 def relays(member: Eider) -> list[Service]:

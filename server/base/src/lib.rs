@@ -8,7 +8,6 @@ pub mod fault;
 pub mod https;
 pub mod lifecycle;
 pub mod metrics;
-pub mod networks;
 pub mod orphans;
 pub mod programs;
 pub mod random;
@@ -21,3 +20,5 @@ pub mod trace;
 pub mod units;
 pub mod waiting;
 pub mod weak_map;
+
+pub use eider_storage::networks;

@@ -145,6 +145,13 @@ impl Config {
         all
     }
 
+    /// The keys of the PostgreSQL URLs that name another machine, but no `sslmode`.
+    pub fn dsns_without_sslmode(&self) -> Vec<String> {
+        let mut all = self.dsns();
+        all.retain(|(_, dsn)| Dsn::parse(dsn.reveal()).is_ok_and(|dsn| dsn.lacks_sslmode()));
+        all.into_iter().map(|(key, _)| key).collect()
+    }
+
     /// The storage settings for a cluster member. `run` identifies this start of the member.
     pub fn storage_config_of(&self, run: Run) -> eider_storage::Config {
         match self.storage_config() {

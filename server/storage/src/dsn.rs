@@ -95,6 +95,21 @@ impl Dsn {
         &self.warnings
     }
 
+    /// Whether the URL names another machine, and nothing says how to protect the connection.
+    pub fn lacks_sslmode(&self) -> bool {
+        let servers = self.servers().unwrap_or_default();
+        servers.iter().any(|one| self.tls.is_unchosen_for(one))
+    }
+
+    /// The options for the next connection to one of the servers, whose `sslmode` can depend on its current address.
+    pub(crate) async fn protected(
+        &self,
+        server: &PgConnectOptions,
+    ) -> Result<PgConnectOptions, sqlx::Error> {
+        let mode = self.tls.mode_for(server, tls::is_nearby).await?;
+        Ok(server.clone().ssl_mode(mode))
+    }
+
     /// The host names in front of the URL's path.
     pub fn hosts(&self) -> Vec<String> {
         self.urls.iter().filter_map(|url| host(url)).collect()

@@ -47,6 +47,7 @@ mod invitations;
 mod maintenance;
 mod metric_history;
 mod missing_keys;
+pub mod networks;
 mod outbox;
 pub mod owners;
 mod packing;

@@ -54,6 +54,16 @@ const DSN_PARAMETER: Kind = Kind {
     remedy: "remove an ignored parameter, or set sslmode=verify-full to verify the server, then run `eider config check`",
 };
 
+const DSN_UNVERIFIED: Kind = Kind {
+    id: "database-unverified",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "{key} has no sslmode, so the database is not verified, and on a private network the connection may be unencrypted",
+    effect: "anyone on the network between the two machines can intercept the database's password and data",
+    remedy: "add sslmode=verify-full to the URL (see \"TLS to PostgreSQL\" in the manual), or sslmode=prefer on a trusted \
+             network",
+};
+
 const FILE_READABLE: Kind = Kind {
     id: "configuration-file-readable",
     severity: Severity::Warning,
@@ -135,6 +145,7 @@ pub(crate) const KINDS: &[&Kind] = &[
     &NEEDS_RESTART,
     &IGNORED,
     &DSN_PARAMETER,
+    &DSN_UNVERIFIED,
     &FILE_READABLE,
     &DIRECTORY_MISSING,
     &DIRECTORY_UNUSABLE,
@@ -165,6 +176,9 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     }
     for problem in config.dsn_warnings() {
         findings.push(DSN_PARAMETER.finding(&[("problem", &problem)]));
+    }
+    for key in config.dsns_without_sslmode() {
+        findings.push(DSN_UNVERIFIED.finding(&[("key", &key)]));
     }
     if config.hosts.iter().all(|h| h.name == "localhost") {
         findings.push(ONLY_LOCALHOST.finding(&[]));
@@ -301,6 +315,21 @@ mod tests {
             ]
         );
         assert!(found[0].remedy.contains("you@example.org"));
+    }
+
+    #[test]
+    fn reports_a_remote_database_without_sslmode() {
+        for (dsn, is_reported) in [
+            ("postgres://db/eider", true),
+            ("postgres://db/eider?sslmode=prefer", false),
+            ("postgres://127.0.0.1/eider", false),
+        ] {
+            let mut config = Config::default();
+            config.storage.engine = eider_config::Engine::Postgres;
+            config.storage.dsn = Some(eider_config::Secret::new(dsn));
+            let found = check(&config, None);
+            assert_eq!(ids(&found).contains(&"database-unverified"), is_reported);
+        }
     }
 
     #[test]

@@ -136,6 +136,12 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
         "/var/lib/eider/replaced-1893456000000000",
     ),
     (
+        "bucket-replaced-directory",
+        "replaced",
+        "/var/lib/eider/uploads",
+    ),
+    ("database-unverified", "key", "storage.dsn"),
+    (
         "certificate-directory-unreadable",
         "directory",
         CERTIFICATES,

@@ -3,13 +3,16 @@
 //! sqlx always trusts the public CAs in addition to `sslrootcert`, and anybody can get a certificate from those for some name.
 //! Its `verify-ca` therefore proves nothing, and each setting that verifies the certificate becomes `verify-full`.
 
+use std::io;
 use std::io::ErrorKind::{NotFound, PermissionDenied};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::Path;
 
 use sqlx::postgres::PgConnectOptions;
 use sqlx::postgres::PgSslMode::{self, Allow, Disable, Prefer, Require, VerifyCa, VerifyFull};
 
 use super::{Environment, Parameter};
+use crate::networks::is_allowed;
 
 /// The settings of libpq that demand a protection which sqlx lacks, and what Eider therefore cannot do.
 const UNSUPPORTED: [(&str, &str); 8] = [
@@ -64,7 +67,8 @@ const ADVICE: [(&str, &str); 5] = [
     ),
     (
         "server does not support TLS",
-        "sslmode or sslrootcert asks for TLS. Set ssl = on in postgresql.conf, or set sslmode=disable on a trusted network",
+        "sslmode, sslrootcert or the server's public address asks for TLS. Set ssl = on in postgresql.conf, or set \
+         sslmode=disable on a trusted network",
     ),
 ];
 
@@ -73,6 +77,8 @@ pub(super) struct Tls {
     mode: PgSslMode,
     /// The path of the CA file or, as sqlx allows in `PGSSLROOTCERT`, its content.
     root: Option<String>,
+    /// Whether nothing has chosen the mode.
+    is_default: bool,
 }
 
 /// A value from the URL or the environment.
@@ -213,7 +219,36 @@ impl Tls {
                 "{origin}, but Eider can verify only the host that it connects to: remove it, and use DNS or /etc/hosts"
             ));
         }
-        Ok(Tls { mode, root })
+        let is_default = requested.is_none() && root.is_none();
+        Ok(Tls {
+            mode,
+            root,
+            is_default,
+        })
+    }
+
+    /// Whether a server is not verified only because `sslmode` was left out, and may be on another machine.
+    pub(super) fn is_unchosen_for(&self, server: &PgConnectOptions) -> bool {
+        let host = server.get_host();
+        let is_local = is_socket(server)
+            || host == "localhost"
+            || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+        self.is_default && !is_local
+    }
+
+    /// The mode for the next connection. By default, clear text never crosses the internet. A name that also has a private
+    /// address counts as private, because a private network's IPv6 addresses are often global.
+    pub(super) async fn mode_for(
+        &self,
+        server: &PgConnectOptions,
+        is_nearby: fn(SocketAddr) -> bool,
+    ) -> io::Result<PgSslMode> {
+        if !self.is_unchosen_for(server) {
+            return Ok(server.get_ssl_mode());
+        }
+        let mut addresses = tokio::net::lookup_host((server.get_host(), server.get_port())).await?;
+        let is_public = addresses.all(|one| is_allowed(one.ip(), &[]) && !is_nearby(one));
+        Ok(if is_public { Require } else { Prefer })
     }
 
     /// Replaces the settings that sqlx has read from the environment.
@@ -262,6 +297,23 @@ fn is_misspelt(parameter: &Parameter) -> bool {
 
 fn is_socket(server: &PgConnectOptions) -> bool {
     server.get_socket().is_some() || server.get_host().starts_with('/')
+}
+
+/// Whether an address is this machine's, or in its IPv6 subnet.
+pub(super) fn is_nearby(server: SocketAddr) -> bool {
+    let any: IpAddr = match server {
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    // Connecting a UDP socket sends nothing. It only chooses the route, and so the source address.
+    let source = UdpSocket::bind((any, 0)).and_then(|socket| {
+        socket.connect(server)?;
+        socket.local_addr()
+    });
+    source.is_ok_and(|source| match (source.ip(), server.ip()) {
+        (IpAddr::V6(own), IpAddr::V6(other)) => own.segments()[..4] == other.segments()[..4],
+        (own, other) => own == other,
+    })
 }
 
 fn strictness(mode: PgSslMode) -> u8 {
@@ -344,6 +396,26 @@ mod tests {
             ("", "PGREQUIRESSL=1", "Require 0"),
         ] {
             assert_eq!(outcome(query, variable), expected, "{query} {variable}");
+        }
+    }
+
+    /// It opens no socket and resolves no name.
+    #[tokio::test]
+    async fn without_sslmode_a_public_address_needs_tls() {
+        for (url, expected, is_reported) in [
+            ("postgres://11.1.2.3/db", "Require", true),
+            ("postgres://11.1.2.3/db?sslmode=prefer", "Prefer", false),
+            ("postgres://11.1.2.3/db?sslmode=disable", "Disable", false),
+            ("postgres://10.1.2.3/db", "Prefer", true),
+            ("postgres://[fd00::1]/db", "Prefer", true),
+            ("postgres://localhost/db", "Prefer", false),
+            ("postgres:///db?host=/run", "Disable", false),
+        ] {
+            let dsn = Dsn::parse_in(url, &|_| None).unwrap();
+            let servers = dsn.servers().unwrap();
+            let mode = dsn.tls.mode_for(&servers[0], |_| false).await.unwrap();
+            assert_eq!(format!("{mode:?}"), expected, "{url}");
+            assert_eq!(dsn.lacks_sslmode(), is_reported, "{url}");
         }
     }
 

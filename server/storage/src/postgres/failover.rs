@@ -201,6 +201,7 @@ impl Hosts {
 
     /// Connects to one server. A refused password is reloaded, because it may have been rotated.
     async fn dial(&self, host: &PgConnectOptions) -> Result<PgConnection, sqlx::Error> {
+        let host = &self.original.protected(host).await?;
         let Some(secret) = self.password.as_ref().or(self.url.as_ref()) else {
             return connect_with_current_files(host.clone()).await;
         };
