@@ -9,6 +9,7 @@ mod leavers;
 mod lost_rights;
 mod names;
 mod tokens;
+mod upgraded;
 
 use std::time::{Duration, Instant};
 

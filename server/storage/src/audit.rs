@@ -82,6 +82,23 @@ pub trait Audit: Sql {
         rows.all(read_entry)
     }
 
+    /// The newest `limit` entries of these operations on the whole server, except those that were refused or have failed.
+    async fn audit_of_server(
+        &self,
+        operations: &[String],
+        limit: u32,
+    ) -> Result<Vec<AuditEntry>, Error> {
+        let sql = format!(
+            "SELECT id, at, host, caller, front_end, address, operation, arguments, outcome, detail FROM audit_entry
+             WHERE host IS NULL AND operation {} AND coalesce(outcome, '') NOT IN ('refused', 'failed')
+             ORDER BY id DESC LIMIT $2",
+            self.dialect().is_among("$1")
+        );
+        let query = statement!(sql, operations, limit);
+        let rows = self.select_as(Workload::FullScan, query).await?;
+        rows.all(read_entry)
+    }
+
     /// Counts the entries of each share.
     async fn audit_counts(&self) -> Result<Vec<AuditShare>, Error> {
         let sql =

@@ -49,6 +49,14 @@ const UNUSABLE_ACCOUNT: Kind = Kind {
     remedy: "correct `account` in the hook, or add or enable that account",
 };
 
+const CREATOR_UNKNOWN: Kind = Kind {
+    id: "hook-creator-unknown",
+    severity: Severity::Note,
+    what: "the hook {hook} has no known creator",
+    effect: "it is not paused when the administrator who added it loses that right",
+    ..PAUSED
+};
+
 const NO_ALERT_RECIPIENT: Kind = Kind {
     id: "no-alert-recipient",
     severity: Severity::Note,
@@ -64,6 +72,7 @@ pub const KINDS: &[&Kind] = &[
     &PAUSED,
     &PAUSED_FILTER,
     &UNUSABLE_ACCOUNT,
+    &CREATOR_UNKNOWN,
     &NO_ALERT_RECIPIENT,
 ];
 
@@ -77,7 +86,7 @@ pub fn check_alerts(config: &Config, hooks: &[HookInfo]) -> Option<Finding> {
         .then(|| NO_ALERT_RECIPIENT.finding(&[]))
 }
 
-/// Reports each hook that is paused, whose last call failed, or whose account is unusable.
+/// Reports each hook that is paused, whose last call failed, whose account is unusable, or whose creator is unknown.
 pub fn check(hooks: &[HookInfo]) -> Vec<Finding> {
     let finding = |hook: &HookInfo| {
         let refuses = !hook.filters.is_empty() && hook.on_failure == Some(HookFallback::Refuse);
@@ -95,8 +104,13 @@ pub fn check(hooks: &[HookInfo]) -> Vec<Finding> {
         let reason = hook.account_error.as_deref()?;
         Some(UNUSABLE_ACCOUNT.finding(&[("hook", &hook.name), ("reason", &reason)]))
     };
+    let creator_finding = |hook: &HookInfo| {
+        let is_unknown = !hook.configured && hook.created_by.is_none();
+        is_unknown.then(|| CREATOR_UNKNOWN.finding(&[("hook", &hook.name)]))
+    };
     let failing = hooks.iter().filter(|hook| hook.failing).map(finding);
     failing
         .chain(hooks.iter().filter_map(account_finding))
+        .chain(hooks.iter().filter_map(creator_finding))
         .collect()
 }

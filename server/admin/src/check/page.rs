@@ -55,6 +55,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("header", "access-control-allow-origin"),
     ("hook", "crm"),
     ("host", "example.org"),
+    ("id", "ID"),
     ("ipv6", "2001:db8::1"),
     ("issuer", "CN=Example CA"),
     ("kept", "490"),

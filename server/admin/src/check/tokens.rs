@@ -1,4 +1,4 @@
-//! Reports the API tokens, links and components that are paused.
+//! Reports the API tokens, links and components that are paused, or have no known creator.
 
 use eider_base::clock;
 use eider_net::access::grants::GrantProblem;
@@ -53,12 +53,31 @@ const COMPONENT_PAUSED: Kind = Kind {
     remedy: "if its former creator does not know its secret, run `eider component adopt {domain}`; otherwise remove it, and add it with a new secret",
 };
 
+const COMPONENT_CREATOR_UNKNOWN: Kind = Kind {
+    id: "component-creator-unknown",
+    severity: Severity::Note,
+    what: "the component {domain} has no known creator",
+    effect: "it is not paused when the administrator who added it loses that right",
+    remedy: "if only current administrators know its secret, run `eider component adopt {domain}`; otherwise remove it, and add it with a new secret",
+    ..COMPONENT_PAUSED
+};
+
+const LINK_CREATOR_UNKNOWN: Kind = Kind {
+    id: "invitation-creator-unknown",
+    what: "the invitation or password reset link {id} has no known creator",
+    effect: "it is not paused when the administrator who created it loses that right",
+    remedy: "if it is still needed, run `eider invite adopt {id}`; otherwise run `eider invite revoke {id}`",
+    ..LINKS_PAUSED
+};
+
 pub const KINDS: &[&Kind] = &[
     &PAUSED,
     &CREATOR_DISABLED,
     &LINKS_PAUSED,
     &MEMBER_SUSPENDED,
     &COMPONENT_PAUSED,
+    &COMPONENT_CREATOR_UNKNOWN,
+    &LINK_CREATOR_UNKNOWN,
 ];
 
 fn token_finding(token: &TokenInfo) -> Option<Finding> {
@@ -86,7 +105,10 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     };
     // Other checks report a database that does not answer, and a server that is not running.
     let components = server.call(components).await.unwrap_or_default();
-    let tokens = server.call(tokens).await.unwrap_or_default();
+    // Without the database, the list of components has no creators.
+    let Ok(tokens) = server.call(tokens).await else {
+        return Vec::new();
+    };
     let links = server.call(links).await.unwrap_or_default();
 
     let now = date(clock::timestamp());
@@ -109,6 +131,12 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
             findings
                 .push(COMPONENT_PAUSED.finding(&[("domain", &one.component), ("reason", reason)]));
         }
+        if !one.configured && one.created_by.is_none() {
+            findings.push(COMPONENT_CREATOR_UNKNOWN.finding(&[("domain", &one.component)]));
+        }
+    }
+    for link in links.iter().filter(|link| link.created_by.is_none()) {
+        findings.push(LINK_CREATOR_UNKNOWN.finding(&[("id", &link.id)]));
     }
     findings
 }

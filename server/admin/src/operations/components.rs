@@ -2,6 +2,7 @@
 //!
 //! Adding and adopting run on the member that received the request, because a forwarded request does not carry its caller.
 
+mod creators;
 mod stored;
 
 use eider_config::{Balancing, Config, ExternalComponent, Secret, component_name_fault};

@@ -4,7 +4,7 @@
 //! connections are closed and refused, and its stanzas wait.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use eider_base::clock;
 use eider_config::{Config, ExternalComponent};
@@ -12,7 +12,7 @@ use eider_net::access::grants::{GrantProblem, Grants, Rights};
 use eider_storage::{COMPONENTS_KEY, Creator, Error, Storage};
 use serde::{Deserialize, Serialize};
 
-use super::Added;
+use super::{Added, creators};
 use crate::runtime::reload::Reloader;
 
 /// The format version of the list.
@@ -21,6 +21,8 @@ const VERSION: u32 = 1;
 const ATTEMPTS: usize = 32;
 /// How often the creators' rights are read.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// How often unknown creators are looked up in the audit log. A member of 0.6.0 drops all creators when it writes the list.
+const LOOKUP_INTERVAL: Duration = Duration::from_mins(10);
 
 #[derive(Serialize, Deserialize)]
 struct List {
@@ -32,7 +34,7 @@ struct List {
 pub(super) struct StoredComponent {
     #[serde(flatten)]
     pub added: Added,
-    /// `None` if an older version has written the list.
+    /// `None` if an older version has written the list, until [`fill_in_creators`] finds it.
     #[serde(default)]
     pub creator: Option<Creator>,
     /// Why it is paused. Only [`read_checked`] sets this.
@@ -127,16 +129,52 @@ pub async fn load_added(storage: &dyn Storage, reloader: &Reloader) -> Result<()
     Ok(())
 }
 
+/// Stores the creators that the list lacks, as far as the audit log has them.
+async fn fill_in_creators(storage: &dyn Storage) -> Result<(), Error> {
+    let mut found = read(storage).await?.unwrap_or_default();
+    found.retain(|one| one.creator.is_none());
+    if found.is_empty() {
+        return Ok(());
+    }
+
+    let changes = creators::changes(storage).await?;
+    for one in &mut found {
+        one.creator = creators::find(storage, &changes, &one.added.name).await?;
+    }
+    found.retain(|one| one.creator.is_some());
+    if found.is_empty() {
+        return Ok(());
+    }
+
+    change(storage, |list| {
+        // A component may have been adopted or replaced meanwhile.
+        for one in list.iter_mut().filter(|one| one.creator.is_none()) {
+            let same = found.iter().find(|other| other.added == one.added);
+            one.creator = same.and_then(|same| same.creator.clone());
+        }
+        Ok(())
+    })
+    .await
+}
+
 /// Pauses and resumes components as their creators' rights change, until it is dropped.
 pub async fn poll(storage: Arc<dyn Storage>, reloader: Arc<Reloader>) {
     let mut config = reloader.watch();
+    let mut next_lookup = Instant::now();
     loop {
-        // The reloader holds the sender, so this ends only with a new configuration or after the interval.
-        let _ = tokio::time::timeout(POLL_INTERVAL, config.changed()).await;
         let has_components = !reloader.added_components().is_empty();
+        if has_components && next_lookup <= Instant::now() {
+            match fill_in_creators(&*storage).await {
+                Ok(()) => next_lookup = Instant::now() + LOOKUP_INTERVAL,
+                Err(error) => tracing::debug!(%error, "cannot look up the creators of components"),
+            }
+        }
         if has_components && let Err(error) = load_added(&*storage, &reloader).await {
             tracing::debug!(%error, "cannot read the stored components");
         }
+
+        // The reloader holds the sender, so this ends only with a new configuration or after the interval.
+        let _ = tokio::time::timeout(POLL_INTERVAL, config.changed()).await;
     }
 }
 

@@ -128,6 +128,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("logout_exists", "internal"),
     ("audit_put", "internal"),
     ("audit_list", "administrators only"),
+    ("audit_of_server", "internal"),
     ("audit_counts", "internal"),
     ("audit_drop", "internal"),
     (
@@ -226,6 +227,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ),
     ("pubsub_expiring", "internal"),
     ("pubsub_expire", "internal"),
+    ("pubsub_hide_from_contacts", "internal"),
     ("pubsub_end_subscriptions", "internal"),
     ("pubsub_above", "by a node id from an earlier lookup"),
     ("pubsub_children", "by a node id from an earlier lookup"),

@@ -1,0 +1,126 @@
+//! Access that 0.6.0 has left open ends after the upgrade.
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, Transport};
+use eider_tests::scripts::run::PASSWORD;
+use serde_json::json;
+
+use super::creators::{in_console, log_in_to_console};
+use super::{eider, expect, until};
+
+const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+
+async fn start(config: &str) -> Result<Server> {
+    let server = Server::start(Kind::Eider, config)?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    Ok(server)
+}
+
+/// Restarts the server on the data that `sql` has made look like that of 0.6.0.
+fn upgrade(server: &Server, sql: &str) -> Result<()> {
+    server.terminate()?;
+    rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?.execute_batch(sql)?;
+    server.run()?;
+    Ok(())
+}
+
+async fn log_in(server: &Server, user: &str) -> Result<Client> {
+    Client::log_in(Transport::Direct, server, (user, PASSWORD), "desk").await
+}
+
+/// Whether anna's PEP service grants a request.
+async fn is_granted(client: &mut Client, kind: &str, payload: &str) -> Result<bool> {
+    let pubsub = format!("<pubsub xmlns='{PUBSUB}'>{payload}</pubsub>");
+    let request = format!("<iq type='{kind}' id='q' to='anna@localhost'>{pubsub}</iq>");
+    client.send(request.as_bytes()).await?;
+    let answer = client.until(|node| node.attr("id") == Some("q")).await?;
+    Ok(answer.attr("type") == Some("result"))
+}
+
+#[tokio::test]
+async fn contacts_lose_access_to_bookmarks_and_read_positions() -> Result<()> {
+    const PRIVATE: [&str; 3] = [
+        "urn:xmpp:bookmarks:1",
+        "storage:bookmarks",
+        "urn:xmpp:mds:displayed:0",
+    ];
+    const SHARED: &str = "urn:example:mood";
+    let server = start("").await?;
+    let mut anna = log_in(&server, "anna").await?;
+    let mut bert = log_in(&server, "bert").await?;
+    for node in PRIVATE.into_iter().chain([SHARED]) {
+        // The server may have created a node of bookmarks already.
+        is_granted(&mut anna, "set", &format!("<create node='{node}'/>")).await?;
+    }
+    bert.send(b"<presence type='subscribe' to='anna@localhost'/>")
+        .await?;
+    bert.barrier().await?;
+    anna.send(b"<presence type='subscribed' to='bert@localhost'/>")
+        .await?;
+    anna.barrier().await?;
+    drop((anna, bert));
+
+    upgrade(
+        &server,
+        "UPDATE pubsub_node SET config = CAST(replace(CAST(config AS TEXT), 'whitelist', 'presence') AS BLOB);
+         DELETE FROM meta WHERE key = 'old_retractions'",
+    )?;
+    let mut anna = log_in(&server, "anna").await?;
+    let mut bert = log_in(&server, "bert").await?;
+    let items = |node: &str| format!("<items node='{node}'/>");
+    for node in PRIVATE {
+        until(async || {
+            ensure!(!is_granted(&mut bert, "get", &items(node)).await?, "{node}");
+            Ok(())
+        })
+        .await?;
+        ensure!(is_granted(&mut anna, "get", &items(node)).await?, "{node}");
+    }
+    ensure!(is_granted(&mut bert, "get", &items(SHARED)).await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn components_get_their_creators_from_the_audit_log() -> Result<()> {
+    let server = start("admin.accounts = ['anna@localhost']\nfederation = {}").await?;
+    let cookie = log_in_to_console(&server, "anna@localhost", PASSWORD).await?;
+    for name in ["a", "b"] {
+        let form = format!("component/name={name}.localhost&component/secret={PASSWORD}");
+        in_console(&server, &cookie, "component-add", &form).await?;
+    }
+    let token = server.token("app --scope all").await?;
+    let new =
+        json!({ "component": { "name": "c.localhost", "secret": PASSWORD, "further_names": [] } });
+    expect(&server.api(&token, "component-add", new).await?, 200, "")?;
+    eider(&server, "token remove app").await?;
+    server.token("app --scope all").await?;
+
+    upgrade(
+        &server,
+        "UPDATE meta SET value = CAST(json_remove(CAST(value AS TEXT), '$.components[0].creator', '$.components[1].creator',
+             '$.components[2].creator') AS BLOB) WHERE key = 'components';
+         DELETE FROM audit_entry WHERE arguments LIKE '%b.localhost%'",
+    )?;
+    let list = || server.json_rows(&["component", "list"]);
+    until(async || {
+        ensure!(list()?[0]["created_by"] == "anna@localhost");
+        Ok(())
+    })
+    .await?;
+    let listed = list()?;
+    ensure!(listed[0]["paused"].is_null(), "{listed:?}");
+    ensure!(listed[1]["created_by"].is_null(), "{listed:?}");
+    // The new token with that name is not its creator.
+    ensure!(listed[2]["paused"].is_string(), "{listed:?}");
+    let findings = format!("{:?}", server.json_rows(&["check"])?);
+    ensure!(
+        findings.contains("component b.localhost has no known creator"),
+        "{findings}"
+    );
+
+    eider(&server, "user disable anna@localhost").await?;
+    ensure!(list()?[0]["paused"].is_string());
+    Ok(())
+}
