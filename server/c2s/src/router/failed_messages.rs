@@ -3,6 +3,8 @@
 //! The sender's archive has the message, so it needs the error too. Otherwise each device that has missed the error would show
 //! the message as sent.
 
+use std::time::Duration;
+
 use eider_base::clock;
 use eider_config::Config;
 use eider_core::account::cache::CachedAccount;
@@ -17,14 +19,17 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::carbons::Copies;
 use eider_xmpp::stanza::{Child, Kind, Stanza};
 use smallvec::SmallVec;
+use tokio::time::{Instant, sleep};
 
-use super::{Router, Turn};
+use super::{RETRY_PAUSE, Router, Turn};
 
 /// The rows of each query for a refused message. It is usually among the newest, and the sum limits the search.
 const PAGE_ROWS: [u32; 3] = [8, 242, 750];
 const PAGE_BYTES: u64 = 1 << 20;
 /// How long after its delivery to a remote server or a gateway a message may still be refused there.
 const REFUSAL_SECONDS: u64 = 86_400;
+/// How long a refusal waits for the database. The later stanzas of its stream wait with it.
+const RETRY_PERIOD: Duration = Duration::from_secs(30);
 
 impl Router {
     /// Stores the error for a stanza that the outbox has given up, so that the sender gets the error even if it is offline.
@@ -70,27 +75,41 @@ impl Router {
         error: &Stanza,
         turn: Turn,
     ) -> bool {
+        let began = Instant::now();
+        loop {
+            match self.try_archive_refusal(config, error, turn).await {
+                Err(failure) if failure.is_transient() && began.elapsed() < RETRY_PERIOD => {}
+                result => return result.unwrap_or(false),
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// One attempt of `archive_refusal`. It can be repeated, because it finds the error if an earlier attempt has stored it.
+    async fn try_archive_refusal(
+        &self,
+        config: &Config,
+        error: &Stanza,
+        turn: Turn,
+    ) -> Result<bool, Error> {
         let (Some(from), Some(to), Some(id)) = (error.from(), error.to(), error.id()) else {
-            return false;
+            return Ok(false);
         };
-        let Ok(Some(account)) = self.cache.load(&to.bare()).await else {
-            return false;
+        let Some(account) = self.cache.load(&to.bare()).await? else {
+            return Ok(false);
         };
-        if !account.allows(from, PrivacyList::Skip)
-            || !matches!(self.archives(&account, from).await, Ok(true))
-        {
-            return false;
+        if !account.allows(from, PrivacyList::Skip) || !self.archives(&account, from).await? {
+            return Ok(false);
         }
 
         // In a cluster, the refusal can arrive before the sender's row is committed.
         self.writer.settled().await;
-        let is_first = self.awaits_error(config, account.id, from, &id).await;
-        if !matches!(is_first, Ok(true)) {
-            return false;
+        if !self.awaits_error(config, account.id, from, &id).await? {
+            return Ok(false);
         }
         let slot_guard = (turn != Turn::Admitted).then(|| self.sessions.peers.enter(to));
         if matches!(slot_guard, Some(Err(_))) {
-            return false;
+            return Ok(false);
         }
 
         // An error can quote the message, whose text would then outlast a retraction.
@@ -102,7 +121,10 @@ impl Router {
             archived: true,
             debt: false,
         };
-        self.commit_error(error, from, to, row).await
+        if !self.commit_error(error, from, to, row).await {
+            return Err(Error::Unavailable("the commit has failed".into()));
+        }
+        Ok(true)
     }
 
     /// Whether the account archives its messages with `peer`.
