@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use eider_storage::RoomAffiliation;
-use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -31,10 +30,8 @@ pub(crate) fn permitted_part(message: Stanza) -> Result<Stanza, StanzaError> {
     if visible::is_only_marker(&message) {
         return Ok(message);
     }
-    let target = retraction::target(&message).ok_or_else(refusal)?;
-
-    let retract = Fragment::new(&Element::new("retract", ns::RETRACTION).with_attr("id", target));
-    Ok(with_only(&message, &retract))
+    retraction::target(&message).ok_or_else(refusal)?;
+    Ok(retraction::without_content(&message))
 }
 
 /// A message whose content is replaced. It keeps its ids and hints.

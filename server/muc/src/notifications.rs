@@ -13,9 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::errors::{storage_error, unconfirmed};
-use eider_core::account::reach::PrivacyList;
+use eider_core::account::reach::{PrivacyList, Refusal};
 use eider_core::messages::delivery::mailbox_full;
 use eider_core::messages::message::Message;
+use eider_core::messages::pipeline::may_be_exempt;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::step::Step;
@@ -24,7 +25,7 @@ use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::visible::is_retraction;
-use eider_xmpp::payload::{hints, stanza_id};
+use eider_xmpp::payload::{hints, retraction, stanza_id};
 use eider_xmpp::stanza::{Child, Stanza, error_reply};
 use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
@@ -119,18 +120,29 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
         }
     }
 
-    if let Some(parties) = &notification.parties
-        && !shared.is_accepted(parties, Traffic::Message).await?
-    {
-        // An error would show the sender which anonymous occupant blocks them, so the message is dropped silently.
-        if parties.recipient.is_anonymous {
-            return Ok(());
-        }
-        return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
-    }
     let Notification {
         stanza, to, copies, ..
     } = notification;
+    if let Some(parties) = &notification.parties {
+        let is_exempt = |from: &Jid| may_be_exempt(&shared.config.borrow(), from, to, stanza);
+        match shared.is_accepted(parties, Traffic::Message).await {
+            Ok(true) => {}
+            // The recipient's other clients get no copy, because the room does not learn whether this one was delivered.
+            _ if stanza.from().is_some_and(is_exempt) => {
+                return shared.post.send(&retraction::exempt(stanza), to).await;
+            }
+            // A user can delete what she has sent to a remote user whom she blocks. His own server applies his rules.
+            Err(error)
+                if error == Refusal::BlockList.own_error()
+                    && is_retraction(stanza)
+                    && shared.config.borrow().host(to.domain()).is_none() => {}
+            Err(error) => return Err(error),
+            // An error would show the sender which anonymous occupant blocks them, so the message is dropped silently.
+            Ok(false) if parties.recipient.is_anonymous => return Ok(()),
+            Ok(false) => return Err(StanzaError::new(StanzaCondition::ServiceUnavailable)),
+        }
+    }
+
     let mut sent = shared.post.send(stanza, to).await;
     let mut copies = copies.as_slice();
     // One client that has stopped reading, or has just closed, must not keep the message from the others.

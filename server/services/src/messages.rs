@@ -11,7 +11,7 @@ use eider_core::destination::Destination;
 use eider_core::messages::cross_member::sender_copy;
 use eider_core::messages::delivery::{LocalDelivery, is_groupchat};
 use eider_core::messages::message::Message;
-use eider_core::messages::pipeline::{Next, Pipeline, Sides};
+use eider_core::messages::pipeline::{Next, Pipeline, Sides, may_be_exempt};
 use eider_core::messages::retraction::{Retraction, store_private_copy};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Writer};
 use eider_core::peers::{Peers, SlotGuard, Verdict, messages};
@@ -186,7 +186,11 @@ impl Post {
         uncached: Option<&MaybeAccount>,
     ) -> Result<Next, StanzaError> {
         let from = stanza.from().ok_or_else(not_stored)?;
-        if self.cache.barriers.separates(from, to) {
+        let is_exempt = || {
+            let config = self.config.borrow();
+            config.host(from.domain()).is_some() && may_be_exempt(&config, from, to, stanza)
+        };
+        if self.cache.barriers.separates(from, to) && !is_exempt() {
             return Ok(Next::End(error_reply(stanza, &separated())));
         }
         loop {
@@ -213,7 +217,7 @@ impl Post {
                     // If the message retracts an earlier one, find the archive rows that tombstones replace in the same commit.
                     if let Some(retraction) = Retraction::of(&config, &message, sides) {
                         let found = retraction.tombstones(&self.cache, &self.writer).await;
-                        message.tombstones = found.map_err(|error| storage_error(&error))??;
+                        message.set_tombstones(found.map_err(|error| storage_error(&error))??);
                     }
                     return Ok(if message.needs_commit() {
                         Next::Commit(message)

@@ -372,6 +372,8 @@ namespaces! {
     EIDER_NOTIFY = "urn:eider:notify:0";
     /// Eider's own: a client announces that it sends messages again
     EIDER_RESEND = "urn:eider:resend:0";
+    /// Marks a retraction that is delivered only if it removes a message.
+    EIDER_RETRACT = "urn:eider:retract:0";
     /// Eider's own: carbon copies of a session's own messages
     EIDER_CARBONS = "urn:eider:carbons:0";
     /// Eider's own: the names of several people in one request

@@ -52,13 +52,18 @@ impl Router {
         if check.is_none() && !hooks.filters_stanzas() {
             return None;
         }
-        let question = hooks.about_stanza(&from.full, stanza, from.peer());
+        let mut question = hooks.about_stanza(&from.full, stanza, from.peer());
         if check.is_none() && question.is_none() {
             return None;
         }
         // Check the barriers between hosts first, because the hook may belong to a host that must not see this stanza.
         if self.refuse_separated(from, stanza) {
             return Some(Box::pin(std::future::ready(StepOutcome::Done)));
+        }
+        // A retraction crosses a barrier, but only after it has lost its content.
+        let barriers = &self.policy.barriers;
+        if (stanza.to()).is_some_and(|to| barriers.separates(&from.full, to)) {
+            question = None;
         }
         let metrics = self.metrics.clone();
         let decision = async move {

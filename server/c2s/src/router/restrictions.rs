@@ -84,6 +84,7 @@ impl Router {
         if to.as_str() == from.bare.domain() || self.is_surely_allowed(from, stanza, to) {
             return None;
         }
+        let may_be_exempt = self.may_be_exempt(from, stanza);
         let (config, cache) = (self.config.borrow().clone(), self.cache.clone());
         let (rosters, metrics) = (self.post.rosters.clone(), self.metrics.clone());
         let (from, stanza, to) = (from.clone(), stanza.clone(), to.clone());
@@ -96,7 +97,11 @@ impl Router {
                 Err(error) => return Err(storage_error(&error)),
             };
             if is_excluded(&account, &stanza, &to) {
-                return Err(separated());
+                return if may_be_exempt {
+                    Ok(())
+                } else {
+                    Err(separated())
+                };
             }
             if account.status.trust == Trust::Trusted {
                 return Ok(());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eider_config::Config;
-use eider_core::messages::pipeline::{Next, Sides};
+use eider_core::messages::pipeline::{Next, Sides, may_be_exempt};
 use eider_core::messages::retraction::Retraction;
 use eider_core::messages::versions::BeyondSearch;
 use eider_core::sessions::SessionHandle;
@@ -12,6 +12,13 @@ use eider_xmpp::stanza::Stanza;
 use super::{Router, Step, load_and_reroute, refuse};
 
 impl Router {
+    /// Whether a stanza is an account's retraction to which the pipeline applies the barriers and the sender's contact policy.
+    pub(super) fn may_be_exempt(&self, from: &SessionHandle, stanza: &Stanza) -> bool {
+        let config = self.config.borrow();
+        let is_exempt = |to| may_be_exempt(&config, &from.full, to, stanza);
+        from.account.is_some() && stanza.to().is_some_and(is_exempt)
+    }
+
     /// Adds a retraction's tombstones to its message. If they are not loaded yet, returns a step that loads them and has the
     /// stanza routed again. If they cannot be found, refuses the stanza.
     pub(super) fn add_tombstones(
@@ -37,7 +44,7 @@ impl Router {
                 refuse(from, stanza, &BeyondSearch.into());
                 return Some(Step::Done);
             };
-            message.tombstones = tombstones;
+            message.set_tombstones(tombstones);
             return None;
         }
         let parts = (

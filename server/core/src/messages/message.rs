@@ -41,6 +41,8 @@ pub struct Message {
     pub resend_key: Option<ResendKey>,
     /// The archived messages that it retracts, in the same commit.
     pub tombstones: Vec<Tombstone>,
+    /// The recipient of an exempt retraction (`pipeline/retractions.rs`), who gets it only if it removes one of their texts.
+    pub exempt_for: Option<AccountId>,
     /// The push notifications that it may cause. They are marked as pending in the same commit as its rows.
     pub wakes: Vec<Wake>,
     /// The events for hooks. They are committed with the message if that is stored.
@@ -95,11 +97,28 @@ impl Message {
             over_offline_limit: false,
             resend_key: None,
             tombstones: Vec::new(),
+            exempt_for: None,
             wakes: Vec::new(),
             events: Vec::new(),
             notification: None,
             receipt: None,
         }
+    }
+
+    /// Adds a retraction's tombstones. An exempt retraction that has none for its recipient keeps only its sender's side.
+    pub fn set_tombstones(&mut self, tombstones: Vec<Tombstone>) {
+        if let Some(recipient) = self.exempt_for
+            && tombstones.iter().all(|one| one.owner != recipient)
+        {
+            self.rows.retain(|row| row.outgoing);
+            self.recipients = None;
+            self.carbons.received = false;
+            self.owed = None;
+            self.resend_key = None;
+            self.wakes.clear();
+            self.events.clear();
+        }
+        self.tombstones = tombstones;
     }
 
     /// Whether anything must be stored before it is delivered.

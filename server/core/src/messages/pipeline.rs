@@ -18,6 +18,7 @@ mod amp;
 mod outgoing;
 mod privacy;
 mod refusing;
+mod retractions;
 
 use std::sync::Arc;
 
@@ -35,6 +36,7 @@ use tokio::time::Instant;
 
 use self::outgoing::Outgoing;
 use self::privacy::sender_reason;
+pub use self::retractions::may_be_exempt;
 use crate::account::cache::{AccountCache, CachedAccount, Counted, MaybeAccount, OfflineLimit};
 use crate::destination::Destination;
 use crate::messages::delivery::{Recipients, Verdict, message_verdict};
@@ -170,6 +172,11 @@ impl Pipeline {
         if let Destination::Component(Component::Rooms, host) = destination {
             return self.to_room(host, outgoing, stanza);
         }
+        if let Destination::Account(host) = destination
+            && may_be_exempt(outgoing.config, from, to, &stanza)
+        {
+            return self.retraction(host, outgoing, recipient, stanza);
+        }
 
         // A message can carry its own delivery rules (AMP, XEP-0079), for example "drop me instead of storing me offline". They
         // depend on the decision below and can replace it, so keep copies of the values that it consumes.
@@ -182,10 +189,13 @@ impl Pipeline {
         if let Some((stanza, recipient)) = amp_input {
             next = self.apply_rules(outgoing, recipient.as_deref(), &stanza, next);
         }
+        self.with_events(outgoing, destination.host().is_some(), next)
+    }
 
-        // The events for hooks are attached to the message, so that they are stored in the same commit.
+    /// Attaches the events for hooks to the message, so that they are stored in the same commit.
+    fn with_events(&self, out: &Outgoing<'_>, is_to_local: bool, mut next: Next) -> Next {
         if let Next::Deliver(message) | Next::Commit(message) = &mut next {
-            let is_offline = || destination.host().is_some() && !self.is_connected(to);
+            let is_offline = || is_to_local && !self.is_connected(out.to);
             let hooks = &self.sessions.hooks;
             message.events = hooks.message(&message.stanza, message.is_stored(), is_offline);
         }
@@ -343,20 +353,24 @@ impl Pipeline {
     /// before its commit, so that a burst of messages cannot exceed the limits. If not, it is just marked `over_offline_limit`.
     /// The router refuses it later, unless it turns out to be a resend of a message that is already stored.
     fn incoming(&self, host: &Host, out: &Outgoing<'_>, to: MaybeAccount, stanza: Stanza) -> Next {
-        let kind = stanza.message_type();
         let is_anonymous = to.is_none() && self.sessions.with(out.to.bare_str(), |e| e.is_some());
         if to.is_none() && !is_anonymous {
             return self.unavailable(out, &stanza, "the recipient does not exist");
         }
 
-        let recipient = to.as_deref();
-        if let Some(cached) = recipient {
+        if let Some(cached) = to.as_deref() {
             if let Some(reason) = self.recipient_refusal(out, cached, &stanza) {
                 return self.unavailable(out, &stanza, reason);
             }
             // An account that is under the spam limits remembers who has written to it, so that it may reply.
             self.cache.correspondents.note(cached, out.from, &stanza);
         }
+        self.accept(host, out, to, stanza)
+    }
+
+    /// The part of `incoming` that follows once the sender may reach the recipient.
+    fn accept(&self, host: &Host, out: &Outgoing<'_>, to: MaybeAccount, stanza: Stanza) -> Next {
+        let (kind, recipient) = (stanza.message_type(), to.as_deref());
 
         // A bot's hook takes the place of offline delivery. No session would ever pay its debts.
         let is_bot = recipient.is_some() && out.config.is_bot(out.to.bare_str());

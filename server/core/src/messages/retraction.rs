@@ -35,6 +35,8 @@ pub struct Retraction {
     occupant: Option<String>,
     /// Whether that room is on this server, so that it passes a refusal on to the sender.
     is_from_local_room: bool,
+    /// The recipient of an exempt retraction. Their tombstones are not written again, so that a repetition has none for them.
+    exempt_for: Option<AccountId>,
     parties: Vec<(BareJid, Party)>,
 }
 
@@ -96,6 +98,7 @@ impl Retraction {
             target,
             occupant: versions::private_sender(&message.stanza),
             is_from_local_room: config.host_of_room(from.bare_str()).is_some(),
+            exempt_for: message.exempt_for,
             parties,
         })
     }
@@ -123,9 +126,12 @@ impl Retraction {
                 let Some(owner) = cache.load(account).await?.map(|known| known.id) else {
                     continue;
                 };
-                let Ok(found) = self.versions(storage, party, owner).await? else {
+                let Ok(mut found) = self.versions(storage, party, owner).await? else {
                     return Ok(Err(BeyondSearch));
                 };
+                if self.exempt_for == Some(owner) {
+                    found.retain(|one| !one.is_retracted());
+                }
                 tombstones.extend(
                     found
                         .iter()
@@ -242,6 +248,7 @@ pub fn apply_stored<'a>(
             target,
             occupant: versions::private_sender(&stanza),
             is_from_local_room: false,
+            exempt_for: None,
             parties: Vec::new(),
         };
         // Beyond the search, a new retraction would be refused, and so remove nothing either.

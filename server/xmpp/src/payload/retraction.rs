@@ -7,12 +7,41 @@ use std::borrow::Cow;
 use crate::datetime;
 use crate::element::Element;
 use crate::ns;
+use crate::payload::muc::user;
 use crate::stanza::{Child, Fragment, Stanza};
 
 /// The id of the message that this stanza retracts.
 pub fn target(stanza: &Stanza) -> Option<String> {
     let retract = stanza.find("retract", ns::RETRACTION)?;
     retract.attr("id").map(Cow::into_owned)
+}
+
+/// A retraction without its fallback text and any other content. It keeps its ids, its hints and the mark of a private message.
+pub fn without_content(message: &Stanza) -> Stanza {
+    let retract = Element::new("retract", ns::RETRACTION);
+    let retract = Fragment::new(&retract.with_attr_opt("id", target(message).as_deref()));
+    let private = user::x(None, &[], None);
+    let is_content =
+        |child: &Child<'_>| !matches!(&*child.ns, ns::STANZA_ID | ns::OCCUPANT_ID | ns::HINTS);
+
+    let mut rewrite = message.rewrite().strip(&is_content).append(&retract);
+    if message.has("x", ns::MUC_USER) {
+        rewrite = rewrite.append(&private);
+    }
+    rewrite.build()
+}
+
+/// Marks a retraction that passes a rule which its recipient's member cannot see, so that it is delivered only if it removes a
+/// message. A sender who adds the mark herself gains nothing.
+pub fn exempt(message: &Stanza) -> Stanza {
+    let mark = Fragment::new(&Element::new("exempt", ns::EIDER_RETRACT));
+    let message = without_content(message);
+    message.rewrite().append(&mark).build()
+}
+
+/// Whether a retraction has the mark of [`exempt`].
+pub fn is_exempt(message: &Stanza) -> bool {
+    message.has("exempt", ns::EIDER_RETRACT)
 }
 
 /// Whether unparsed XML can contain a retraction, at any depth. Unlike a namespace, an element's name cannot be escaped.

@@ -8,8 +8,8 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::Stanza;
 
-use super::Pipeline;
 use super::outgoing::Outgoing;
+use super::{Pipeline, may_be_exempt};
 use crate::account::cache::CachedAccount;
 use crate::account::reach::{PrivacyList, Refusal};
 use crate::sessions::SessionHandle;
@@ -77,6 +77,8 @@ impl Pipeline {
             _ => Ok(()),
         };
         match check(out.to) {
+            // `Pipeline::retraction` applies the sender's rules to it.
+            Err(_) if may_be_exempt(out.config, out.from, out.to, stanza) => {}
             // A user who has blocked somebody can still delete what she has sent him.
             Err(error)
                 if error == Refusal::BlockList.own_error()

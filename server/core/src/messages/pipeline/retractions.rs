@@ -1,0 +1,120 @@
+//! Lets a user retract a message (XEP-0424) although a new message to its recipient would be refused.
+//!
+//! Such a retraction is *exempt* from lists, contact policies, barriers and the offline limit. It loses all other content, and
+//! is delivered only if it removes a text from the recipient's archive, so at most once for each message. Otherwise only the
+//! sender's side is stored. The sender gets no error in either case, so she cannot tell a block from a removed account.
+
+use std::sync::Arc;
+
+use eider_config::{Config, Host};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::privacy::Traffic;
+use eider_xmpp::payload::retraction;
+use eider_xmpp::stanza::{Kind, MessageType, Stanza};
+
+use super::outgoing::Outgoing;
+use super::{Next, Pipeline, Sides};
+use crate::account::cache::{CachedAccount, Counted, MaybeAccount};
+use crate::account::reach::{PrivacyList, Refusal};
+use crate::destination::Destination;
+
+/// Whether a stanza is a user's retraction for a local account. A backend's is not, because it needs its errors. Neither is one
+/// with delivery rules (XEP-0079), whose answers would show whether the recipient is online.
+pub fn may_be_exempt(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Message
+        && retraction::target(stanza).is_some()
+        && matches!(
+            stanza.message_type(),
+            MessageType::Chat | MessageType::Normal
+        )
+        && !stanza.has("amp", ns::AMP)
+        && (!from.is_bare() || config.host(from.domain()).is_none())
+        && matches!(Destination::of(config, to), Destination::Account(_))
+}
+
+impl Pipeline {
+    /// Decides what happens to a retraction for which [`may_be_exempt`] is true.
+    pub(super) fn retraction(
+        &self,
+        host: &Host,
+        out: &Outgoing<'_>,
+        to: MaybeAccount,
+        stanza: Stanza,
+    ) -> Next {
+        let is_stopped = retraction::is_exempt(&stanza) || self.is_stopped_by_sender(out);
+        if out.sides == Sides::Sender {
+            let stanza = if is_stopped {
+                retraction::exempt(&stanza)
+            } else {
+                stanza
+            };
+            return self.to_other_member(out, stanza);
+        }
+
+        let is_refused = |account: &CachedAccount| {
+            let reason = self.recipient_refusal(out, account, &stanza);
+            reason.is_some()
+        };
+        let is_anonymous = || self.sessions.with(out.to.bare_str(), |e| e.is_some());
+        if !is_stopped
+            && to
+                .as_deref()
+                .map_or_else(is_anonymous, |to| !is_refused(to))
+        {
+            match self.incoming(host, out, to.clone(), stanza.clone()) {
+                Next::End(_) => return self.only_sender_side(out, stanza),
+                Next::Commit(message) if message.over_offline_limit => {}
+                next => return self.with_events(out, true, next),
+            }
+        }
+
+        let stanza = retraction::without_content(&stanza);
+        let is_disabled_bot =
+            |to: &CachedAccount| to.disabled && out.config.is_bot(out.to.bare_str());
+        match to {
+            Some(account) if !is_disabled_bot(&account) => self.exempt(host, out, account, stanza),
+            _ => self.only_sender_side(out, stanza),
+        }
+    }
+
+    /// Whether the sender's own rules stop her messages. Her block list does not count, because it protects only her.
+    fn is_stopped_by_sender(&self, out: &Outgoing<'_>) -> bool {
+        let list = PrivacyList::At(&self.sessions, out.from, Traffic::Other);
+        let refusal = out.sender.and_then(|own| own.check(out.to, list).err());
+        refusal.is_some_and(|refusal| refusal != Refusal::BlockList)
+    }
+
+    fn exempt(
+        &self,
+        host: &Host,
+        out: &Outgoing<'_>,
+        account: Arc<CachedAccount>,
+        stanza: Stanza,
+    ) -> Next {
+        let mut next = self.accept(host, out, Some(account.clone()), stanza.clone());
+        match &mut next {
+            Next::Deliver(message) | Next::Commit(message) => {
+                message.exempt_for = Some(account.id);
+                if message.over_offline_limit {
+                    let archived = message.rows.iter().any(|row| row.debt && row.archived);
+                    let bytes = stanza.as_bytes().len() as u64;
+                    message.owed = Some(Counted::new(account, archived, bytes));
+                    message.over_offline_limit = false;
+                }
+            }
+            Next::End(_) => return self.only_sender_side(out, stanza),
+            _ => {}
+        }
+        self.with_events(out, true, next)
+    }
+
+    /// A retraction that nobody gets. Its tombstones are still written.
+    fn only_sender_side(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+        match self.to_other_member(out, stanza) {
+            Next::CrossMember(own) if own.is_stored() => Next::Commit(own),
+            Next::CrossMember(own) => Next::Deliver(own),
+            next => next,
+        }
+    }
+}
