@@ -131,7 +131,8 @@ impl Room {
         }
         let has_voice = speaker.role >= Role::Participant;
         let is_visitor = !has_voice && !self.affiliations.is_muted(&speaker.account);
-        if is_visitor && self.config.moderated && !self.config.admins_write {
+        let is_silenced = is_visitor && self.config.moderated && !self.config.admins_write;
+        if is_silenced && retraction::target(&input.stanza).is_none() {
             let text = "this room is moderated; ask a moderator for permission to speak (voice)";
             return Err(refuse(StanzaCondition::Forbidden).text(text));
         }

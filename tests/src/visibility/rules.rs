@@ -146,6 +146,12 @@ impl Model {
         self.admits(person, id) & has_voice & must_if(!self.has_policy_conflict(person, id))
     }
 
+    /// An occupant needs no voice for a retraction, but it must then remove a message.
+    pub fn may_retract(&self, person: Person, id: RoomId) -> Verdict {
+        let without_voice = May & self.admits(person, id) & self.rooms[id].is_inside(person);
+        self.may_write(person, id) | without_voice
+    }
+
     /// Whether a user may make somebody a member, or invite them.
     pub fn may_add(&self, who: Person, whom: Person, id: RoomId) -> Verdict {
         let is_blocked = is_local(whom) && self.blocks(whom, Address::Person(who));

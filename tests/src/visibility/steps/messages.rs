@@ -52,6 +52,9 @@ async fn transmit(life: &mut Life<'_>, to: Address, body: &str, xml: &str) -> Re
     // The outcome of sending a chat message is not judged. The model predicts who receives it instead.
     let (tag, verdict) = match to {
         Address::Person(_) => ("message type='chat'", May),
+        Address::Room(id) if xml.starts_with("<retract ") => {
+            ("message type='groupchat'", life.model.may_retract(who, id))
+        }
         Address::Room(id) => ("message type='groupchat'", life.model.may_write(who, id)),
     };
     let is_accepted = if is_client {
