@@ -162,10 +162,51 @@ describe("other photos", () => {
     });
   }
 
-  test("coordinates in XMP are blanked", () => {
-    const photo = (one, other) =>
-      `${words(12)}ftypavif<x exif:GPSLatitude="${one}"><exif:GPSLongitude>${other}</exif:GPSLongitude>`;
-    assert.equal(cleanedPhoto(photo("52,31.2N", "13,24E")), photo("        ", "      "));
+  const box = (type, content) => words(8 + content.length) + type + content;
+  /** The web client must find nothing to warn of afterwards. */
+  async function assertCleaned(before, after) {
+    assert.equal(cleanedPhoto(before), after);
+    assert(await statesLocation(fileOf(before)));
+    assert(!(await statesLocation(fileOf(after))));
+  }
+
+  test("XMP is blanked if it has coordinates or a place name", async () => {
+    const photo = (xmp) =>
+      `${box("ftyp", "avif")}<x:xmpmeta>${xmp}</x:xmpmeta><rdf:RDF>HDR</rdf:RDF>`;
+    for (const place of [
+      '<x exif:GPSLatitude="52,31.2N"/>',
+      '<x drone-dji:GpsLatitude="+52.52"/>',
+      "<photoshop:City>Mantua</photoshop:City>",
+      "<Iptc4xmpExt:LocationShown>Mantua</Iptc4xmpExt:LocationShown>",
+    ]) {
+      const xmp = `<rdf:RDF>${place}</rdf:RDF>`;
+      await assertCleaned(photo(xmp), photo(" ".repeat(xmp.length)));
+    }
+  });
+
+  test("TIFF loses the place names of IPTC", () => {
+    const tiff = (iptc) => `MM\0*${words(8)}\0\x01\x83\xbb\0\x07${words(11, 26, 0)}${iptc}picture`;
+    assert.equal(cleanedPhoto(tiff("\x1c\x02Z\0\x06Mantua")), tiff("\0".repeat(11)));
+  });
+
+  test("a HEIC motion photo loses its video", async () => {
+    const still = `${box("ftyp", "heic")}${words(1)}mdat${words(0, 23)}picture`;
+    const video = box("ftyp", "mp42") + box("moov", box("udta", box("\xa9xyz", "+52.5+013.4/")));
+    for (const type of ["mpvd", "sefd"])
+      await assertCleaned(still + box(type, video), still + box("free", "\0".repeat(video.length)));
+  });
+
+  test("Canon's CR3 keeps an empty GPS directory", async () => {
+    const photo = (gps) => box("ftyp", "crx ") + box("CMT4", `II*\0\x08\0\0\0${gps}`) + "picture";
+    const gps = `\x01\0\x02\0\x05\0\x01\0\0\0\x1a\0\0\0${words(0)}latitude`;
+    await assertCleaned(photo(gps), photo("\0".repeat(gps.length)));
+  });
+
+  test("a location that remains is an error", () => {
+    for (const rest of [box("mdat", box("\xa9xyz", PLACE)), "<rdf:RDF><exif:GPSLatitude>52"])
+      assert.throws(() => cleanedPhoto(box("ftyp", "heic") + rest), {
+        code: "cannot-remove-location",
+      });
   });
 
   test("PNG loses EXIF and XMP, and keeps other texts", () => {

@@ -453,8 +453,14 @@ await step("a video loses its location, and a RAW photo gets a warning", async (
   const copy = await link.evaluate(async ({ href }) => (await fetch(href)).text());
   assert(copy.includes("frames") && !copy.includes("Mantua"), copy);
 
-  await romeo.chooseFile("Attach a photo or file", save("raw.dng", Buffer.from(EXIF, "hex")));
-  await romeo.sees(".composer [role=alert]", "raw.dng", "where it was taken");
+  const tiff = Buffer.from(EXIF.slice(EXIF.indexOf("4d4d")), "hex");
+  await romeo.chooseFile("Attach a photo or file", save("raw.dng", tiff));
+  await romeo.control("Send the original files");
+  await romeo.lacks(".composer [role=alert]");
+  await romeo.press("Remove");
+
+  await romeo.chooseFile("Attach a photo or file", save("raw.raf", Buffer.from(EXIF, "hex")));
+  await romeo.sees(".composer [role=alert]", "raw.raf", "where it was taken");
   await romeo.inspect("sharing-location");
   await romeo.press("Remove");
   await romeo.lacks(".composer [role=alert]");

@@ -1,13 +1,13 @@
 // The files that the user has chosen for each chat. They stay until they are sent, or the page is closed.
 
-import { videoWithoutMetadata } from '../../client/src/metadata/videos.js';
+import { withoutLocation } from '../../client/src/metadata/location.js';
 import { mediaOf } from '../messages/media.js';
 import { liveValue } from '../state/live.js';
 import { client, perAddress } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { fill, sizeText, texts } from '../texts/texts.js';
 import { mayContainPhotos, statesLocation } from './location.js';
-import { hasMetadata, isPhoto, preparePhoto, withoutLocation } from './photos.js';
+import { hasMetadata, isPhoto, preparePhoto } from './photos.js';
 
 /** @import { FileInfo } from '../../client/api.js' */
 
@@ -60,17 +60,25 @@ async function videoDimensions(file) {
     return { width: video.videoWidth, height: video.videoHeight };
 }
 
+/** @param {LocalFile} original @returns {Promise<Chosen>} */
+async function cleaned(original) {
+    try {
+        const body = await withoutLocation(original.blob, original);
+        if (body === original.blob) return original;
+        return { ...original, blob: new Blob([body], { type: original.blob.type }), original };
+    } catch {
+        return { ...original, warning: 'locationKept' };
+    }
+}
+
 /** @param {File} file @returns {Promise<Chosen>} */
 async function preparePicture(file) {
     try {
         return await preparePhoto(file);
     } catch {
-        const original = { name: file.name, blob: file };
-        if (!(await hasMetadata(file))) return original;
-        return withoutLocation(file).then(
-            (blob) => ({ ...original, blob, original }),
-            () => ({ ...original, warning: 'locationKept' }),
-        );
+        const chosen = await cleaned({ name: file.name, blob: file });
+        const isKept = chosen.blob === file && (await hasMetadata(file));
+        return isKept ? { ...chosen, warning: 'locationKept' } : chosen;
     }
 }
 
@@ -79,12 +87,7 @@ async function prepareOther(file) {
     const dimensions = mediaOf(file)?.kind === 'video' && (await videoDimensions(file));
     const original = { name: file.name, blob: file, ...dimensions };
     if (await mayContainPhotos(file)) return { ...original, warning: 'locationInside' };
-    try {
-        const blob = await videoWithoutMetadata(file);
-        return blob === file ? original : { ...original, blob, original };
-    } catch {
-        return { ...original, warning: 'locationKept' };
-    }
+    return cleaned(original);
 }
 
 /** Fails with an explanation if the file cannot be sent. @param {File} file @returns {Promise<Chosen>} */

@@ -1,7 +1,7 @@
 // Looks for signs that a file states where it was taken.
 /* eslint-disable no-control-regex -- The patterns describe binary formats. */
 
-import { namesLocation } from '../../client/src/metadata/location.js';
+import { namesLocation } from '../../client/src/metadata/signs.js';
 import { textAt } from '../../client/src/metadata/videos.js';
 
 const ARCHIVE = /\.(7z|rar|tar\.\w+|tgz)$/i;

@@ -21,7 +21,7 @@ export const isPhoto = (file) => PHOTO.test(file.name) || file.type === 'image/j
 export const hasMetadata = async (file) => METADATA.test(await file.text());
 
 /** For a photo that is not drawn. Fails if the library does not know its format. @param {File} file */
-export async function withoutLocation(file) {
+async function withoutLocation(file) {
     const bytes = photoWithoutLocation(new Uint8Array(await file.arrayBuffer()));
     if (!bytes) throw new Error('The format is unknown.');
     return new Blob([bytes], { type: file.type });

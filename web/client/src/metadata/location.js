@@ -1,22 +1,13 @@
 // Removes the location from a file that is about to be sent. The classic client loads this directory unbundled, so
 // server/chat/build.rs lists the modules that it imports.
-/* eslint-disable no-control-regex -- The patterns describe binary formats. */
 
-import { ChatError } from '../errors.js';
 import { binary } from '../platform.js';
 import { PHOTO_HEADER_BYTES, photoWithoutLocation, removerFor } from './photos.js';
+import { cannotRemove, namesLocation } from './signs.js';
 import { isVideo, videoWithoutMetadata } from './videos.js';
 
-/** EXIF's pointer to the GPS data in both byte orders, which also occurs in RAW files and in documents with photos. */
-const GPS_POINTER = /[\x88ˆ]%\0[\x04\r]\0\0\0\x01|%[\x88ˆ][\x04\r]\0\x01\0\0\0/;
-/** The names in XMP, QuickTime, Canon's RAW files and dashcam videos, and coordinates as in ISO 6709. */
-const GPS_TEXT =
-    /GPSLatitude|ISO6709|CMT4II\*|freeGPS |[+-]\d\d\.\d{3,}[+-]\d{3}\.\d{3,}([+-][\d.]+)?\//;
 const PHOTO =
     /^image\/|\.(arw|avif|cr[23]|dng|hei[cf]|jfif|jpe?g|jxl|nef|orf|png|raf|rw2|tiff?|webp)$/i;
-
-/** Whether a part of a file has signs of GPS data. @param {string} text One character for each byte. */
-export const namesLocation = (text) => GPS_POINTER.test(text) || GPS_TEXT.test(text);
 
 /** Whether a file's type or name says that it is a photo, perhaps of an unknown format. @param {{name?: string, type?: string}} [file] */
 export const isPhoto = (file) => PHOTO.test(file?.type ?? '') || PHOTO.test(file?.name ?? '');
@@ -24,15 +15,8 @@ export const isPhoto = (file) => PHOTO.test(file?.type ?? '') || PHOTO.test(file
 /** A Blob in React Native has no `arrayBuffer`. @param {Blob} blob */
 export const bytesOf = async (blob) => new Uint8Array(await new Response(blob).arrayBuffer());
 
-/** @param {string} kind */
-const cannotRemove = (kind) =>
-    new ChatError(
-        'cannot-remove-location',
-        `This ${kind} may reveal where it was recorded, and that cannot be removed.`,
-    );
-
 /**
- * Fails for a video that it cannot read, and for a photo of an unknown format with GPS data.
+ * Fails for a video that it cannot read, and for a photo whose location it cannot remove.
  * @param {Uint8Array<ArrayBuffer> | Blob} body Of a Blob, only the start is read unless that is a known photo's.
  * @param {{name?: string, type?: string}} [file]
  * @returns {Promise<Uint8Array<ArrayBuffer> | Blob>}
