@@ -1,9 +1,17 @@
 // What the library must neither reveal nor lose: the members of a group that becomes public, locations, deletions and keys.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { deviceOf, equals, library, people, plainSession } from "./support/devices.js";
+import {
+  archivedTexts,
+  deviceOf,
+  equals,
+  LIBRARY,
+  library,
+  people,
+  plainSession,
+} from "./support/devices.js";
 import { omemo, Tab } from "./support/encrypted.js";
-import { Eider, eventually, PASSWORD } from "./support/servers.js";
+import { Eider, eventually, PASSWORD, run } from "./support/servers.js";
 
 const server = await new Eider().start();
 const PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
@@ -317,4 +325,46 @@ test("a page whose store is in memory asks before it drops unsent work", async (
     await anna.chat.close();
     assert.equal(asks(), false);
   }
+});
+
+test("a script whose store is in memory sends before it closes, or says what is lost", async () => {
+  const address = await server.addUser("script");
+  async function script(text, ending) {
+    const options = { url: `ws://127.0.0.1:${server.port}/ws`, address, password: PASSWORD };
+    const program = `import { createChat } from "${LIBRARY}/index.js";
+      const chat = createChat(${JSON.stringify(options)});
+      const send = () => chat.conversation(chat.address).send({ text: "${text}" });
+      ${ending}`;
+    return (await run(process.execPath, ["--input-type=module", "--eval", program])).stderr;
+  }
+
+  assert.equal(await script("kept", "await send(); await chat.close();"), "");
+  for (const ending of ["await chat.close();", "process.exit();"]) {
+    const output = await script("lost", `await chat.pause(); await send(); ${ending}`);
+    assert.equal(output.match(/has 1 unsent message/g)?.length, 1, ending);
+  }
+  assert.deepEqual(await archivedTexts(server, address), ["kept"]);
+});
+
+test("a logout that cannot reach the server ends the browser's push subscription", async (t) => {
+  const ended = [];
+  const endpoints = ["https://push.invalid/other", "https://push.invalid/chat"];
+  const workers = endpoints.map((endpoint) => {
+    const subscription = { endpoint, unsubscribe: async () => ended.push(endpoint) };
+    return { pushManager: { getSubscription: async () => subscription } };
+  });
+  navigator.serviceWorker = { getRegistrations: async () => workers };
+  t.after(() => delete navigator.serviceWorker);
+  const [anna] = await people(t, server, "anna");
+  anna.intercept = (frame) =>
+    frame.includes("webpush") && `<iq type='result' ${frame.match(/ id="[^"]+"/)[0]}/>`;
+  await anna.chat.push.enable({ endpoint: endpoints[1] });
+
+  // The page is loaded again without a network, so it cannot repeat `enable`.
+  await anna.chat.close();
+  anna.proxy.isDown = true;
+  anna.start();
+  await equals(() => anna.chat.status.get().state, "offline");
+  assert.equal(await anna.chat.logout(), false);
+  assert.deepEqual(ended, [endpoints[1]]);
 });

@@ -367,10 +367,10 @@ await step("a logout ends the push subscription, also while the browser is offli
   await carla.evaluate(() => localStorage.removeItem("pushUser"));
   await click(carla, "#login [value=carla]");
   await shows(carla, "#status", "Connected");
-  await carla.evaluate(() => {
+  await carla.evaluate(({ endpoint }) => {
     const unsubscribe = async () => (window.isUnsubscribed = true);
-    PushManager.prototype.getSubscription = async () => ({ unsubscribe });
-  });
+    PushManager.prototype.getSubscription = async () => ({ endpoint, unsubscribe });
+  }, subscription);
   await carla.setOfflineMode(true);
   await click(carla, "#logout");
   await carla.waitForFunction(() => window.isUnsubscribed);

@@ -31,7 +31,7 @@ import { normalise } from './protocol/address.js';
 import * as ns from './protocol/ns.js';
 import { fromPlain, toPlain } from './protocol/xml.js';
 import { Pubsub } from './pubsub.js';
-import { pushActions } from './push.js';
+import { pushActions, unsubscribeBrowser } from './push.js';
 import { Session } from './session.js';
 import { Job } from './tasks.js';
 
@@ -150,7 +150,7 @@ export function createChat(options) {
         },
         pause: () => session.pause(),
         reconnect: () => session.reconnect(),
-        close: () => session.stop({ state: 'closed' }),
+        close: () => session.close(),
         logout: () => logOut(parts, push),
     };
 }
@@ -168,6 +168,8 @@ async function logOut({ session, outbox }, push) {
     await succeeds(session.prepared);
     const isReachable = ['connecting', 'online'].includes(session.status.get().state);
     const isSilenced = isReachable && (await succeeds(push.disable().catch(ignoreRefusal)));
+    const unsubscribed =
+        isSilenced || succeeds(unsubscribeBrowser(session.storage.device.get()?.pushEndpoint));
     const isWithdrawn =
         !session.cipher || (isReachable && (await succeeds(session.cipher.withdraw())));
     await succeeds(outbox.deletions.finish());
@@ -175,6 +177,7 @@ async function logOut({ session, outbox }, push) {
     await session.disconnect();
     const isRevoked = await succeeds(session.revokeTokens());
     await session.clear();
+    await unsubscribed;
     await session.stop({ state: 'logged-out' });
     return isSilenced && isRevoked && isWithdrawn;
 }

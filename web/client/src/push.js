@@ -32,6 +32,15 @@ function fieldsOf(target) {
     };
 }
 
+/** Ends this browser's subscription, of whichever service worker. @param {string | undefined} endpoint */
+export async function unsubscribeBrowser(endpoint) {
+    const workers = endpoint && (await globalThis.navigator?.serviceWorker?.getRegistrations());
+    for (const { pushManager } of workers || []) {
+        const subscription = await pushManager?.getSubscription();
+        if (subscription?.endpoint === endpoint) await subscription?.unsubscribe();
+    }
+}
+
 /**
  * @param {import('./session.js').Session} session
  * @param {import('./live.js').Value<boolean | undefined>} hasPush
@@ -65,6 +74,14 @@ export function pushActions(session, hasPush) {
             (await session.request('get', xml('vapid', { xmlns: ns.EIDER_PUSH })))?.text() ?? '',
         async enable(target) {
             const fields = fieldsOf(target);
+            const pushEndpoint = fields.endpoint;
+            // The request can take effect without an answer, so this comes first.
+            if (pushEndpoint) {
+                await session.opened;
+                await session.storage.device.update(
+                    (device) => device && { ...device, pushEndpoint },
+                );
+            }
             await register(fields.topic?.endsWith(VOIP) ? VOIP : '', {
                 ...fields,
                 known_callers: session.options.calls ? 'true' : undefined,

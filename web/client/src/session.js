@@ -23,7 +23,7 @@ import {
 import { Login } from './protocol/login.js';
 import * as ns from './protocol/ns.js';
 import { AccountStorage } from './storage.js';
-import { memoryStore } from './stores/memory.js';
+import { isInMemory, memoryStore } from './stores/memory.js';
 import { backoff } from './tasks.js';
 
 /** @import { Options, Status } from '../api.js' */
@@ -34,6 +34,8 @@ const CONNECTION_WAIT_MS = 15_000;
 const STABLE_MS = 5000;
 /** How long a pause waits for unsent messages and marks. A phone suspends an app in the background a little later. */
 const FLUSH_MS = 3000;
+/** How long `close` waits for unsent messages that only the memory has. */
+const LAST_FLUSH_MS = 15_000;
 /** The most requests that wait for the decision whether their sender is a stranger. Further ones are refused. */
 const UNDECIDED_MAX = 200;
 const PAUSED = { code: 'paused', message: 'The app has paused the connection.' };
@@ -147,7 +149,7 @@ export class Session {
     /** Ends the session, so that the server sends notifications instead. */
     pause() {
         /** @type {Promise<void>} */
-        const pause = this.#flush().then(async () => {
+        const pause = this.#flush(FLUSH_MS).then(async () => {
             if (this.#pause !== pause || this.isStopped) return;
             this.#hasPaused = true;
             await Promise.all([this.#closeAll(), ...this.savers.map((save) => save())]);
@@ -157,14 +159,21 @@ export class Session {
         return (this.#pause = pause);
     }
 
-    async #flush() {
+    async close() {
+        const hasQueued = this.storage.outbox.get().some(({ failure }) => !failure);
+        if (hasQueued && isInMemory(this.options.store)) await this.#flush(LAST_FLUSH_MS);
+        await this.stop({ state: 'closed' });
+    }
+
+    /** @param {number} timeoutMs */
+    async #flush(timeoutMs) {
         const { outbox, marks, flags } = this.storage;
         await this.prepared.then(() => this.storage.load()).catch(logUnexpected);
         const isDone = () =>
             !['connecting', 'online'].includes(this.status.get().state) ||
             (outbox.get().every(({ failure }) => failure) &&
                 marks.get().length + flags.get().length === 0);
-        await until(isDone, [this.status, outbox, marks, flags], FLUSH_MS);
+        await until(isDone, [this.status, outbox, marks, flags], timeoutMs);
     }
 
     #closeAll() {

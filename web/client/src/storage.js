@@ -16,6 +16,7 @@ import { serial } from './tasks.js';
  * @property {string[]} tokens
  * @property {import('./protocol/discovery.js').Services} [services]
  * @property {number} [clockOffsetMs] How far the server's clock is ahead.
+ * @property {string} [pushEndpoint] That of the browser's subscription, which an offline logout must end.
  * @property {boolean} [waits] Whether its sessions stay in remote groups. See groups/waiting.js.
  *
  * @typedef {{conversation: string, text: string, mentions?: readonly import('../api.js').Mention[]}} Draft

@@ -2,11 +2,10 @@
 import type { Chat } from "eider-client";
 import { useState } from "react";
 import { Confirm } from "./components";
-import { unsubscribe } from "./Notifications.tsx";
 
 export function LogOut({ chat }: { chat: Chat }) {
   const [asks, setAsks] = useState(false);
-  const logOut = () => Promise.all([chat.logout(), unsubscribe()]);
+  const logOut = () => chat.logout();
   return (
     <>
       <button id="logout" onClick={() => (chat.unsent.get().length > 0 ? setAsks(true) : logOut())}>

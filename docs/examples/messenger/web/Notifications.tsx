@@ -13,13 +13,6 @@ async function enablePush(chat: Chat): Promise<void> {
   localStorage.pushUser = chat.address;
 }
 
-/** A logout cannot tell the server while the browser is offline, so the subscription must end here too. */
-export async function unsubscribe(): Promise<void> {
-  const worker = await navigator.serviceWorker?.getRegistration();
-  const subscription = await worker?.pushManager?.getSubscription();
-  await subscription?.unsubscribe();
-}
-
 export function Notifications({ chat }: { chat: Chat }) {
   const [isEnabled, setIsEnabled] = useState(false);
 
