@@ -1,9 +1,10 @@
 // The private messages between two occupants of a group are a conversation of their own.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { archivedTexts, deviceOf, equals, people } from "./support/devices.js";
+import { archivedTexts, deviceOf, equals, people, plainSession } from "./support/devices.js";
 import { Eider } from "./support/servers.js";
 
+const PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
 const server = await new Eider().start();
 
 test("deleting them reaches all the user's devices, and nothing else", async (t) => {
@@ -38,4 +39,52 @@ test("deleting them reaches all the user's devices, and nothing else", async (t)
 
   await bert.say(`${group}/anna`, "later");
   await equals(() => anna.texts(whispers), ["later"]);
+});
+
+test("a new device lists them all, and they are deleted with the group's chat", async (t) => {
+  const [anna, bert] = await people(t, server, "anna", "bert");
+  const group = "market@conference.localhost";
+  await server.command("room", "create", group, "membersonly=0", "--owner", anna.address);
+  await anna.chat.groups.join(group, { nickname: "anna" });
+  await bert.chat.groups.join(group, { nickname: "bert" });
+  await bert.say(group, "public");
+  await anna.say(`${group}/bert`, "unanswered");
+  const nicknames = Array.from({ length: 21 }, (_, number) => `guest${number}`);
+  await plainSession(server, await server.addUser("guest"), async (exchange) => {
+    for (const nickname of nicknames) {
+      const join = `<presence to='${group}/${nickname}'><x xmlns='http://jabber.org/protocol/muc'/></presence>`;
+      await exchange([join], new RegExp(`/${nickname}["'].*code=.110`));
+      await exchange([`<message type='chat' to='${group}/anna'><body>psst</body></message>`, PING]);
+      await equals(() => anna.summary(`${group}/${nickname}`)?.unread, 1);
+    }
+  });
+  const unread = ({ chat }) =>
+    Object.fromEntries(
+      chat.conversations
+        .get()
+        .flatMap((one) => (one.address.includes("/") ? [[one.address, one.unread]] : [])),
+    );
+  const expected = Object.fromEntries(nicknames.map((nickname) => [`${group}/${nickname}`, 1]));
+  expected[`${group}/bert`] = 0;
+  const publishes = (count) =>
+    plainSession(server, anna.address, (exchange) =>
+      equals(async () => {
+        const frames = await exchange([
+          `<iq type='get' id='p'><pubsub xmlns='http://jabber.org/protocol/pubsub'>
+          <items node='urn:eider:private-chats:0'/></pubsub></iq>`,
+        ]);
+        return frames.join().split("<item ").length - 1;
+      }, count),
+    );
+  await equals(() => unread(anna), expected);
+  await publishes(22);
+  await anna.chat.logout();
+
+  const laptop = await (await deviceOf(t, anna)).online();
+  await equals(() => unread(laptop), expected);
+  await laptop.sees(group, "public");
+  await laptop.with(group).delete();
+  await equals(() => unread(laptop), {});
+  assert.deepEqual(await archivedTexts(server, anna.address), []);
+  await publishes(0);
 });

@@ -2,7 +2,7 @@
 
 import { Draft } from './draft.js';
 import { ChatError, invalid, logUnexpected } from './errors.js';
-import { deleteSeen } from './list/deletion.js';
+import { deletePrivate, deleteSeen } from './list/deletion.js';
 import { elementsOf } from './messages/data.js';
 import { infoOf } from './messages/files.js';
 import { fold } from './messages/fold.js';
@@ -13,6 +13,7 @@ import { Timeline } from './messages/timeline.js';
 import { Typing } from './messages/typing.js';
 import { firstUnread } from './messages/unread.js';
 import { checkAttachment } from './outbox/attachment.js';
+import { bare, resourceOf } from './protocol/address.js';
 import { serial } from './tasks.js';
 
 /** @import * as api from '../api.js' */
@@ -278,10 +279,14 @@ export class Conversation {
     }
 
     async delete() {
-        const { outbox } = this.#parts;
+        const { outbox, unlisted } = this.#parts;
         const summary = this.#flags.summaries
             .get()
             ?.find(({ address }) => address === this.address);
+        const privateChats = unlisted
+            .addresses()
+            .filter((address) => resourceOf(address) && bare(address) === this.address)
+            .map((address) => ({ address, seen: unlisted.messages(address) }));
         const unsent = fold(outbox.records(this.address), { hasOlder: true });
         const seen = [summary?.latest ?? [], unsent, ...this.#listed(), ...this.#shown()].flat();
         const failed = outbox.entries.get().flatMap(({ id, failure }) => (failure ? id : []));
@@ -292,6 +297,7 @@ export class Conversation {
             ({ id, to, failure }) => to === this.address && Boolean(failure) && failed.includes(id),
         );
         if (draft && draft === this.draft.get()) await this.setDraft('');
+        await deletePrivate(this.#parts, privateChats);
     }
 
     /** @param {string} text @param {Pick<api.Content, 'mentions'>} options */

@@ -15,6 +15,20 @@ import { inboxPage } from './inbox.js';
 
 const ROWS_MAX = 1000;
 
+/**
+ * Deletes the private messages of a deleted group. A conversation with a new message stays in the list.
+ * @param {Parts} parts
+ * @param {{address: string, seen: Message[]}[]} chats As the device had them when the user asked.
+ */
+export async function deletePrivate(parts, chats) {
+    for (const { address, seen } of chats) {
+        await deleteSeen(parts, address, seen).catch((error) => {
+            // Eider 0.6 cannot delete them.
+            if (!['conflict', 'bad-request'].includes(error.code)) throw error;
+        });
+    }
+}
+
 /** @param {Parts} parts @param {string} address @param {readonly Message[]} seen What the device has now. */
 export async function deleteSeen(parts, address, seen) {
     const { session, entries, unlisted } = parts;

@@ -20,10 +20,8 @@ import { UNREAD_MAX } from './predict.js';
 const RECENT_NAMES = 50;
 const NO_MESSAGES = { latest: undefined, unread: 0, mentioned: false, reaction: undefined };
 
-/** The most conversations of private messages in groups that outlast a restart. Each costs two requests then. */
-const PRIVATE_CHATS_MAX = 20;
-/** The server cannot list or archive such a conversation, so one that is read ends after this time. */
-const READ_PRIVATE_CHAT_MS = 7 * 86_400_000;
+/** The most conversations of private messages in groups that the store keeps. By default, the account's node has as many. */
+const PRIVATE_CHATS_MAX = 1000;
 
 export class List {
     summaries = new Value(/** @type {ConversationSummary[] | undefined} */ (undefined));
@@ -213,10 +211,7 @@ export class List {
 
         const others = [...this.#provisional].flatMap((address) => this.#shown.get(address) ?? []);
         if (!this.#hasSettled) return;
-        const since = this.#parts.session.clock.now() - READ_PRIVATE_CHAT_MS;
-        const privateChats = others.filter(
-            (one) => resourceOf(one.address) && (one.unread > 0 || timeOf(one) > since),
-        );
+        const privateChats = others.filter((one) => resourceOf(one.address));
         privateChats.sort(
             (one, other) => Number(other.unread > 0) - Number(one.unread > 0) || byRank(one, other),
         );

@@ -57,7 +57,7 @@ export class SavedList {
             others.every((summary, index) => summary === this.others[index])
         )
             return;
-        // Only this device knows of a conversation of private messages, so a reload must not lose a new one.
+        // Until its address is published, only this device knows of a conversation of private messages.
         const isUrgent = others.some(
             ({ address, isGroup }) =>
                 !isGroup && !this.others.some((old) => old.address === address),

@@ -1,19 +1,25 @@
 // Summarises the conversations that the server's list lacks: remote and open groups, private messages in groups, and chats without
-// an archive.
+// an archive. A private node of the account has an item for each `group/nickname`, by which its other devices find them.
 
+import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal } from '../errors.js';
 import { Signal } from '../live.js';
 import { Archive, recordsOf } from '../messages/archive.js';
 import { fold } from '../messages/fold.js';
 import { mentionsUser } from '../messages/mentions.js';
 import { OWN } from '../messages/record.js';
-import { resourceOf } from '../protocol/address.js';
+import { bare, resourceOf } from '../protocol/address.js';
+import { itemsOf, publishPrivate, pubsub } from '../protocol/items.js';
+import * as ns from '../protocol/ns.js';
 import { Job } from '../tasks.js';
 import { UNREAD_MAX } from './predict.js';
 import { findReaction } from './reactions.js';
 
 /** @import { Message } from '../../api.js' */
 /** @import { MessageRecord } from '../messages/record.js' */
+/** @import { Connection } from '../protocol/connection.js' */
+
+const RESTORED_AT_ONCE = 20;
 
 export class Unlisted {
     /** @type {Signal<void>} */
@@ -22,15 +28,21 @@ export class Unlisted {
     #recent = new Map();
     /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
     #loaded = new Set();
-    /** The private conversations from an earlier start whose archive has yet to be read. @type {Set<string>} */
+    /** The private conversations whose archive has yet to be read. @type {Set<string>} */
     restoring = new Set();
+    /** The addresses in the account's node, once this connection has read it. @type {Set<string> | undefined} */
+    #published;
+    #synchronising;
     #parts;
 
-    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers'>} parts */
+    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers' | 'entries'>} parts */
     constructor(parts) {
         this.#parts = parts;
+        this.#synchronising = new Job(parts.session, (connection) => this.#synchronise(connection));
+        parts.entries.settled.on(() => this.#published || this.#synchronising.schedule());
         parts.session.online.on(() => {
             this.#loaded.clear();
+            this.#published = undefined;
             // Another device may have deleted private messages meanwhile.
             for (const [address, { messages }] of this.#recent)
                 if (resourceOf(address) && messages.at(-1)?.ids.stanza) this.restore(address);
@@ -54,12 +66,14 @@ export class Unlisted {
     /** @param {MessageRecord} record */
     add(record) {
         this.#set(record.conversation, [...this.#records(record.conversation), record]);
+        if (resourceOf(record.conversation)) this.#synchronising.schedule();
     }
 
     /** @param {string} address */
     forget(address) {
         this.#recent.delete(address);
         this.restoring.delete(address);
+        if (resourceOf(address)) this.#synchronising.schedule();
     }
 
     /** @param {string} address A group. */
@@ -76,17 +90,55 @@ export class Unlisted {
 
     /** @param {string} address That of an occupant, with whom the user has exchanged private messages. */
     restore(address) {
-        const { session, markers } = this.#parts;
+        // The user may have left the group, and the archive's rows belong to an occupant only if that is known to be one.
+        this.#parts.groups.get(bare(address));
         this.restoring.add(address);
-        new Job(session, async (connection) => {
-            await markers.loadPosition(connection, address);
-            await this.#readArchive(connection, address).catch(ignoreRefusal);
-            this.restoring.delete(address);
-            this.changed.emit();
-        }).schedule();
+        this.#synchronising.schedule();
     }
 
-    /** @param {import('../protocol/connection.js').Connection} connection @param {string} address */
+    /** Reads the private conversations, and makes the node name those that the archive has. @param {Connection} connection */
+    async #synchronise(connection) {
+        const node = ns.EIDER_PRIVATE_CHATS;
+        const published = (this.#published ??= await this.#readNode(connection));
+        while (this.restoring.size > 0) {
+            const reads = [...this.restoring].slice(0, RESTORED_AT_ONCE).map(async (address) => {
+                await this.#parts.markers.loadPosition(connection, address);
+                await this.#readArchive(connection, address).catch((error) => {
+                    ignoreRefusal(error);
+                    // A refusal does not show that the messages are gone, so the item must stay.
+                    published.delete(address);
+                });
+                this.restoring.delete(address);
+                this.changed.emit();
+            });
+            await Promise.all(reads);
+        }
+
+        for (const id of [...published, ...this.#recent.keys()].filter(resourceOf)) {
+            const isArchived = this.#records(id).some(({ ids }) => ids.stanza);
+            if (isArchived === published.has(id)) continue;
+            const request = isArchived
+                ? publishPrivate(
+                      connection,
+                      node,
+                      xml('item', { id }, xml('chat', { xmlns: node })),
+                  )
+                : connection.request('set', pubsub(xml('retract', { node }, xml('item', { id }))));
+            await request.catch(ignoreRefusal);
+            published[isArchived ? 'add' : 'delete'](id);
+        }
+    }
+
+    /** @param {Connection} connection */
+    async #readNode(connection) {
+        const request = pubsub(xml('items', { node: ns.EIDER_PRIVATE_CHATS }));
+        const items = await itemsOf(connection.request('get', request));
+        const addresses = items.map(({ attrs }) => attrs.id ?? '').filter(resourceOf);
+        for (const address of addresses) this.restore(address);
+        return new Set(addresses);
+    }
+
+    /** @param {Connection} connection @param {string} address */
     async #readArchive(connection, address) {
         const covered = new Set(this.#records(address));
         const { rows } = await new Archive(connection, this.#parts.groups, address).page({

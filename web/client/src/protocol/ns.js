@@ -31,6 +31,7 @@ export const EIDER_NAMES = 'urn:eider:names:0';
 export const EIDER_NOTIFY = 'urn:eider:notify:0';
 export const EIDER_OFFLINE = 'urn:eider:offline:0';
 export const EIDER_PHOTO = 'urn:eider:photo:0';
+export const EIDER_PRIVATE_CHATS = 'urn:eider:private-chats:0';
 export const EIDER_PUSH = 'urn:eider:push:0';
 export const EIDER_REPORT = 'urn:eider:report:0';
 export const EIDER_RESEND = 'urn:eider:resend:0';
