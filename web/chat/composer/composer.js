@@ -82,8 +82,8 @@ function useContent({ address, timeline, onShowNewest }) {
 
     /** @param {Message} message */
     async function save(message) {
-        // A message cannot be empty, and a caption is a message of its own.
-        if (!trimmed && !message.file) return confirmDeletion([message]);
+        // An edit would leave the old text in the archives. Only a caption that is a message of its own can go without its file.
+        if (!trimmed) return confirmDeletion([message], message.file && texts.deleteFileHint);
         const content = { mentions: mentions() };
         const isSame = trimmed === message.text && isEqual(chosen, message.mentions);
         if (isSame || (await attempt(conversation.edit(message, trimmed, content))))

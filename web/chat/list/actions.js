@@ -33,8 +33,10 @@ export function chatActions(summary) {
     }
 
     function confirmDelete() {
-        const hint = fill(texts.deleteChatHint, { name: nameOf(address, name) });
-        const isKept = isGroup ? mayKeepGroup(address) : mayKeepDeleted([client().address]);
+        const hint = fill(isGroup ? texts.hideGroupHint : texts.deleteChatHint, {
+            name: nameOf(address, name),
+        });
+        const isKept = (isGroup && mayKeepGroup(address)) || mayKeepDeleted([client().address]);
         const consequence = isKept ? `${hint} ${texts.keptForAdmins}` : hint;
         let seen = latest;
         confirmAction(texts.deleteChat, consequence, async () => {

@@ -83,12 +83,10 @@ export async function deleteMessages(parts) {
     }
 }
 
-/** @param {Message[]} parts A message, and the caption in its bubble. */
-export function confirmDeletion(parts) {
+/** @param {Message[]} parts A message, and the caption in its bubble. @param {string} [note] It precedes the usual hint. */
+export function confirmDeletion(parts, note = parts[0].captionOf && texts.deleteCaptionHint) {
     const [message] = parts;
-    const hint = message.captionOf
-        ? `${texts.deleteCaptionHint} ${texts.deleteHint}`
-        : texts.deleteHint;
+    const hint = note ? `${note} ${texts.deleteHint}` : texts.deleteHint;
     confirmAction(texts.deleteForAll, deletionHint(hint, message), () => deleteMessages(parts));
 }
 

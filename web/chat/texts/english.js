@@ -131,6 +131,8 @@ export const ENGLISH = {
     deleteChat: 'Delete chat',
     deleteChatHint:
         'The chat “{name}” will be deleted on the server and in this app on all your devices, for good. Other apps and people keep their copy.',
+    hideGroupHint:
+        'The messages of “{name}” will be hidden from you in this app on all your devices, for good. The group keeps them. Your copy of its private messages will be deleted.',
     chatChanged: 'A new message has arrived, so the chat was not deleted.',
     search: 'Search',
     searchChat: 'Search this chat',
@@ -332,6 +334,7 @@ export const ENGLISH = {
     delete: 'Delete',
     deleteForAll: 'Delete for everyone',
     deleteCaptionHint: 'The caption will be deleted, and the file stays.',
+    deleteFileHint: 'The caption and the file are one message, so both will be deleted.',
     deleteHint: 'The others will see that a message was deleted. They may have read it already.',
     keptForAdmins: 'This server keeps a copy that its administrators may read.',
     select: 'Select',
