@@ -165,7 +165,7 @@ export interface Chat {
      * comes to the foreground.
      */
     reconnect(): void;
-    /** Disconnects, and keeps what is in the store. */
+    /** Disconnects, and keeps what is in the store. With `memoryStore()`, it first waits up to 15 seconds for queued messages. */
     close(): Promise<void>;
     /** Removes the account from the store, with its outbox. Returns whether the server has dropped token, push and keys. */
     logout(): Promise<boolean>;
@@ -362,7 +362,8 @@ export interface Conversation {
     setFlags(flags: Partial<Flags>): Promise<void>;
     /**
      * Deletes this user's copy of a chat, or hides a group's history from her, permanently, and clears the draft. It rejects with
-     * `conflict`, and deletes nothing, if the conversation has a later message than the client had at the call.
+     * `conflict`, and deletes nothing, if the conversation has a later message than the client had at the call. A group's
+     * private messages are deleted with it, except in a conversation that has such a later message.
      */
     delete(): Promise<void>;
 
