@@ -1,7 +1,7 @@
 // A call is not a text: what its stanzas do to the list, to unread counts and to encryption, against a real server.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { deviceOf, equals, LIBRARY, people } from "./support/devices.js";
+import { deviceOf, equals, LIBRARY, people, WebSocket } from "./support/devices.js";
 import { sendAs, Tab } from "./support/encrypted.js";
 import { Eider, eventually } from "./support/servers.js";
 
@@ -125,6 +125,18 @@ describe("encryption", () => {
   test("a new device encrypts in a chat whose newest rows are all calls", async (t) => {
     const [anna, bert] = await chatBehindCalls(t, 1);
     const laptop = await open(t, anna.address);
+    await laptop.with(bert).send({ text: "after the calls" });
+    assert.ok((await bert.sees(anna, "after the calls")).encryption);
+  });
+
+  test("a new device encrypts behind more than 20 pages of calls", async (t) => {
+    const [anna, bert] = await chatBehindCalls(t, 4);
+    const laptop = await open(t, anna.address);
+    // Pages of two rows spare the test thousands of calls.
+    const { send: original } = WebSocket.prototype;
+    t.mock.method(WebSocket.prototype, "send", function (text) {
+      original.call(this, text.replace(/<max>\d+</, "<max>2<"));
+    });
     await laptop.with(bert).send({ text: "after the calls" });
     assert.ok((await bert.sees(anna, "after the calls")).encryption);
   });

@@ -9,6 +9,7 @@ import {
   equals,
   LIBRARY,
   people as plainPeople,
+  plainSession,
 } from "./support/devices.js";
 import {
   listedDevices,
@@ -20,6 +21,7 @@ import {
   readNode,
   Tab,
 } from "./support/encrypted.js";
+import { reloadAfterWrite } from "./support/keys.js";
 import { Clock, Eider, eventually, PASSWORD, scratch } from "./support/servers.js";
 
 const clock = new Clock();
@@ -283,6 +285,46 @@ describe("encryption", { concurrency: 3 }, () => {
     await reload(laptop);
     await equals(() => laptop.timeline(anna).get().hiddenHistory, "encrypted");
     assert.equal((await laptop.say(anna, "his choice")).encryption, undefined);
+  });
+
+  const isOn = (tab) => tab.omemo.conversations.get()[0]?.isEncrypted;
+  async function isMarked({ address }) {
+    const request = `<iq type='get' id='read'><pubsub xmlns='http://jabber.org/protocol/pubsub'>
+      <items node='urn:eider:omemo-conversations:0'/></pubsub></iq>`;
+    const answers = await plainSession(server, address, (exchange) => exchange([request]));
+    return answers.at(-1).includes("since=");
+  }
+
+  test("turning encryption on reaches the user's other devices before anybody has encrypted", async (t) => {
+    const [anna, bert] = await people(t, "anna", "bert");
+    const phone = await open(t, anna.address);
+    assert.equal((await phone.say(bert, "plain")).encryption, undefined);
+
+    await anna.omemo.setEncrypted(bert.address, true);
+    await equals(() => isOn(phone), true);
+    const laptop = await open(t, anna.address);
+    await laptop.with(bert).send({ text: "from a new device" });
+    assert.ok((await bert.sees(anna, "from a new device")).encryption);
+  });
+
+  test("a choice is shared after a crash, and an old mark does not undo turning encryption off", async (t) => {
+    const [anna, bert] = await people(t, "anna", "bert");
+    const reloaded = reloadAfterWrite(anna, (key) => key.endsWith("/conversations"));
+    anna.omemo.setEncrypted(bert.address, true).catch(() => {});
+    await reloaded;
+    await eventually(() => isMarked(anna));
+
+    await anna.omemo.setEncrypted(bert.address, false);
+    await eventually(async () => !(await isMarked(anna)));
+    const laptop = await open(t, anna.address);
+    assert.equal((await laptop.say(bert, "plain")).encryption, undefined);
+
+    const node = "urn:eider:omemo-conversations:0";
+    const mark = `<iq type='set' id='mark'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='${node}'>
+      <item id='${bert.address}'><encrypted xmlns='${node}' since='1'/></item></publish></pubsub></iq>`;
+    await plainSession(server, anna.address, (exchange) => exchange([mark]));
+    await equals(() => isOn(laptop), true);
+    assert.equal((await anna.say(bert, "her choice")).encryption, undefined);
   });
 
   test("a changed key is not trusted until the user accepts it", async (t) => {

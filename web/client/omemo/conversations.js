@@ -1,7 +1,10 @@
-// Decides which conversations are encrypted: those in which somebody has encrypted, until the user turns that off.
+// Decides which conversations are encrypted: those in which somebody has encrypted, or for which the user has chosen that on any
+// device, until she turns it off.
 
+import { isWritten } from '../src/messages/calls.js';
 import { resourceOf } from '../src/protocol/address.js';
 import { OMEMO } from './envelope.js';
+import { deleteMark, marksOf, readMark, writeMark } from './marks.js';
 
 /** @import { Group } from '../src/groups/group.js' */
 /** @import { MessageRecord } from '../src/messages/record.js' */
@@ -11,6 +14,9 @@ import { OMEMO } from './envelope.js';
 
 /** One that is forgotten is found again in its archive. */
 const CONVERSATIONS_MAX = 5000;
+const PAGE_ROWS = 250;
+/** A remote group's archive need never end. */
+const REMOTE_PAGES_MAX = 20;
 
 /** Only then do its members know everybody who may read. @param {Group} group */
 export const canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
@@ -26,10 +32,22 @@ export class Conversations {
     #describing = new Map();
     /** The conversations for which `hasWritten` is being stored. @type {Set<string>} */
     #storingWritten = new Set();
+    #sharing;
 
     /** @param {import('./cipher.js').Base} base */
     constructor(base) {
+        const { session, tools } = base;
         this.#base = base;
+        this.#sharing = new tools.Job(session, (connection) => this.#shareChoices(connection));
+        session.online.on(() => this.#sharing.schedule());
+        session.stanzas.on((stanza) => {
+            if (!session.isFromAccount(stanza)) return;
+            for (const { address, since } of marksOf(stanza)) {
+                // A message must not overtake the write to the store.
+                this.#searched.delete(address);
+                this.#noteMark(address, since).catch(tools.logUnexpected);
+            }
+        });
     }
 
     /** @param {string} address */
@@ -43,14 +61,14 @@ export class Conversations {
     }
 
     /**
-     * The same, after a look at the newest messages, which this device need not have seen.
+     * The same, after a look at the mark and the newest messages, which this device need not have seen.
      * @param {Connection} connection
      * @param {string} address
      */
     async isEncryptedByNow(connection, address) {
         const { tools, groups, vault, isOff } = this.#base;
         if (isOff) return false;
-        // Without the store, the archive alone decides.
+        // Without the store, the server's data alone decides.
         await vault.conversations.load().catch(tools.logUnexpected);
         if (this.isEncrypted(address) || this.#searched.get(address) === connection)
             return this.isEncrypted(address);
@@ -58,18 +76,82 @@ export class Conversations {
         const group = groups.find(address);
         await group?.ready(connection);
         if (resourceOf(address) || (group && !canEncrypt(group))) return false;
-        const page = await new tools.Archive(connection, groups, address)
-            .lastWrittenPage()
-            .catch(tools.ignoreRefusal);
+        const [page, since] = await Promise.all([
+            this.#lastWrittenPage(connection, address).catch(tools.ignoreRefusal),
+            readMark(connection, address),
+        ]);
         // A store that was damaged or restored can have lost a conversation in which only this device has written.
         const includesOwn = !this.get(address);
         for (const { record, stanza } of page?.rows ?? []) {
             if (record && stanza) await this.note(record, stanza, { includesOwn });
         }
         if (page?.hiddenHistory === 'encrypted') await this.noteHidden(address);
+        await this.#noteMark(address, since);
         // A muted member is told once she may write.
         if (page?.hiddenHistory !== 'unknown') this.#searched.set(address, connection);
         return this.isEncrypted(address);
+    }
+
+    /**
+     * The newest page that has a written message. A few calls fill a page.
+     * @param {Connection} connection
+     * @param {string} address
+     */
+    async #lastWrittenPage(connection, address) {
+        const { tools, groups } = this.#base;
+        const archive = new tools.Archive(connection, groups, address);
+        const pagesMax = groups.find(address)?.isLocal === false ? REMOTE_PAGES_MAX : Infinity;
+
+        let page = await archive.rawPage({ before: '', asksAboutHidden: true });
+        for (let pages = 1; ; pages++) {
+            if (page.isComplete || page.rows.some(({ record }) => record && isWritten(record)))
+                return page;
+            const before = page.rows[0].id;
+            // The rest may be encrypted, and only the user may choose plain text then.
+            if (pages >= pagesMax) return { ...page, hiddenHistory: 'encrypted' };
+            page = await archive.rawPage({ before, max: PAGE_ROWS, asksAboutHidden: true });
+        }
+    }
+
+    /** The user's own choice. @param {string} address @param {boolean} isEncrypted */
+    async choose(address, isEncrypted) {
+        const offAt = this.#base.session.clock.now();
+        await this.change(address, () => ({ isEncrypted, offAt, isShared: false }));
+        this.#sharing.schedule();
+    }
+
+    /** Brings the marks up to date, also with choices that were made offline. @param {Connection} connection */
+    async #shareChoices(connection) {
+        const { vault, tools, isOff } = this.#base;
+        if (isOff) return;
+        for (const { address, offAt, isShared } of vault.conversations.get()) {
+            // After a refusal, the next connection tries again.
+            if (offAt && !isShared)
+                await this.#share(connection, address, offAt).catch(tools.ignoreRefusal);
+        }
+    }
+
+    /** @param {Connection} connection @param {string} address @param {number} chosenAt */
+    async #share(connection, address, chosenAt) {
+        const since = await readMark(connection, address);
+        await this.#noteMark(address, since);
+        const known = this.get(address);
+        if (known?.offAt !== chosenAt) return;
+
+        const isNewer = since !== undefined && since > chosenAt;
+        if (known.isEncrypted) {
+            if (!isNewer) await writeMark(connection, address, chosenAt);
+        } else if (since && (!isNewer || since === known.markedAt)) {
+            await deleteMark(connection, address);
+        }
+        await this.change(address, ({ offAt }) => ({ isShared: offAt === chosenAt }));
+    }
+
+    /** A mark counts only once, because the clock of its writer can be ahead. @param {string} address @param {number} [since] */
+    async #noteMark(address, since) {
+        if (!since || since === this.get(address)?.markedAt) return;
+        await this.#turnOn(address, since);
+        if (this.isEncrypted(address)) await this.change(address, () => ({ markedAt: since }));
     }
 
     /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
@@ -102,7 +184,7 @@ export class Conversations {
         return this.#turnOn(address, 0);
     }
 
-    /** @param {string} conversation @param {number} time That of an encrypted message. */
+    /** @param {string} conversation @param {number} time That of an encrypted message or a mark. */
     async #turnOn(conversation, time) {
         const { groups, isOff } = this.#base;
         if (isOff || resourceOf(conversation)) return;

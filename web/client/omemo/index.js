@@ -86,15 +86,12 @@ class Omemo {
 
     /** @param {string} conversation @param {boolean} isEncrypted */
     async setEncrypted(conversation, isEncrypted) {
-        const { conversations, session, tools } = await this.#parts;
+        const { conversations, tools } = await this.#parts;
         if (typeof isEncrypted !== 'boolean')
             throw new tools.ChatError('invalid', 'isEncrypted must be true or false.');
         if (isEncrypted && this.#options.isOff)
             throw new tools.ChatError('cannot-encrypt', 'Encryption is turned off.');
-        await conversations.change(normalise(conversation), () => ({
-            isEncrypted,
-            offAt: session.clock.now(),
-        }));
+        await conversations.choose(normalise(conversation), isEncrypted);
     }
 
     /** @param {string} conversation */

@@ -29,7 +29,12 @@ import { sha256 } from '../vendor/hashes.js';
  * @property {boolean} [isUntrusted] The device from which it was imported did not trust that identity.
  * @property {boolean} [isImported] This device's own ratchet has not seen the message.
  *
- * @typedef {EncryptedConversation & {offAt?: number, isIntroduced?: boolean, hasWritten?: boolean}} StoredConversation
+ * @typedef {object} Choice
+ * @property {number} [offAt] When the user last turned encryption off or on, on this device.
+ * @property {boolean} [isShared] The mark on the server reflects that choice.
+ * @property {number} [markedAt] The time in the last mark that this device has followed.
+ *
+ * @typedef {EncryptedConversation & Choice & {isIntroduced?: boolean, hasWritten?: boolean}} StoredConversation
  */
 
 const MESSAGE_KEYS_PER_PART = 4000;

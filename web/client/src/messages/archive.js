@@ -6,7 +6,6 @@ import { ChatError, expectReturn, ignoreRefusal } from '../errors.js';
 import { randomId } from '../platform.js';
 import * as ns from '../protocol/ns.js';
 import { form, isTrue } from '../protocol/xml.js';
-import { isWritten } from './calls.js';
 import { readRecord } from './record.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
@@ -179,17 +178,6 @@ export class Archive {
             /** Where a search continues backwards, which it can after an empty page too. */
             olderBefore: deleted > 0 ? undefined : (compared ?? first ?? undefined),
         };
-    }
-
-    /** The newest page that has a written message. A few calls fill a page. */
-    async lastWrittenPage() {
-        let page = await this.rawPage({ before: '', asksAboutHidden: true });
-        for (let pages = 1; pages < STEP_PAGES_MAX; pages++) {
-            if (page.isComplete || recordsOf(page.rows).some(isWritten)) break;
-            const before = page.rows[0].id;
-            page = await this.rawPage({ before, max: PAGE_ROWS_MAX, asksAboutHidden: true });
-        }
-        return page;
     }
 
     /**
