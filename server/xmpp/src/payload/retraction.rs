@@ -8,7 +8,12 @@ use crate::datetime;
 use crate::element::Element;
 use crate::ns;
 use crate::payload::muc::user;
-use crate::stanza::{Child, Fragment, Stanza};
+use crate::payload::occupant_id;
+use crate::stanza::{Child, Fragment, Kind, Stanza};
+
+/// A retraction without content passes limits, so a larger one must not carry data in its hints or attributes.
+const WITHOUT_CONTENT_BYTES_MAX: usize = 4_096;
+const ID_BYTES_MAX: usize = 256;
 
 /// The id of the message that this stanza retracts.
 pub fn target(stanza: &Stanza) -> Option<String> {
@@ -24,9 +29,45 @@ pub fn without_content(message: &Stanza) -> Stanza {
     let is_content =
         |child: &Child<'_>| !matches!(&*child.ns, ns::STANZA_ID | ns::OCCUPANT_ID | ns::HINTS);
 
-    let mut rewrite = message.rewrite().strip(&is_content).append(&retract);
+    let mut kept = message.rewrite().strip(&is_content).build();
+    if kept.as_bytes().len() > WITHOUT_CONTENT_BYTES_MAX {
+        kept = envelope(message);
+    }
+    let mut rewrite = kept.rewrite().append(&retract);
     if message.has("x", ns::MUC_USER) {
         rewrite = rewrite.append(&private);
+    }
+    rewrite.build()
+}
+
+/// An empty message with the addresses and the type of `message`, and with its id and occupant id if they are short.
+fn envelope(message: &Stanza) -> Stanza {
+    let id = message.id().filter(|id| id.len() <= ID_BYTES_MAX);
+    let kind = message
+        .type_attr()
+        .filter(|kind| kind.len() <= ID_BYTES_MAX);
+    let occupant = message.child("occupant-id", ns::OCCUPANT_ID);
+    let occupant = occupant.as_ref().and_then(|one| one.attr("id"));
+    let occupant = occupant
+        .filter(|id| id.len() <= ID_BYTES_MAX)
+        .map(occupant_id::fragment);
+
+    let empty = Stanza::empty(Kind::Message);
+    let mut rewrite = empty.rewrite();
+    if let Some(kind) = &kind {
+        rewrite = rewrite.type_attr(kind);
+    }
+    if let Some(id) = &id {
+        rewrite = rewrite.id(id);
+    }
+    if let Some(from) = message.from() {
+        rewrite = rewrite.from(from.clone());
+    }
+    if let Some(to) = message.to() {
+        rewrite = rewrite.to(to.clone());
+    }
+    if let Some(occupant) = &occupant {
+        rewrite = rewrite.append(occupant);
     }
     rewrite.build()
 }
@@ -159,7 +200,23 @@ pub fn retracted(id: Option<&str>, unix_micros: i64, moderated: Option<&Moderate
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::payload::occupant_id;
+
+    #[test]
+    fn a_retraction_without_content_carries_no_bulk() {
+        let bulk = "x".repeat(WITHOUT_CONTENT_BYTES_MAX);
+        for (id, hint) in [("r", bulk.as_str()), (bulk.as_str(), "")] {
+            let xml = format!(
+                "<message xmlns='jabber:client' type='chat' from='a@b/c' to='d@b' id='{id}'>\
+                 <retract xmlns='urn:xmpp:message-retract:1' id='m'/><store xmlns='urn:xmpp:hints'>{hint}</store></message>"
+            );
+            let message = Stanza::from_element(&Element::parse(xml).expect("test input"));
+            let stripped = without_content(&message);
+            assert!(stripped.as_bytes().len() < 200);
+            assert_eq!(target(&stripped).as_deref(), Some("m"));
+            assert_eq!(stripped.from(), message.from());
+            assert_eq!(stripped.to(), message.to());
+        }
+    }
 
     #[test]
     fn a_moderation_request_is_parsed() {
