@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eider_config::Config;
-use eider_core::messages::pipeline::{Next, Sides, may_be_exempt};
+use eider_core::messages::pipeline::{Next, Sides, is_outbound_retraction, may_be_exempt};
 use eider_core::messages::retraction::Retraction;
 use eider_core::messages::versions::BeyondSearch;
 use eider_core::sessions::SessionHandle;
@@ -15,7 +15,10 @@ impl Router {
     /// Whether a stanza is an account's retraction to which the pipeline applies the barriers and the sender's contact policy.
     pub(super) fn may_be_exempt(&self, from: &SessionHandle, stanza: &Stanza) -> bool {
         let config = self.config.borrow();
-        let is_exempt = |to| may_be_exempt(&config, &from.full, to, stanza);
+        let is_exempt = |to| {
+            may_be_exempt(&config, &from.full, to, stanza)
+                || is_outbound_retraction(&config, &from.full, to, stanza)
+        };
         from.account.is_some() && stanza.to().is_some_and(is_exempt)
     }
 

@@ -36,7 +36,7 @@ use tokio::time::Instant;
 
 use self::outgoing::Outgoing;
 use self::privacy::sender_reason;
-pub use self::retractions::may_be_exempt;
+pub use self::retractions::{is_outbound_retraction, may_be_exempt};
 use crate::account::cache::{AccountCache, CachedAccount, Counted, MaybeAccount, OfflineLimit};
 use crate::destination::Destination;
 use crate::messages::delivery::{Recipients, Verdict, message_verdict};
@@ -176,6 +176,11 @@ impl Pipeline {
             && may_be_exempt(outgoing.config, from, to, &stanza)
         {
             return self.retraction(host, outgoing, recipient, stanza);
+        }
+        if is_outbound_retraction(outgoing.config, from, to, &stanza)
+            && self.is_stopped_by_sender(outgoing)
+        {
+            return self.only_sender_side(outgoing, stanza);
         }
 
         // A message can carry its own delivery rules (AMP, XEP-0079), for example "drop me instead of storing me offline". They

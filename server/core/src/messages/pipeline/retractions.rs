@@ -19,9 +19,22 @@ use crate::account::cache::{CachedAccount, Counted, MaybeAccount};
 use crate::account::reach::{PrivacyList, Refusal};
 use crate::destination::Destination;
 
-/// Whether a stanza is a user's retraction for a local account. A backend's is not, because it needs its errors. Neither is one
-/// with delivery rules (XEP-0079), whose answers would show whether the recipient is online.
+/// Whether a stanza is a user's retraction for a local account.
 pub fn may_be_exempt(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
+    is_users_retraction(config, from, stanza)
+        && matches!(Destination::of(config, to), Destination::Account(_))
+}
+
+/// Whether a stanza is a local user's retraction for a remote address. If her own rules stop it, it still removes her copy.
+pub fn is_outbound_retraction(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
+    is_users_retraction(config, from, stanza)
+        && config.host(from.domain()).is_some()
+        && matches!(Destination::of(config, to), Destination::Remote)
+}
+
+/// A backend's retraction does not count, because it needs its errors. Neither does one with delivery rules (XEP-0079), whose
+/// answers would show whether the recipient is online.
+fn is_users_retraction(config: &Config, from: &Jid, stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Message
         && retraction::target(stanza).is_some()
         && matches!(
@@ -30,7 +43,6 @@ pub fn may_be_exempt(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> 
         )
         && !stanza.has("amp", ns::AMP)
         && (!from.is_bare() || config.host(from.domain()).is_none())
-        && matches!(Destination::of(config, to), Destination::Account(_))
 }
 
 impl Pipeline {
@@ -79,10 +91,11 @@ impl Pipeline {
     }
 
     /// Whether the sender's own rules stop her messages. Her block list does not count, because it protects only her.
-    fn is_stopped_by_sender(&self, out: &Outgoing<'_>) -> bool {
+    pub(super) fn is_stopped_by_sender(&self, out: &Outgoing<'_>) -> bool {
         let list = PrivacyList::At(&self.sessions, out.from, Traffic::Other);
         let refusal = out.sender.and_then(|own| own.check(out.to, list).err());
         refusal.is_some_and(|refusal| refusal != Refusal::BlockList)
+            || self.cache.barriers.separates(out.from, out.to)
     }
 
     fn exempt(
@@ -110,7 +123,7 @@ impl Pipeline {
     }
 
     /// A retraction that nobody gets. Its tombstones are still written.
-    fn only_sender_side(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+    pub(super) fn only_sender_side(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         match self.to_other_member(out, stanza) {
             Next::CrossMember(own) if own.is_stored() => Next::Commit(own),
             Next::CrossMember(own) => Next::Deliver(own),
