@@ -100,7 +100,7 @@ class Compose(Deployment):
         follow(blocks("Back up")[0])
         assert Path("eider.backup").stat().st_mode & 0o077 == 0
         self.put_secret("storage.password", database.password)
-        storage = Settings({"storage": {"engine": "postgres", "dsn": database.dsn}})
+        storage = Settings({"storage": {"engine": "postgres", "dsn": f"{database.dsn}?sslmode=disable"}})
         CONFIG.write_text(toml_file(storage.added_to(CONFIG.read_text())))
         follow(blocks("Restore")[0].replace("--rm", "--rm -T").replace("--latest", "- < eider.backup"))
         database.rotate(lambda password: self.put_secret("storage.password", password))
