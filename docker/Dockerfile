@@ -25,6 +25,6 @@ USER 65532:65532
 WORKDIR /
 VOLUME /eider-data
 EXPOSE 80 3478 3478/udp 5222 5223 5269 5270 5349 5443
-HEALTHCHECK --start-period=2m CMD ["eider", "status"]
+HEALTHCHECK --start-period=7m CMD ["eider", "status"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["eider"]
