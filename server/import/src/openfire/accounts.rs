@@ -12,7 +12,7 @@ use crate::record::{Account, Keys, Kind, Record};
 use crate::values;
 
 impl Reader<'_> {
-    /// Reads a row of `ofUser`. Emits the account, and a profile if the row has a name or an email address.
+    /// Reads a row of `ofUser`. Emits the account, and a profile if the row has a visible name or email address.
     pub(super) fn account(&mut self, row: &Row) -> Outcome {
         let owner = self.user(row)?;
         let password = match optional(row, "encryptedpassword")? {
@@ -48,10 +48,8 @@ impl Reader<'_> {
             created_at: time(row, "creationdate")?,
         };
         self.emit(&owner, Record::Account(account))?;
-        let (name, email) = (
-            non_empty(optional(row, "name")?),
-            non_empty(optional(row, "email")?),
-        );
+        let name = self.visible_value(row, &owner.name, "name")?;
+        let email = self.visible_value(row, &owner.name, "email")?;
         if name.is_none() && email.is_none() {
             return Ok(());
         }
@@ -65,6 +63,35 @@ impl Reader<'_> {
                 value,
             },
         )
+    }
+
+    /// The `name` or `email` in a row of `ofUser`, unless Openfire hid it. The whole host would see it in a profile.
+    fn visible_value(
+        &mut self,
+        row: &Row,
+        user: &str,
+        column: &str,
+    ) -> Result<Option<String>, Failure> {
+        let value = non_empty(optional(row, column)?);
+        let visible = self.held_values("ofuserprop", &format!("{user}\n{column}.visible"))?;
+        if value.is_none() || visible.iter().all(|text| text.eq_ignore_ascii_case("true")) {
+            return Ok(value);
+        }
+        self.warn(&format!(
+            "ofUser.{column} is not imported for users who have hidden it ({column}.visible)"
+        ))?;
+        Ok(None)
+    }
+
+    /// Reads a row of `ofUserProp`. Only the two properties that `visible_value` looks up are used.
+    pub(super) fn user_property(&mut self, row: &Row) -> Outcome {
+        optional(row, "propvalue")?;
+        if !matches!(row.text("name")?, "name.visible" | "email.visible") {
+            self.warn(
+                "user properties other than name.visible and email.visible are not imported",
+            )?;
+        }
+        Ok(())
     }
 
     /// Whether the account was locked out when the dump was written. Only that state is imported, so a lockout that starts or

@@ -16,13 +16,14 @@ pub(super) struct Table {
 
 /// The rows that the first pass saves for lookups in the second: the table, the key columns, and the value columns. Columns are
 /// separated by spaces, and the parts of a key are joined with line breaks. `TABLE by COLUMN` names a second key for a table.
-pub(super) const LOOKUPS: [(&str, &str, &str); 15] = [
+pub(super) const LOOKUPS: [(&str, &str, &str); 16] = [
     (
         "ofuserscram",
         "username",
         "storedkey serverkey salt iterations",
     ),
     ("ofuserflag", "username name", "starttime endtime"),
+    ("ofuserprop", "username name", "propvalue"),
     ("ofrostergroups", "rosterid", "groupname"),
     ("ofgroupprop", "groupname name", "propvalue"),
     ("ofgroupuser", "groupname", "username"),
@@ -111,6 +112,12 @@ static TABLES: &[Table] = &[
         Kind::Other,
         check_only,
         "username name starttime endtime",
+    ),
+    table(
+        "ofuserprop",
+        Kind::Other,
+        |reader, row| reader.user_property(row),
+        "username name propvalue",
     ),
     table(
         "ofvcard",

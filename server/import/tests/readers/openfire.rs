@@ -62,6 +62,39 @@ fn accounts_keep_their_credentials_and_lockouts() {
     assert!(!account(&found, "nurse").disabled);
 }
 
+#[test]
+fn hidden_names_and_email_addresses_are_left_out() {
+    let found = read_text(
+        "openfire-hidden",
+        "INSERT INTO ofProperty (name, propValue) VALUES ('xmpp.domain', 'example.org');
+        INSERT INTO ofUser (username, plainPassword, name, email, creationDate) VALUES
+          ('juliet', 'a', 'Juliet', 'j@example.net', '0'),
+          ('romeo', 'b', 'Romeo', 'r@example.net', '0'),
+          ('tybalt', 'c', 'Tybalt', 't@example.net', '0');
+        INSERT INTO ofUserProp (username, name, propValue) VALUES
+          ('juliet', 'name.visible', 'TRUE'), ('juliet', 'email.visible', 'false'),
+          ('romeo', 'name.visible', 'false'), ('romeo', 'console.rows_per_page', '25'),
+          ('tybalt', 'name.visible', ''), ('tybalt', 'email.visible', 'no');\n",
+    );
+    for (user, expected) in [
+        ("juliet", r#"{"name":"Juliet","email":null,"#),
+        ("romeo", r#"{"name":null,"email":"r@example.net","#),
+    ] {
+        let settings = found.of(&format!("{user}@example.org"), Kind::Setting);
+        let [Record::Setting { value, .. }] = settings[..] else {
+            panic!("{settings:?}");
+        };
+        assert!(value.starts_with(expected), "{value}");
+    }
+    assert!(found.of("tybalt@example.org", Kind::Setting).is_empty());
+    for text in ["ofUser.name", "ofUser.email", "user properties other"] {
+        assert!(
+            found.warnings.iter().any(|warning| warning.contains(text)),
+            "{text}"
+        );
+    }
+}
+
 /// The replaced text is the value of the sample's property `passwordKey`.
 #[test]
 fn a_wrong_key_yields_no_password_and_is_reported() {
