@@ -4,7 +4,7 @@
 //!
 //! `tests/tests/erasure` checks each declaration of personal data against a removal, an erasure and an export.
 
-use self::OfAccount::{Deleted, Erased, InCode, Kept, Swept};
+use self::OfAccount::{Deleted, Erased, InCode, Kept, Removed, Swept};
 use crate::tables::key_names;
 pub use crate::tables::{TABLES, Table};
 
@@ -15,7 +15,7 @@ pub enum Rows {
     Id(&'static str),
     /// This column has its bare JID, or one of its full JIDs.
     Address(&'static str),
-    /// An SQL condition for both engines, in which `{jid}` stands for its bare JID.
+    /// An SQL condition for both engines, in which `{id}` stands for its id and `{jid}` for its bare JID.
     Where(&'static str),
 }
 
@@ -27,7 +27,7 @@ impl Rows {
             Rows::Address(column) => {
                 format!("{column} = {jid} OR substr({column}, 1, length({jid}) + 1) = {jid} || '/'")
             }
-            Rows::Where(condition) => condition.replace("{jid}", jid),
+            Rows::Where(condition) => condition.replace("{id}", id).replace("{jid}", jid),
         }
     }
 }
@@ -108,6 +108,9 @@ impl MetaKey {
     }
 }
 
+/// The digests of the values that an account's profile had.
+const FORMER_PROFILE: Rows = Rows::Where("key = 'former_profile/' || CAST({id} AS BIGINT)");
+
 /// Every key of `meta`.
 pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("acme/"),
@@ -173,6 +176,11 @@ pub const META_KEYS: &[MetaKey] = &[
         host: OfHost::Stays("the next start would create the account again"),
     },
     MetaKey {
+        name: "former_profile/",
+        account: &[Removed(FORMER_PROFILE)],
+        host: OfHost::WithOwner,
+    },
+    MetaKey {
         name: "hooks",
         account: &[InCode("core/src/hooks/added.rs")],
         host: OfHost::ByCode("admin/src/operations/hooks/registry.rs"),
@@ -235,7 +243,8 @@ pub(crate) fn on_removal() -> Vec<String> {
         Deleted(column) => Some(delete(table, &format!("{column} = $1"))),
         _ => None,
     });
-    statements.collect()
+    let former_profile = delete(meta(), &FORMER_PROFILE.condition("$1", "NULL"));
+    statements.chain([former_profile]).collect()
 }
 
 /// Statements that each delete at most `$2` rows of the removed account or room `$1`.

@@ -10,10 +10,11 @@ mod photo;
 
 use std::sync::Arc;
 
+use eider_base::clock;
 use eider_config::Feature;
 use eider_core::account::assigned_names::{check_chosen, names_in, remove_other_names};
 use eider_core::account::cache::{AccountCache, CachedAccount};
-use eider_core::account::{profile, user_search, vcard_fields};
+use eider_core::account::{former_profile, profile, user_search, vcard_fields};
 use eider_core::conversations::Conversations;
 use eider_core::names;
 use eider_core::roster::Rosters;
@@ -108,13 +109,20 @@ impl VCards {
         &self,
         request: &Request,
         account: AccountId,
+        sent: &Element,
         given: &Profile,
         old: Option<&str>,
     ) -> Result<(), StanzaError> {
-        let new = display_name(&request.payload);
-        if given.name.is_some() || (new.is_some() && restricts_name(&request.payload)) {
+        // A restricted name does not become public, so it may be a former name of the profile.
+        let sent = if restricts_name(sent) {
+            &request.payload
+        } else {
+            sent
+        };
+        let new = display_name(sent);
+        if given.name.is_some() || (new.is_some() && restricts_name(sent)) {
             // Some clients write a vCard with nothing but a photo, so only an empty field removes the name.
-            let has_field = |name: &str| request.payload.has(name, ns::VCARD);
+            let has_field = |name: &str| sent.has(name, ns::VCARD);
             if new.is_none() && !has_field("FN") && !has_field("NICKNAME") {
                 return Ok(());
             }
@@ -180,7 +188,11 @@ impl VCards {
         let stored = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
         let public_name = stored.as_ref().and_then(display_name);
 
-        let mut card = public_part(&request.payload, &given, public_name.as_deref());
+        let (sent, now) = (request.payload.clone(), clock::timestamp());
+        let sent =
+            former_profile::remove_from(&*self.storage, account, sent, stored.as_ref(), now).await;
+        let sent = sent.map_err(|error| storage_error(&error))?;
+        let mut card = public_part(&sent, &given, public_name.as_deref());
         // Her vCard has shown her the profile's photo, so this one may be an earlier photo of the profile from an outdated copy.
         if given.photo.is_some() && stored.as_ref().and_then(vcard::photo).is_none() {
             card = photo::with_mark(card, true);
@@ -199,7 +211,7 @@ impl VCards {
         // A new name must not be assigned to another user. The names of the stored vCard may stay.
         let kept = stored.as_ref().map(names_in).unwrap_or_default();
         check_chosen(&*self.storage, &request.to, &names_in(&card), &kept).await?;
-        self.follow_name(request, account, &given, public_name.as_deref())
+        self.follow_name(request, account, &sent, &given, public_name.as_deref())
             .await?;
 
         let photo = vcard::photo(&card);

@@ -194,3 +194,34 @@ async fn an_outdated_vcard_shows_strangers_no_earlier_profile() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_outdated_vcard_does_not_publish_a_cleared_profile() -> Result<()> {
+    let server = start(&[ANNA, BOSS]).await?;
+    let mut anna = log_in(&server, ANNA, "desk").await?;
+    let mut boss = log_in(&server, BOSS, "desk").await?;
+    let email = "<EMAIL><USERID>own@example.org</USERID></EMAIL>";
+    let own = format!("<vCard xmlns='vcard-temp'>{email}</vCard>");
+    request(&mut anna, "set", ANNA, &own).await?;
+    for profile in [
+        "--name Assigned --email own@example.org --phone (030)111",
+        "--phone (030)222",
+        "--name= --email= --phone=",
+    ] {
+        eider(&server, &format!("user profile {ANNA} {profile}")).await?;
+    }
+
+    let outdated = format!(
+        "<vCard xmlns='vcard-temp'><FN>Assigned</FN>{email}<TEL><NUMBER>(030)111</NUMBER></TEL>\
+         <TEL><NUMBER>(030)222</NUMBER></TEL><TEL><NUMBER>(040)333</NUMBER></TEL></vCard>"
+    );
+    request(&mut anna, "set", ANNA, &outdated).await?;
+    let card = request(&mut boss, "get", ANNA, "<vCard xmlns='vcard-temp'/>").await?;
+    for hidden in ["Assigned", "(030)"] {
+        ensure!(!card.contains(hidden), "{card}");
+    }
+    for shown in ["own@example.org", "(040)333"] {
+        ensure!(card.contains(shown), "{card}");
+    }
+    Ok(())
+}

@@ -4,6 +4,7 @@
 //! Anybody can read a stored vCard, so the profile is kept apart, and added for readers on the same host and for contacts. A name
 //! that its user has published for her contacts is *restricted*, and `names.rs` withholds it from the rest of the host.
 
+use eider_base::clock;
 use eider_base::errors::storage_error;
 use eider_base::text::is_printable;
 use eider_storage::{AccountId, AccountSource, Error, Profile, Storage};
@@ -15,7 +16,7 @@ use eider_xmpp::payload::vcard::{self, Photo};
 
 use super::cache::{AccountCache, CachedAccount};
 use super::changes::AccountChanges;
-use super::{assigned_names, user_search};
+use super::{assigned_names, former_profile, user_search};
 use crate::roster::contacts::state_of;
 use crate::roster::group_cache::GroupCache;
 
@@ -265,6 +266,7 @@ impl AccountChanges {
         if old.name.is_none() && new.name.is_some() {
             self.remove_public_name(account, id).await?;
         }
+        former_profile::record(&*self.storage, id, &old, &new, clock::timestamp()).await?;
         assigned_names::store_profile(&*self.storage, id, &new).await?;
         if assigned_names::assigned_in(&old) != assigned_names::assigned_in(&new) {
             self.cache.forget(account.as_str());
