@@ -48,6 +48,8 @@ locals {
     begins = { transition = "autoscaling:EC2_INSTANCE_LAUNCHING", unanswered = "ABANDON" }
     ends   = { transition = "autoscaling:EC2_INSTANCE_TERMINATING", unanswered = "CONTINUE" }
   }
+  # Also the timeout of both hooks. It must outlast a boot, and the five minutes that a start can wait for the backup destination.
+  # Changing a hook replaces the group, with every member's disk.
   leave_seconds = 600
 
   options = merge({
@@ -79,7 +81,7 @@ locals {
     "hosts.upload_address"      = "https://${local.names.files}"
     }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {},
     var.auto_recover ? { "cluster.auto_recover" = true } : {},
-    local.name_options, local.calls_options, local.file_proxy_options, var.options, local.source_options,
+    local.name_options, local.calls_options, local.file_proxy_options, local.backup_options, var.options, local.source_options,
     local.archive_options,
   )
 

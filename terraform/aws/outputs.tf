@@ -53,7 +53,7 @@ output "database" {
 }
 
 output "bucket" {
-  description = "The S3 bucket with the uploads and the binary."
+  description = "The S3 bucket with the uploads, the server's backups and the binary."
   value       = { name = aws_s3_bucket.main.bucket, arn = aws_s3_bucket.main.arn }
 }
 

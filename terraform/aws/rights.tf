@@ -24,6 +24,12 @@ resource "aws_iam_role_policy" "machine" {
         Resource = "${aws_s3_bucket.main.arn}/${local.uploads}*"
       },
       {
+        Sid      = "Backups"
+        Effect   = "Allow"
+        Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
+        Resource = "${aws_s3_bucket.main.arn}/${local.backups}*"
+      },
+      {
         # Not for a prefix alone: S3 then says "forbidden" of a file that is not there.
         Sid      = "UploadsList"
         Effect   = "Allow"

@@ -1,7 +1,15 @@
 locals {
   uploads = "uploads/"
+  backups = "backups/"
 
-  # RDS's backups lack the uploads, and versioning would keep erased files. So only the server may delete them.
+  # The destination also has the erasures and revocations, which must outlive the instances and a restore of the database.
+  backup_options = can(var.options["backup.directory"]) || can(var.options["backup.bucket.name"]) ? {} : {
+    "backup.bucket.name"   = aws_s3_bucket.main.bucket
+    "backup.bucket.region" = data.aws_region.here.region
+    "backup.bucket.prefix" = local.backups
+  }
+
+  # No other bucket has the uploads, and versioning would keep erased files. So only the server may delete them.
   protections = concat(
     [{ Sid = "KeepBucket", Effect = "Deny", Principal = "*", Action = "s3:DeleteBucket", Resource = aws_s3_bucket.main.arn }],
     # A server with keys of its own does not act as the instances' role.

@@ -10,6 +10,7 @@ import shlex
 import shutil
 import signal
 import sys
+import time
 from abc import abstractmethod
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
@@ -97,6 +98,12 @@ class Aws(Deployment):
         shutil.copytree(directory, f"/proc/{self.machines()[0].first_process}/root/var/tmp/old")
         self.eider("import", "/var/tmp/old")
 
+    def revoke_token(self) -> None:
+        bucket = self.stage.bucket
+        before = bucket.read_all("revocations")
+        self.eider("token", "remove", "leaked")
+        until("the bucket has the revocation", lambda: bucket.read_all("revocations") != before)
+
     def install_last_release(self) -> None:
         if "EIDER_OLDER" not in os.environ:
             raise LeftOut("EIDER_OLDER does not name a binary of the last release")
@@ -143,16 +150,23 @@ class Cluster(Aws):
         self.play.settle(900)
 
     def back_up(self) -> None:
+        self.eider("token", "add", "leaked", "--scope=messages:write")
         self.stage.take_snapshot("story")
+        self.backed_up_at = time.monotonic()
 
     def restore(self) -> None:
+        """The new instances have new disks, and must not bring back a token that was removed meanwhile."""
         old = self.stage.database
+        self.revoke_token()
         play.stop_all(self.play)
+        # A database that was in use within two minutes counts as that of a running cluster. A restore in RDS takes longer.
+        until("the snapshot is two minutes old", lambda: time.monotonic() > self.backed_up_at + 120, 130)
         # The new policy names the new database's secret instead of the old one's.
         self.stage.check_requests()
         self.stage.cloud.requests.clear()
         self.stage.restore("story")
         play.recover(self.play)
+        assert "leaked" not in self.eider("token", "list")
         assert self.stage.database.connected() == {machine.address for machine in self.machines()} and not old.connected()
 
     def rotate_database_password(self) -> None:
@@ -206,10 +220,7 @@ class Single(Aws):
 
     def restore(self) -> None:
         """Follows both ways of docs/deploy/aws-one-machine.md. Neither may bring back a token that was removed meanwhile."""
-        bucket = self.stage.bucket
-        before = bucket.read_all("revocations")
-        self.eider("token", "remove", "leaked")
-        until("the bucket has the revocation", lambda: bucket.read_all("revocations") != before)
+        self.revoke_token()
 
         self.remove_data()
         self.stage.variables["restore_snapshot"] = self.snapshot

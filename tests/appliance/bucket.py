@@ -64,6 +64,10 @@ class Bucket:
     def put(self, key: str, file: Path) -> None:
         self.client.upload_file(str(file), self.name, key)
 
+    def has_backup(self) -> bool:
+        found = self.client.list_objects_v2(Bucket=self.name, Prefix="backups/").get("Contents", [])
+        return any(one["Key"].endswith(".backup") for one in found)
+
     def read_all(self, name: str) -> list[bytes]:
         """The objects with this name, in any directory."""
         keys = [one["Key"] for one in self.client.list_objects_v2(Bucket=self.name)["Contents"]]

@@ -26,8 +26,7 @@ class OneMachine(Stage):
     def inputs(self) -> dict[str, Any]:
         inputs = super().inputs()
         del inputs["database_ca_file"], inputs["auto_recover"]
-        # Here the bucket has the backups.
-        options = {name.replace("uploads.", "backup."): value for name, value in inputs["options"].items()}
+        options = inputs["options"]
         return inputs | {"options": {name: value for name, value in options.items() if name.startswith(("acme.", "backup."))}}
 
     def apply(self, eider: Path) -> None:

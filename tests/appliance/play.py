@@ -17,7 +17,7 @@ from client import Client
 from clients import talking
 from group import LAUNCHING, TERMINATING
 from machine import Machine
-from rights import unused
+from rights import Request, unused
 from stage import DOMAIN, Stage
 from steps import run, step, until
 
@@ -104,7 +104,10 @@ class Play:
     def check_rights(self) -> None:
         """Machines may do what they have done, and nothing else."""
         policy, asked = self.stage.check_requests()
-        assert not unused(policy, asked), f"rights that nobody has needed: {unused(policy, asked)}"
+        # No backup gets old here, and none is large enough to be sent in parts.
+        backup = f"arn:aws:s3:::{self.stage.bucket.name}/backups/id/old.backup"
+        needed = asked | {Request(action, backup) for action in ("s3:DeleteObject", "s3:AbortMultipartUpload")}
+        assert not unused(policy, needed), f"rights that nobody has needed: {unused(policy, needed)}"
         print(f"ok            all {len(asked)} kinds of requests to the cloud are allowed, and each right was needed")
 
 
@@ -145,6 +148,8 @@ def perform(play: Play, is_short: bool) -> None:
         play.check_relays()
     with step("alerts have a recipient, and the logs of the server and of cloud-init are in CloudWatch"):
         play.check_logs()
+    with step("the bucket has a backup"):
+        until("the first backup is written", play.stage.bucket.has_backup)
     with play.clients():
         if is_short:
             lose_the_leader(play)

@@ -71,10 +71,10 @@ class Stage:
         self.begin()
 
     def inputs(self) -> dict[str, Any]:
+        # The gateway that stands for S3 takes no keys that come with a token, as those of a role do.
+        bucket = {"endpoint": f"https://{BUCKETS}"} | {name: f"aws-secret:{arn}" for name, arn in self.bucket_secrets.items()}
         options = {
-            "uploads.bucket.endpoint": f"https://{BUCKETS}",
-            # The gateway that stands for S3 takes no keys that come with a token, as those of a role do.
-            **{f"uploads.bucket.{name}": f"aws-secret:{arn}" for name, arn in self.bucket_secrets.items()},
+            **{f"{section}.bucket.{name}": value for section in ("uploads", "backup") for name, value in bucket.items()},
             # All machines at once give their part to nobody, and wait so long for somebody.
             "cluster.leave_seconds": 60,
             "acme.directory_url": f"https://{AUTHORITY}/dir",

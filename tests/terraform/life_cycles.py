@@ -103,21 +103,18 @@ def requests(options: dict[str, Any], inputs: dict[str, Any]) -> tuple[list[Requ
         needed += [Request(action, f"{bucket}/{place['prefix']}ab/abcdef") for action in files]
         # A question for a file that is not there needs this right too, and names no prefix.
         needed += [Request("s3:ListBucket", bucket, {"s3:prefix": [place["prefix"]]}), Request("s3:ListBucket", bucket)]
-        others += [Request(action, f"{bucket}/machine/program") for action in files]
-        others += [Request("s3:PutBucketPolicy", bucket)]
         groups = "arn:aws:autoscaling:eu-central-1:123456789012:autoScalingGroup:0123:autoScalingGroupName/"
         hooks = ["autoscaling:CompleteLifecycleAction", "autoscaling:RecordLifecycleActionHeartbeat"]
         needed += [Request(action, groups + options["cluster"]["autoscaling_group"]) for action in hooks]
         others += [Request(action, groups + "another") for action in hooks]
         others += [Request("autoscaling:SetDesiredCapacity", groups + options["cluster"]["autoscaling_group"])]
-    else:
-        place = options["backup"]["bucket"]
-        bucket = f"arn:aws:s3:::{place['name']}"
-        files = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
-        needed += [Request(action, f"{bucket}/{place['prefix']}id/first.backup") for action in files]
-        needed += [Request("s3:ListBucket", bucket)]
-        others += [Request(action, f"{bucket}/machine/program") for action in files]
-        others += [Request("s3:PutBucketPolicy", bucket), Request("s3:DeleteBucket", bucket)]
+    place = options["backup"]["bucket"]
+    bucket = f"arn:aws:s3:::{place['name']}"
+    files = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
+    needed += [Request(action, f"{bucket}/{place['prefix']}id/first.backup") for action in files]
+    needed += [Request("s3:ListBucket", bucket)]
+    others += [Request(action, f"{bucket}/machine/program") for action in files]
+    others += [Request("s3:PutBucketPolicy", bucket), Request("s3:DeleteBucket", bucket)]
     for secret in secrets:
         arn = secret.removeprefix("aws-secret:").partition("#")[0]
         needed.append(Request("secretsmanager:GetSecretValue", arn))
@@ -214,8 +211,11 @@ class LifeCycles(unittest.TestCase):
         one, place = self.options("one"), self.options("one")["backup"]["bucket"]
         self.assertNotIn("uploads", one)
         self.assertEqual(self.workspace.output("one")["backups"], f"s3://{place['name']}/{place['prefix']}")
-        self.assertEqual(self.options("default")["backup"], {"by_provider": True})
         denied, outputs = denied_actions(self.workspace, "default"), self.workspace.output("default")
+        cluster = self.options("default")
+        destination = {"name": outputs["bucket"]["name"], "region": emulator.REGION, "prefix": "backups/"}
+        self.assertEqual(cluster["backup"], {"by_provider": True, "bucket": destination})
+        self.assertEqual(cluster["uploads"]["bucket"], destination | {"prefix": "uploads/"})
         self.assertIsNone(denied["s3:DeleteBucket"])
         self.assertEqual(denied["s3:DeleteObject"], {"ArnNotEquals": {"aws:PrincipalArn": outputs["role"]["arn"]}})
         self.assertNotIn("Status", emulator.client("s3").get_bucket_versioning(Bucket=outputs["bucket"]["name"]))

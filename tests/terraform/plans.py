@@ -106,6 +106,8 @@ class Plans(unittest.TestCase):
         hooks = {hook["name"]: hook for hook in group["initial_lifecycle_hook"]}
         results = {name: hook["default_result"] for name, hook in hooks.items()}
         self.assertEqual(results, {"begins": "ABANDON", "ends": "CONTINUE"})
+        # A start can wait five minutes for the backup destination, and the boot needs time too.
+        self.assertGreaterEqual(hooks["begins"]["heartbeat_timeout"], 2 * 300)
         # A member may extend its hook for as long as the hook lasts, and then fail to answer it.
         self.assertGreater(int(group["timeouts"]["delete"].removesuffix("m")) * 60, 2 * hooks["ends"]["heartbeat_timeout"])
         for deployment, size, public in [("default", "t4g.small", "true"), ("existing", "t3.small", "false")]:
