@@ -1226,10 +1226,18 @@ describe("the API", { concurrency: 3 }, () => {
     await own.close();
   });
 
+  test("an open pubsub node takes only public items", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    await anna.chat.pubsub.publish("offers", order("1"), { public: true });
+    await assert.rejects(anna.chat.pubsub.publish("offers", order("2")), { code: "conflict" });
+    const offers = await anna.chat.pubsub.open("offers");
+    assert.equal(offers.get().length, 1);
+    await offers.close();
+  });
+
   test("a pubsub node stays current across a reconnection", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
-    const publish = (id) =>
-      anna.chat.pubsub.publish("orders", order(id), { id, public: id === "1" });
+    const publish = (id) => anna.chat.pubsub.publish("orders", order(id), { id, public: true });
     await assert.rejects(bert.chat.pubsub.open("orders"), { code: "item-not-found" });
     await publish("1");
     const orders = await bert.chat.pubsub.open("orders");

@@ -46,7 +46,7 @@ pub enum Pubsub {
         /// The id of the item, which replaces an item with the same id; by default, a random one
         #[arg(long)]
         id: Option<String>,
-        /// If the node is missing, create it so that anybody can read it, also from other servers
+        /// Anybody on any server may read the item: required for a service's open node, and creates a missing node as open
         #[arg(long)]
         public: bool,
     },

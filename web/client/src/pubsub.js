@@ -15,6 +15,8 @@ import { Job } from './tasks.js';
 /** @import { Connection } from './protocol/connection.js' */
 
 const ITEMS_MAX = 100;
+/** The access models other than `open`. The first is that of a new node. */
+const PRIVATE_MODELS = ['whitelist', 'authorize', 'presence', 'roster'];
 
 /** @implements {api.Pubsub} */
 export class Pubsub {
@@ -31,25 +33,41 @@ export class Pubsub {
     async publish(node, payload, { id = randomId(), service, public: isPublic } = {}) {
         const item = xml('publish', { node }, xml('item', { id }, fromPlain(payload)));
         const to = await this.#service(service);
-        /** @param {Element} action @param {string} [name] The element with a new node's settings. */
-        const send = (action, name, type = name) => {
-            const settings = form({
-                FORM_TYPE: `${ns.PUBSUB}#${type}`,
-                'pubsub#access_model': isPublic ? 'open' : 'whitelist',
-            });
-            // The nodes of an account are for its contacts by default.
-            const hasSettings = name && (isPublic || to !== this.#session.account);
-            const request = pubsub(action, hasSettings ? xml(name, {}, settings) : []);
-            return this.#session.request('set', request, to);
-        };
-        await send(item, 'publish-options').catch(async (error) => {
-            if (error.code === 'item-not-found')
-                await send(xml('create', { node }), 'configure', 'node_config');
-            // The options are also a precondition (§7.1.5), which an existing node need not meet.
-            else if (error.code !== 'conflict') throw error;
-            await send(item);
-        });
-        return id;
+        const isPep = to.includes('@');
+        /** @param {Element[]} children */
+        const send = (...children) => this.#session.request('set', pubsub(...children), to);
+        /** @param {string} model @param {string} name The element's name. */
+        const settings = (model, name, type = name) =>
+            xml(
+                name,
+                {},
+                form({ FORM_TYPE: `${ns.PUBSUB}#${type}`, 'pubsub#access_model': model }),
+            );
+
+        // The nodes of an account are for its contacts by default.
+        if (!isPublic && to === this.#session.account) return send(item).then(() => id);
+
+        // The options are also a precondition (§7.1.5), so the server itself keeps a private item out of an open node.
+        for (const model of isPublic ? ['open'] : PRIVATE_MODELS) {
+            try {
+                await send(item, settings(model, 'publish-options'));
+            } catch (error) {
+                const code = error instanceof ChatError && error.code;
+                if (code === 'item-not-found')
+                    await send(
+                        xml('create', { node }),
+                        settings(model, 'configure', 'node_config'),
+                    );
+                else if (code !== 'conflict') throw error;
+                else if (!isPublic && !isPep) continue;
+                await send(item);
+            }
+            return id;
+        }
+        throw new ChatError(
+            'conflict',
+            `The node ${node} is open to anybody, or full. Pass { public: true } for an open node, or change its settings.`,
+        );
     }
 
     /** @param {string} node @param {{service?: string}} options */

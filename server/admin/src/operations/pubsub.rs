@@ -86,8 +86,8 @@ inputs! {
         pub id: Option<String>,
         /// The payload, as one XML element.
         pub xml: String,
-        /// If the node is missing, creates it so that anybody can read it, also from other servers. By default, a service's new
-        /// node is only for its owners and members.
+        /// Anybody may read the item, also from other servers. A service's open node requires this, and a missing node is created
+        /// as an open one. By default, a service's new node is only for its owners and members.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub public: Option<bool>,
     }
@@ -209,6 +209,7 @@ impl Operation for PubsubPublish {
 
 /// The options (XEP-0060 §7.1.5) that give a missing node the access model `new_model`. They are also a precondition, so an
 /// existing node gets its own model. Without one, a node that is deleted just now would return as an open one.
+/// Refuses an open node unless `new_model` is open too, because anybody may have created that node.
 async fn publish_options(
     storage: &dyn Storage,
     service: &BareJid,
@@ -218,6 +219,12 @@ async fn publish_options(
     let stored = storage.pubsub_node(service.as_str(), node).await?;
     let config = stored.and_then(|node| serde_json::from_slice::<NodeConfig>(&node.config).ok());
     let model = config.map_or(new_model, |config| config.access_model);
+    if model == AccessModel::Open && new_model != AccessModel::Open {
+        let what = format!("the item was not published, because anybody can read the node {node}");
+        let hint = "add --public (`public` in the API), or change the node's access model";
+        return Err(Failure::new(FailureKind::Usage, what).hint(hint));
+    }
+
     let field = Field::new("pubsub#access_model", FieldKind::ListSingle).value(model.as_str());
     let form = Form::typed(FormKind::Submit, ns::PUBSUB_PUBLISH_OPTIONS).with(field);
     Ok(Element::new("publish-options", ns::PUBSUB).with_child(form.to_element()))

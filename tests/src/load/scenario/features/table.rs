@@ -186,7 +186,7 @@ pub const SUBJECTS: [Subject; 11] = [
             Post("pubsub-subscribe", r#"{"service":"pubsub.localhost","node":"news","account":"u$n@localhost"}"#)),
         step(Once, "publish a stored item",
             Post("pubsub-publish",
-                r#"{"service":"pubsub.localhost","node":"news","from":"$me","xml":"<a xmlns='urn:example'/>"}"#)),
+                r#"{"service":"pubsub.localhost","node":"news","from":"$me","public":true,"xml":"<a xmlns='urn:example'/>"}"#)),
     ] },
     Subject { name: "archive", size: 5_000, others_max: 100, rosters: Rosters::Star, steps: &[
         step(Each, "write", Send("<message type='chat' to='$other'><body>$text</body></message>")),
