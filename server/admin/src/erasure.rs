@@ -26,6 +26,7 @@ use eider_config::{Config, ConfigWatch};
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges, Change, Mark};
 use eider_core::account::clients::log_out_for_erasure;
+use eider_core::account::leftovers::{erase_kept_nodes, erase_nodes};
 use eider_core::peers::FeatureLevel;
 use eider_muc::Rooms;
 use eider_storage::{AccountId, Cause, ErasedRooms, IndexSize, Storage, Timestamp};
@@ -169,6 +170,9 @@ impl Eraser {
     ) -> Result<bool, Failure> {
         // This comes before the sessions are closed, so that each device learns of the erasure when it reconnects.
         log_out_for_erasure(&*self.storage, account).await?;
+        erase_nodes(&*self.storage, config, account).await?;
+        let jid = account.jid();
+        erase_kept_nodes(&*self.storage, config, &|author, _| author == jid).await?;
         // Leftovers are deleted before the account as well as after it, because removing the account is what purges deleted words
         // from SQLite's search index.
         self.delete_leftovers(account).await?;
@@ -279,6 +283,12 @@ impl Eraser {
         }
         let in_rooms = self.erase_room_messages(config, &due).await;
         files::end_kept_of_erased(&*self.storage).await?;
+        if !due.is_empty() {
+            // The backup may be from between an account's removal and its erasure. Newer posts are a later holder's of the name.
+            let erased = lookup::ErasedAccounts::load(&*self.storage).await?;
+            let is_erased = |author: &str, at: Timestamp| erased.last_at(author) >= Some(at);
+            erase_kept_nodes(&*self.storage, config, &is_erased).await?;
+        }
         outcome.and(in_rooms)?;
 
         for entry in &due {

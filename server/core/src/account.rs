@@ -8,7 +8,7 @@ pub mod former_profile;
 pub mod groups;
 pub mod invitations;
 pub mod last_login;
-mod leftovers;
+pub mod leftovers;
 pub mod privacy;
 pub mod profile;
 pub mod reach;

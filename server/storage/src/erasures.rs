@@ -52,6 +52,15 @@ pub trait Erasures: Sql {
         rows.all(|row| row.get(0))
     }
 
+    /// The names of a pubsub service's nodes that have no owner or publisher. This reads all nodes of the service.
+    async fn erasure_ownerless_nodes(&self, service: &str) -> Result<Vec<String>, Error> {
+        let sql = "SELECT n.node FROM pubsub_node n WHERE n.service = $1 AND NOT EXISTS (
+                   SELECT 1 FROM pubsub_affiliation a WHERE a.node = n.id AND a.state IN ('owner', 'publisher', 'publish-only'))";
+        let query = statement!(sql, service);
+        let rows = self.select_as(Workload::Slow, query).await?;
+        rows.all(|row| row.get(0))
+    }
+
     /// Replaces the address `sender` with `instead` in the rows of a room's archive up to a position.
     async fn erasure_replace_sender(
         &self,

@@ -1,12 +1,17 @@
 //! Deletes the rooms and pubsub nodes that nobody could use any more once an account is removed.
 
+use std::collections::BTreeSet;
+
 use eider_config::Config;
-use eider_storage::{Cause, Error, HookEvent, PubsubRelation, RoomRecord, Storage, Timestamp};
+use eider_pubsub::{AccessModel, NodeConfig};
+use eider_storage::{
+    Cause, Error, HookEvent, PubsubNode, PubsubRelation, RoomRecord, Storage, Timestamp,
+};
 use eider_xmpp::jid::BareJid;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::changes::AccountChanges;
+use super::changes::{Account, AccountChanges};
 use super::succession;
 use crate::automatic;
 use crate::hooks::room_members;
@@ -47,12 +52,17 @@ pub(super) async fn delete(
             }
         }
         if let Ok(service) = BareJid::parse(&host.pubsub_domain()) {
-            nodes = delete_nodes(storage, &service, account).await?;
+            let mut unused = Vec::new();
+            for node in sole_nodes(storage, service.as_str(), account).await? {
+                let is_read =
+                    has_posts_for_others(storage, service.as_str(), &node, account).await?;
+                if !is_read || would_become_public(changes, &node, account).await? {
+                    unused.push(node);
+                }
+            }
+            nodes = delete_nodes(storage, &service, &unused).await?;
         }
-        if destroyed + nodes > 0 {
-            let details = json!({ "cause": "their last user's account is removed", "rooms": destroyed, "nodes": nodes });
-            automatic::record(storage, Some(&host.name), "leftovers-deleted", details).await;
-        }
+        record(storage, &host.name, destroyed, nodes).await;
     }
     succession::hand_over(changes, storage, config, account).await?;
     room_members::account_removed(storage, config, account).await
@@ -67,20 +77,93 @@ fn is_members_only(room: &RoomRecord) -> bool {
     serde_json::from_slice::<Stored>(&room.settings.config).is_ok_and(|room| room.members_only)
 }
 
-/// Deletes the nodes of which the account is the last owner or publisher, unless they hold other people's posts. Returns
-/// their number.
-async fn delete_nodes(
+/// Deletes the nodes that only this account publishes to, also those that a removal keeps for their readers. This must run before
+/// an account is erased or deletes itself.
+///
+/// # Errors
+/// If storage fails. Running it again continues with what is left.
+pub async fn erase_nodes(
     storage: &dyn Storage,
-    service: &BareJid,
+    config: &Config,
+    account: &Account,
+) -> Result<(), Error> {
+    // An address that has no account keeps its nodes.
+    if storage
+        .account_id(&account.host, &account.localpart)
+        .await?
+        .is_none()
+    {
+        return Ok(());
+    }
+
+    let jid = account.jid();
+    for host in &config.hosts {
+        let Ok(service) = BareJid::parse(&host.pubsub_domain()) else {
+            continue;
+        };
+        let nodes = sole_nodes(storage, service.as_str(), &jid).await?;
+        let deleted = delete_nodes(storage, &service, &nodes).await?;
+        record(storage, &host.name, 0, deleted).await;
+    }
+    Ok(())
+}
+
+/// Deletes the nodes that a removal has kept, if their author is erased. A removal leaves no affiliation, so these are the nodes
+/// without an owner or publisher whose posts all come from one account. `is_erased` gets its bare JID and its last post's time.
+///
+/// # Errors
+/// If storage fails. Running it again continues with what is left.
+pub async fn erase_kept_nodes(
+    storage: &dyn Storage,
+    config: &Config,
+    is_erased: &(dyn Fn(&str, Timestamp) -> bool + Sync),
+) -> Result<(), Error> {
+    for host in &config.hosts {
+        let Ok(service) = BareJid::parse(&host.pubsub_domain()) else {
+            continue;
+        };
+        let domain = service.as_str();
+        let mut nodes = Vec::new();
+        for name in storage.erasure_ownerless_nodes(domain).await? {
+            let Some(node) = storage.pubsub_node(domain, &name).await? else {
+                continue;
+            };
+            let Some(last) = storage.pubsub_items(domain, &name, 1).await?.pop() else {
+                continue;
+            };
+            let author = last.publisher.split('/').next().unwrap_or_default();
+            if is_erased(author, last.at)
+                && !storage.pubsub_has_items_of_others(node.id, author).await?
+            {
+                nodes.push(node);
+            }
+        }
+        let deleted = delete_nodes(storage, &service, &nodes).await?;
+        record(storage, &host.name, 0, deleted).await;
+    }
+    Ok(())
+}
+
+/// Adds the numbers of deleted rooms and nodes to the audit log, if there are any.
+async fn record(storage: &dyn Storage, host: &str, rooms: u32, nodes: u32) {
+    if rooms + nodes > 0 {
+        let details = json!({ "cause": "their last user's account is removed", "rooms": rooms, "nodes": nodes });
+        automatic::record(storage, Some(host), "leftovers-deleted", details).await;
+    }
+}
+
+/// The nodes of which the account is the last owner or publisher, and which hold no posts by other people.
+async fn sole_nodes(
+    storage: &dyn Storage,
+    domain: &str,
     account: &str,
-) -> Result<u32, Error> {
+) -> Result<Vec<PubsubNode>, Error> {
     let publishes =
         |one: &&PubsubRelation| matches!(&*one.state, "owner" | "publisher" | "publish-only");
-    let domain = service.as_str();
     let own = storage
         .pubsub_affiliations(domain, None, Some(account))
         .await?;
-    let mut deleted = 0;
+    let mut nodes = Vec::new();
     for name in own.iter().filter(publishes).map(|one| one.node.as_str()) {
         let all = storage
             .pubsub_affiliations(domain, Some(name), None)
@@ -91,9 +174,64 @@ async fn delete_nodes(
         let Some(node) = storage.pubsub_node(domain, name).await? else {
             continue;
         };
-        if storage.pubsub_has_items_of_others(node.id, account).await? {
-            continue;
+        if !storage.pubsub_has_items_of_others(node.id, account).await? {
+            nodes.push(node);
         }
+    }
+    Ok(nodes)
+}
+
+/// Whether a node has posts, and members or subscribers other than the account. A node in a collection may have that collection's
+/// subscribers. An empty node does not count, because a later erasure could not tell whose it was.
+async fn has_posts_for_others(
+    storage: &dyn Storage,
+    domain: &str,
+    node: &PubsubNode,
+    account: &str,
+) -> Result<bool, Error> {
+    if storage.pubsub_item_count(node.id).await? == 0 {
+        return Ok(false);
+    }
+
+    let name = Some(node.node.as_str());
+    let own = storage
+        .pubsub_subscriptions_of(domain, name, account)
+        .await?;
+    if node.collection.is_some() || node.subscriptions > own.len() as u64 {
+        return Ok(true);
+    }
+
+    let affiliations = storage.pubsub_affiliations(domain, name, None).await?;
+    Ok(affiliations
+        .iter()
+        .any(|one| one.state == "member" && one.jid != account))
+}
+
+/// Whether only the account's contact policy keeps outsiders from reading a node. A node without an owner has no such protection.
+async fn would_become_public(
+    changes: &AccountChanges,
+    node: &PubsubNode,
+    account: &str,
+) -> Result<bool, Error> {
+    let config = serde_json::from_slice::<NodeConfig>(&node.config);
+    if config.is_ok_and(|config| config.access_model != AccessModel::Open) {
+        return Ok(false);
+    }
+
+    let outsider = BareJid::parse("anybody@remote.invalid").expect("a valid address");
+    let owners = BTreeSet::from([account.to_owned()]);
+    changes.cache.owners_exclude(&owners, &outsider).await
+}
+
+/// Deletes these nodes, and returns their number.
+async fn delete_nodes(
+    storage: &dyn Storage,
+    service: &BareJid,
+    nodes: &[PubsubNode],
+) -> Result<u32, Error> {
+    let mut deleted = 0;
+    for node in nodes {
+        let name = node.node.as_str();
         // A pending deletion notification delays the removal of the items, so create one only if somebody could receive it.
         let is_followed = node.subscriptions > 0 || node.collection.is_some();
         let id = format!("deleted-{}", node.id);
@@ -101,13 +239,13 @@ async fn delete_nodes(
             is_followed.then(|| eider_pubsub::deletion_notification(service, &id, name));
         storage
             .pubsub_delete(
-                domain,
+                service.as_str(),
                 node.id,
                 deletion_notification.as_deref(),
                 Cause::Consequence,
             )
             .await?;
-        tracing::info!(%service, node = name, account, "pubsub node deleted because its last publisher's account was removed");
+        tracing::info!(%service, node = name, "pubsub node deleted because its last publisher's account was removed");
         deleted += 1;
     }
     Ok(deleted)

@@ -27,6 +27,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("erasure_list", "internal"),
     ("erasure_finish", "internal"),
     ("erasure_hosts", "internal"),
+    ("erasure_ownerless_nodes", "internal"),
     ("erasure_room_services", "internal"),
     ("erasure_replace_sender", "internal"),
     ("revocation_access", "internal"),
