@@ -118,10 +118,13 @@ test("with 2,200 conversations", async (t) => {
       agent.start();
       const fresh = await (await deviceOf(t, agent)).online();
       assert.equal(fresh.chat.conversations.get().length, CHATS + GROUPS + 1);
-      await eventually(
-        () => assert.deepEqual(agent.chat.conversations.get(), fresh.chat.conversations.get()),
-        1000,
-      );
+      // A diff of the whole lists takes a minute or more, during which the app cannot catch up.
+      await eventually(() => {
+        const [restarted, expected] = [agent, fresh].map(({ chat }) => chat.conversations.get());
+        assert.equal(restarted?.length, expected.length);
+        for (const [index, summary] of expected.entries())
+          assert.deepEqual(restarted[index], summary);
+      }, 1000);
     },
   );
 });
