@@ -287,6 +287,29 @@ describe("encryption", { concurrency: 3 }, () => {
     assert.equal((await laptop.say(anna, "his choice")).encryption, undefined);
   });
 
+  test("a start without encryption sends nothing in the clear to an encrypted chat, unless the user agrees", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const [carl] = await people(t, "carl");
+    await reload(anna, { encryption: undefined });
+    const conversation = anna.with(bert);
+    const file = new File(["secret bytes"], "secret.txt");
+    for (const content of [{ text: "secret text" }, { file }]) {
+      await assert.rejects(conversation.send(content, { waitUntilStored: true }), {
+        code: "cannot-encrypt",
+      });
+    }
+    await anna.chat.search("secret", { conversation: bert.address });
+    assert.ok(!anna.sent.join().includes("secret"));
+    await anna.say(carl, "never encrypted");
+
+    const consent = { mayBeUnencrypted: true };
+    await conversation.send({ file, text: "agreed" }, { ...consent, separateCaption: true });
+    await bert.sees(anna, "agreed");
+    await conversation.edit(await anna.sees(bert, "agreed"), "edited", consent);
+    await conversation.retract(await anna.sees(bert, "edited"));
+    await eventually(() => bert.messages(anna).some(({ retracted }) => retracted));
+  });
+
   const isOn = (tab) => tab.omemo.conversations.get()[0]?.isEncrypted;
   async function isMarked({ address }) {
     const request = `<iq type='get' id='read'><pubsub xmlns='http://jabber.org/protocol/pubsub'>

@@ -264,6 +264,11 @@ export interface SendOptions {
      */
     separateCaption?: boolean;
     /**
+     * The user's consent to plain text. Without it, a client that lacks the option `encryption` fails a message with
+     * `cannot-encrypt` if its store has the conversation as encrypted. A client with that option still encrypts.
+     */
+    mayBeUnencrypted?: boolean;
+    /**
      * Sends a photo or a video unchanged. By default, it loses the metadata that can tell where it was taken, and a video that
      * cannot be cleaned fails with `cannot-remove-location`.
      */
@@ -313,17 +318,18 @@ export interface Conversation {
      * that is not encrypted. Its file is then downloaded from any site, because its URL has the key. The copy of a photo or a video
      * loses its location, unless `keepsMetadata` is set.
      */
-    forward(
-        message: Message,
-        options?: SendOptions & { mayBeUnencrypted?: boolean },
-    ): Promise<string>;
+    forward(message: Message, options?: SendOptions): Promise<string>;
     /**
      * Whether the message may be from before its group became public. It cannot be edited then, and a reply sends neither its
      * text nor its author.
      */
     isPrivate(message: Message): boolean;
     /** Without `mentions`, those remain whose names are still in the text. */
-    edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
+    edit(
+        message: Message,
+        text: string,
+        options?: Pick<Content, 'mentions'> & Pick<SendOptions, 'mayBeUnencrypted'>,
+    ): Promise<void>;
     /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
     setReactions(
         message: Message,

@@ -2,6 +2,7 @@
 
 import { xml } from '../vendor/xmpp.js';
 import { followCalls } from './calls.js';
+import { followEncrypted } from './cipher.js';
 import { Conversation } from './conversation.js';
 import { ChatError, expectReturn, ignoreRefusal, logUnexpected, skipFailure } from './errors.js';
 import { GroupActions } from './groups/actions.js';
@@ -99,6 +100,7 @@ export function createChat(options) {
             putFile,
             deleteFiles,
         });
+        if (!extension) session.lacksCipherFor = await followEncrypted(session);
         await session.setFeatures(session.features);
     };
     /** @type {Map<string, Conversation>} */

@@ -8,6 +8,7 @@ import { compose } from './outbox/compose.js';
 /** @import { MessageRecord } from './messages/record.js' */
 /** @import { Entry } from './outbox/outbox.js' */
 /** @import { Connection } from './protocol/connection.js' */
+/** @import { Session } from './session.js' */
 
 /**
  * @typedef {'live' | 'archive' | 'list'} Source Where a record comes from. The list must not wait for any group's server.
@@ -55,15 +56,31 @@ export function decryptRows(cipher, rows, source = 'archive') {
     );
 }
 
-/** A tab without encryption can take over the entry of another. @param {Cipher | undefined} cipher @param {Entry} entry */
-export function assertCipher(cipher, entry) {
-    const needsCipher = entry.isEncrypted || isEncryptedUrl(entry.url ?? entry.uri);
+/**
+ * For a client without encryption: the conversations that an earlier start or another tab encrypts. omemo/vault.js writes them.
+ * @param {Session} session
+ */
+export async function followEncrypted({ storage }) {
+    const none = /** @type {import('../omemo.js').EncryptedConversation[]} */ ([]);
+    const stored = await storage.add('omemo/conversations', none).catch(console.error);
+    return (/** @type {string} */ address) =>
+        Boolean(stored?.get().some((one) => one.address === address && one.isEncrypted));
+}
+
+/** A tab without encryption can also take over the entry of another. @param {Session} session @param {Entry} entry */
+export function assertCipher({ cipher, lacksCipherFor }, entry) {
+    const mayBePlain =
+        entry.mayBeUnencrypted || entry.retracts || entry.reactions?.emojis.length === 0;
+    const needsCipher =
+        entry.isEncrypted ||
+        isEncryptedUrl(entry.url ?? entry.uri) ||
+        (!mayBePlain && lacksCipherFor?.(entry.to));
     if (needsCipher && !cipher)
         throw new ChatError('cannot-encrypt', 'This client was started without encryption.');
 }
 
-/** @param {Cipher | undefined} cipher @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */
-export async function stanzaFor(cipher, connection, entry, isGroup) {
-    assertCipher(cipher, entry);
-    return (await cipher?.encrypt(connection, entry, isGroup)) ?? compose(entry, isGroup);
+/** @param {Session} session @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */
+export async function stanzaFor(session, connection, entry, isGroup) {
+    assertCipher(session, entry);
+    return (await session.cipher?.encrypt(connection, entry, isGroup)) ?? compose(entry, isGroup);
 }

@@ -123,7 +123,7 @@ export class Conversation {
         return this.#submit([payload], options, blob);
     }
 
-    /** @param {api.Message} message @param {api.SendOptions & {mayBeUnencrypted?: boolean}} options */
+    /** @param {api.Message} message @param {api.SendOptions} options */
     async forward(
         { text, file, moreFiles = [], retracted, unsupported, encryption },
         options = {},
@@ -161,7 +161,7 @@ export class Conversation {
         return Boolean(this.#parts.groups.find(this.address)?.mayBePrivate(message));
     }
 
-    /** @param {api.Message} message @param {string} text @param {Pick<api.Content, 'mentions'>} options */
+    /** @param {api.Message} message @param {string} text @param {Parameters<api.Conversation['edit']>[2]} options */
     async edit(message, text, options = {}) {
         const { key, ids, file, moreFiles } = this.#own(message);
         if (
@@ -188,7 +188,14 @@ export class Conversation {
         const mentions = (options.mentions ?? content.mentions).map((mention) =>
             this.#mention(mention),
         );
-        await this.#queue({ changes: key, replaces: ids.id, ...content, mentions });
+        const { mayBeUnencrypted } = options;
+        await this.#queue({
+            changes: key,
+            replaces: ids.id,
+            ...content,
+            mentions,
+            mayBeUnencrypted,
+        });
     }
 
     /** @param {api.Message} message @param {readonly string[]} emojis @param {{mayBeUnencrypted?: boolean}} options */
@@ -329,16 +336,23 @@ export class Conversation {
     }
 
     /** Returns the first message's key. @param {Payload[]} payloads @param {api.SendOptions} options @param {Blob} [blob] */
-    async #submit(payloads, { waitUntilStored, mayBeOvertaken, separateCaption }, blob) {
+    async #submit(payloads, options, blob) {
+        const { waitUntilStored, mayBeOvertaken, mayBeUnencrypted } = options;
         const { outbox, session } = this.#parts;
         // Apps show an encrypted file only if its URL is the whole body.
-        separateCaption ||= session.cipher?.isEncrypted(this.address);
+        const separateCaption =
+            options.separateCaption || session.cipher?.isEncrypted(this.address);
         const overtakes = outbox.slowUpload(this.address);
         const messages = payloads.flatMap(({ text, mentions, ...rest }) => {
-            const message = { ...rest, overtakes, mayBeOvertaken: mayBeOvertaken || undefined };
+            const message = {
+                ...rest,
+                overtakes,
+                mayBeUnencrypted,
+                mayBeOvertaken: mayBeOvertaken || undefined,
+            };
             const isSplit = separateCaption && text && rest.file;
             return isSplit
-                ? [message, { text, mentions, isCaption: true }]
+                ? [message, { text, mentions, mayBeUnencrypted, isCaption: true }]
                 : { ...message, text, mentions };
         });
         const added = await this.#inTurn(() => outbox.add(this.address, messages, blob));

@@ -63,6 +63,8 @@ export class Session {
     handlers = new Map();
     /** @type {import('./cipher.js').Cipher | undefined} */
     cipher;
+    /** Without a cipher: whether the store has a conversation as encrypted. @type {((address: string) => boolean) | undefined} */
+    lacksCipherFor;
     /** `createChat` sets it at once. @type {import('./people/strangers.js').Strangers} */
     strangers = /** @type {never} */ (undefined);
     /** This runs once the store is open, before the first connection. */

@@ -53,6 +53,7 @@ export class Search {
             conversation &&
             (onDevice ||
                 groups.find(conversation)?.isLocal === false ||
+                session.lacksCipherFor?.(conversation) ||
                 (await session.cipher?.wasEncrypted(connection, conversation)))
         )
             return this.#findOnDevice(connection, words, conversation);

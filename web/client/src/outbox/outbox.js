@@ -33,7 +33,7 @@ import { guardUnloading } from './unloading.js';
  * @property {string} [overtakes] The id of the entry whose upload was already slow when this was written.
  * @property {boolean} [isForwarded] Its `uri` is then the original's URL.
  * @property {boolean} [isEncrypted] It must be, because its original was, or its conversation when it was queued or uploaded.
- * @property {boolean} [mayBeUnencrypted] The user's consent, for reactions in an encrypted conversation.
+ * @property {boolean} [mayBeUnencrypted] The user's consent, for reactions and for a client without encryption.
  * @property {string} [changes] The key of the message that this edits, retracts or reacts to.
  *
  * @typedef {object} Attempt It is stored before the stanza is written to the socket.

@@ -164,7 +164,7 @@ export class Sender {
         const isPrivate =
             reply && group?.mayBePrivate({ ...reply, nickname: resourceOf(reply.to ?? '') });
         const content = isPrivate ? { ...entry, reply: { id: reply.id, text: '' } } : entry;
-        const stanza = await stanzaFor(session.cipher, connection, content, Boolean(group));
+        const stanza = await stanzaFor(session, connection, content, Boolean(group));
         const first = entry.attempt ?? {
             anchor: await this.#findAnchor(archive),
             time: Date.now(),

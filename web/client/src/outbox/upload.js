@@ -43,7 +43,7 @@ const sizeOf = (body) => ('size' in body ? body.size : body.length);
  * @param {Entry} entry
  */
 export async function upload(session, connection, outbox, entry) {
-    assertCipher(session.cipher, entry);
+    assertCipher(session, entry);
     let cancelBeat = () => {};
     let beatAt = performance.now();
     // Browsers delay the timers of a hidden tab, but not its progress events.
