@@ -461,6 +461,13 @@ await step("an untrusted browser has no keys, and asks before it writes in the c
   await client.send(
     xml("message", { to: ANNA, type: "chat", id: "note" }, xml("body", {}, "Public note")),
   );
+  // He has turned encryption on for Carla in another browser, and nobody has encrypted there yet.
+  await client.send(xml("message", { to: CARLA, type: "chat" }, xml("body", {}, "Public hello")));
+  const node = "urn:eider:omemo-conversations:0";
+  const mark = xml("item", { id: CARLA }, xml("encrypted", { xmlns: node, since: Date.now() }));
+  await client.iqCaller.set(
+    xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, xml("publish", { node }, mark)),
+  );
   await client.stop();
   // A call is never encrypted, so it says nothing about the chat.
   await callBriefly(BERT, ANNA);
@@ -484,6 +491,10 @@ await step("an untrusted browser has no keys, and asks before it writes in the c
   await bert.press("Send unencrypted");
   await anna.reads("Public choice");
   await anna.lacks(MESSAGES, "Public choice", LOCK);
+  await bert.open("Carla");
+  await bert.say("Secret under his mark");
+  await bert.sees("p", "is encrypted, but this browser cannot encrypt");
+  await bert.press("Cancel");
   assert(!(await hasLoadedEncryption(bert)));
   await bert.page.close();
 });

@@ -2,7 +2,7 @@
 
 import { isEqual } from '../../client/src/live.js';
 import { useTypingAnywhere } from '../conversation/keyboard.js';
-import { askBeforeSending } from '../encryption/consent.js';
+import { askBeforeSending, consentIn, refreshMark } from '../encryption/consent.js';
 import { ComposerNotes, LockButton } from '../encryption/signs.js';
 import { isEncrypted, useEncryption } from '../encryption/state.js';
 import { confirmDeletion, isEditable } from '../messages/actions.js';
@@ -12,7 +12,7 @@ import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
 import { Quotation } from '../messages/quotation.js';
 import { useLayer } from '../state/layers.js';
 import { useLive } from '../state/live.js';
-import { client, summaryOf } from '../state/session.js';
+import { client, summaryOf, useWhenOnline } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { Icon, IconButton } from '../ui/basics.js';
 import { FileButton } from '../ui/form.js';
@@ -58,7 +58,7 @@ function useContent({ address, timeline, onShowNewest }) {
         const { attachment } = content;
         // The tray has removed the metadata already, unless the user wants the originals.
         const queued = conversation
-            .send(content, { ...SEND_OPTIONS, keepsMetadata: true })
+            .send(content, { ...SEND_OPTIONS, ...consentIn(address), keepsMetadata: true })
             .then((key) => attachment && keepOutgoingPhoto(key, attachment));
         if (await attempt(queued)) return;
         if (content.text) draft.setText(content.text, content.mentions);
@@ -84,7 +84,7 @@ function useContent({ address, timeline, onShowNewest }) {
     async function save(message) {
         // An edit would leave the old text in the archives. Only a caption that is a message of its own can go without its file.
         if (!trimmed) return confirmDeletion([message], message.file && texts.deleteFileHint);
-        const content = { mentions: mentions() };
+        const content = { mentions: mentions(), ...consentIn(address) };
         const isSame = trimmed === message.text && isEqual(chosen, message.mentions);
         if (isSame || (await attempt(conversation.edit(message, trimmed, content))))
             intents.set(undefined);
@@ -112,6 +112,8 @@ export function Composer(props) {
     const latestSubmit = useRef(submit);
     latestSubmit.current = submit;
     useTypingAnywhere(field);
+    useWhenOnline(async () => refreshMark(address));
+    useLayoutEffect(() => void refreshMark(address), [text]);
 
     const cancel = () => intentOf(address).set(undefined);
     // Back leaves the chat, where a reply, an edit and a recording wait for the user.

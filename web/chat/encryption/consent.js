@@ -16,6 +16,13 @@ import { encryption, isEncrypted, wasEncrypted } from './state.js';
 /** What the user has allowed in a chat, until the page is closed. */
 const allowedIn = perAddress(() => ({ messages: false, reactions: false }));
 
+const MARKS = 'urn:eider:omemo-conversations:0';
+const MARK_FRESH_MS = 5000;
+/** Whether the user has turned encryption on in another browser. See client/omemo/marks.js. */
+const markOf = perAddress(
+    () => /** @type {{isSet?: boolean, staleAt?: number, request?: Promise<unknown>}} */ ({}),
+);
+
 /** @param {{onGone(): void, children: unknown}} props */
 function Question({ onGone, children }) {
     useLayoutEffect(() => onGone, []);
@@ -77,15 +84,46 @@ export function othersEncrypt(address, messages) {
     );
 }
 
-/** Whether the messages before she joined, or those that she has deleted, are encrypted. @param {string} address */
+/** Whether her mark, the messages before she joined, or deleted ones show encryption. @param {string} address */
 export const hidesEncrypted = (address) =>
-    newestTimeline(address).get().hiddenHistory === 'encrypted';
+    markOf(address).isSet || newestTimeline(address).get().hiddenHistory === 'encrypted';
 
 /** Whether this browser cannot encrypt, and the user has not yet agreed to that in the chat. @param {string} address */
 function lacksConsent(address) {
     const { obstacle } = encryption.get();
     return Boolean(obstacle) && obstacle !== 'off' && !allowedIn(address).messages;
 }
+
+/**
+ * Returns the request, while there is one. Only a browser that encrypts is notified of marks, so the others call this while the
+ * user types, and her message rarely waits.
+ * @param {string} address
+ */
+export function refreshMark(address) {
+    const mark = markOf(address);
+    const isOnline = client().status.get().state === 'online';
+    if (!lacksConsent(address) || !isOnline) return undefined;
+    if (mark.request || performance.now() < (mark.staleAt ?? 0)) return mark.request;
+
+    const item = { name: 'item', attrs: { id: address } };
+    const children = [{ name: 'items', attrs: { node: MARKS }, children: [item] }];
+    const attrs = { xmlns: 'http://jabber.org/protocol/pubsub' };
+    /** @param {boolean} isSet */
+    const note = (isSet) =>
+        Object.assign(mark, { isSet, staleAt: performance.now() + MARK_FRESH_MS });
+    return (mark.request = client()
+        .request('get', { name: 'pubsub', attrs, children })
+        .then(
+            (result) => note(/"since":/.test(JSON.stringify(result))),
+            (error) => error.isTemporary || note(false),
+        )
+        .finally(() => (mark.request = undefined)));
+}
+
+/** The library's option for a message about which `askBeforeSending` has nothing left to ask. @param {string} address */
+export const consentIn = (address) => ({
+    mayBeUnencrypted: encryption.get().obstacle === 'off' || allowedIn(address).messages,
+});
 
 /** @param {string} address @param {readonly Message[]} messages */
 const wouldFallBack = (address, messages) =>
@@ -121,15 +159,15 @@ const historyLoaded = (address) =>
         );
     });
 
-/** The chats whose history a message is waiting for. @type {Set<string>} */
+/** The chats whose history or mark a message is waiting for. @type {Set<string>} */
 const waiting = new Set();
 
-/** @param {string} address @param {readonly Message[]} messages */
-async function askWithHistory(address, messages) {
+/** @param {string} address @param {readonly Message[]} messages @param {unknown[]} signs */
+async function askAfter(address, messages, signs) {
     // A second press of Enter would send the same text again.
     if (waiting.has(address)) return false;
     waiting.add(address);
-    await historyLoaded(address);
+    await Promise.all(signs);
     waiting.delete(address);
     return askAboutFallback(address, messages) ?? true;
 }
@@ -139,7 +177,9 @@ function askAboutFallback(address, loaded) {
     // Those that are loaded can be from long ago, for example around a search result.
     const messages = needsHistory(address) ? newestTimeline(address).get().messages : loaded;
     const isKnown = wouldFallBack(address, messages);
-    const isWithheld = newestTimeline(address).get().hiddenHistory === 'unknown';
+    const isWithheld =
+        newestTimeline(address).get().hiddenHistory === 'unknown' ||
+        markOf(address).isSet === undefined;
     if (!isKnown && !isWithheld && !isUndecided(address)) return undefined;
 
     const reason = isKnown ? texts.cannotEncryptHere : texts.mayBeEncrypted;
@@ -155,8 +195,10 @@ function askAboutFallback(address, loaded) {
 export function askBeforeSending(address, messages) {
     if (isEncrypted(address)) return encryption.get().loaded?.askAboutMissingKeys(address, true);
     if (!lacksConsent(address)) return undefined;
-    return needsHistory(address) && isHistoryComing(address)
-        ? askWithHistory(address, messages)
+    const history = needsHistory(address) && isHistoryComing(address) && historyLoaded(address);
+    const signs = [history, refreshMark(address)];
+    return signs.some(Boolean)
+        ? askAfter(address, messages, signs)
         : askAboutFallback(address, messages);
 }
 
@@ -171,8 +213,9 @@ export async function mayRetry({ conversation, error }) {
 /** The options for `setReactions`, unless the user declines. @param {Message} message */
 export async function reactionOptions(message) {
     const allowed = allowedIn(message.conversation);
+    await refreshMark(message.conversation);
     if (!isEncrypted(message.conversation) && !wouldFallBack(message.conversation, [message]))
-        return {};
+        return consentIn(message.conversation);
     allowed.reactions ||= await askUnencrypted(texts.reactionsUnencrypted);
     return allowed.reactions ? { mayBeUnencrypted: true } : undefined;
 }
@@ -183,7 +226,7 @@ export async function forwardOptions(message, address) {
     if (isEncrypted(address) && client().status.get().state === 'online')
         await loaded?.checkKeys(address);
     if (!(await (askBeforeSending(address, []) ?? true))) return undefined;
-    if (!message.encryption || isEncrypted(address)) return {};
+    if (!message.encryption || isEncrypted(address)) return consentIn(address);
     const isAllowed = await askUnencrypted(
         fill(texts.forwardUnencrypted, { name: chatName(address) }),
     );
