@@ -738,7 +738,8 @@ export interface PubsubItem {
 export interface Pubsub {
     /**
      * Returns the item's id. A missing node is created, which only the user can read, or her contacts if `service` is her own
-     * address. With `public`, anybody on any server can. An existing node keeps its settings.
+     * address. With `public`, anybody on any server can. An existing node keeps its settings. If it is an open node of a pubsub
+     * service, the call needs `public`, and otherwise rejects with `conflict`.
      */
     publish(
         node: string,
