@@ -165,7 +165,7 @@ export interface Chat {
      * comes to the foreground.
      */
     reconnect(): void;
-    /** Disconnects, and keeps what is in the store. */
+    /** Disconnects, and keeps what is in the store. With `memoryStore()`, it first waits up to 15 seconds for queued messages. */
     close(): Promise<void>;
     /** Removes the account from the store, with its outbox. Returns whether the server has dropped token, push and keys. */
     logout(): Promise<boolean>;
@@ -264,6 +264,11 @@ export interface SendOptions {
      */
     separateCaption?: boolean;
     /**
+     * The user's consent to plain text. Without it, a client that lacks the option `encryption` fails a message with
+     * `cannot-encrypt` if its store has the conversation as encrypted. A client with that option still encrypts.
+     */
+    mayBeUnencrypted?: boolean;
+    /**
      * Sends a photo or a video unchanged. By default, it loses the metadata that can tell where it was taken, and a video that
      * cannot be cleaned fails with `cannot-remove-location`.
      */
@@ -313,17 +318,18 @@ export interface Conversation {
      * that is not encrypted. Its file is then downloaded from any site, because its URL has the key. The copy of a photo or a video
      * loses its location, unless `keepsMetadata` is set.
      */
-    forward(
-        message: Message,
-        options?: SendOptions & { mayBeUnencrypted?: boolean },
-    ): Promise<string>;
+    forward(message: Message, options?: SendOptions): Promise<string>;
     /**
      * Whether the message may be from before its group became public. It cannot be edited then, and a reply sends neither its
      * text nor its author.
      */
     isPrivate(message: Message): boolean;
     /** Without `mentions`, those remain whose names are still in the text. */
-    edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
+    edit(
+        message: Message,
+        text: string,
+        options?: Pick<Content, 'mentions'> & Pick<SendOptions, 'mayBeUnencrypted'>,
+    ): Promise<void>;
     /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
     setReactions(
         message: Message,
@@ -362,7 +368,8 @@ export interface Conversation {
     setFlags(flags: Partial<Flags>): Promise<void>;
     /**
      * Deletes this user's copy of a chat, or hides a group's history from her, permanently, and clears the draft. It rejects with
-     * `conflict`, and deletes nothing, if the conversation has a later message than the client had at the call.
+     * `conflict`, and deletes nothing, if the conversation has a later message than the client had at the call. A group's
+     * private messages are deleted with it, except in a conversation that has such a later message.
      */
     delete(): Promise<void>;
 
@@ -554,7 +561,12 @@ export interface People {
     ): Promise<void>;
     /** Searches the contacts, the members of the user's private groups, and the host's user search by name. */
     find(words: string): Promise<{ address: string; name?: string }[]>;
-    /** The profile of a person, or the picture of a group. It is cached for five minutes. */
+    /**
+     * Whether the user has neither accepted a person or a group nor written there, as far as is known without a request. Read
+     * markers and typing notifications would show a stranger that she is online.
+     */
+    isStranger(address: string): boolean;
+    /** The profile of a person, or the picture of a group. It is cached for five minutes. A remote stranger is not asked. */
     profile(address: string): Promise<Profile>;
     /** The names of contacts and of this server's users, by address. It takes one request for 100 people, and is cached too. */
     names(addresses: readonly string[]): Promise<Map<string, string>>;
@@ -726,7 +738,8 @@ export interface PubsubItem {
 export interface Pubsub {
     /**
      * Returns the item's id. A missing node is created, which only the user can read, or her contacts if `service` is her own
-     * address. With `public`, anybody on any server can. An existing node keeps its settings.
+     * address. With `public`, anybody on any server can. An existing node keeps its settings. If it is an open node of a pubsub
+     * service, the call needs `public`, and otherwise rejects with `conflict`.
      */
     publish(
         node: string,

@@ -32,8 +32,8 @@ export interface Omemo extends Encryption {
     readonly backup: Live<BackupState | undefined>;
 
     /**
-     * The user's choice for new messages on this device. Queued ones remain encrypted. The next encrypted message from another
-     * device turns encryption on again.
+     * The user's choice for new messages. Queued ones remain encrypted. `true` reaches all her devices. `false` is for this one,
+     * until another device encrypts there or turns encryption on.
      */
     setEncrypted(conversation: string, isEncrypted: boolean): Promise<void>;
     /**

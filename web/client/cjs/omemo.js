@@ -21,13 +21,13 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
-var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
-var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
-var toBase64 = (bytes) => btoa((0, import_chunk_RFGHASBJ.binary)(bytes));
+var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
+var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
+var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+var toBase64 = (bytes) => btoa((0, import_chunk_NBNIUYZZ.binary)(bytes));
 function fromBase64(text) {
   try {
-    return (0, import_chunk_RFGHASBJ.fromBinary)(atob(text ?? ""));
+    return (0, import_chunk_NBNIUYZZ.fromBinary)(atob(text ?? ""));
   } catch {
     return new Uint8Array();
   }
@@ -61,27 +61,27 @@ function readEnvelope(element, recipient) {
     payload: payload && fromBase64(payload.text()),
     keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
       device: Number(recipient),
-      isExchange: (0, import_chunk_RFGHASBJ.isTrue)(key.attrs.prekey),
+      isExchange: (0, import_chunk_NBNIUYZZ.isTrue)(key.attrs.prekey),
       bytes: fromBase64(key.text())
     }))
   };
 }
 function writeEnvelope({ device, iv, payload, keys }) {
   const written = keys.map(
-    (key) => (0, import_chunk_RFGHASBJ.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
+    (key) => (0, import_chunk_NBNIUYZZ.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
   );
-  const header = (0, import_chunk_RFGHASBJ.export_xml)("header", { sid: device }, written, (0, import_chunk_RFGHASBJ.export_xml)("iv", {}, toBase64(iv)));
-  return (0, import_chunk_RFGHASBJ.export_xml)(
+  const header = (0, import_chunk_NBNIUYZZ.export_xml)("header", { sid: device }, written, (0, import_chunk_NBNIUYZZ.export_xml)("iv", {}, toBase64(iv)));
+  return (0, import_chunk_NBNIUYZZ.export_xml)(
     "encrypted",
     { xmlns: OMEMO },
     header,
-    payload && (0, import_chunk_RFGHASBJ.export_xml)("payload", {}, toBase64(payload))
+    payload && (0, import_chunk_NBNIUYZZ.export_xml)("payload", {}, toBase64(payload))
   );
 }
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
-  const context = (0, import_chunk_RFGHASBJ.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
+  const context = (0, import_chunk_NBNIUYZZ.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_VDBM7BAH.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_DITDNYCI.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
@@ -96,7 +96,7 @@ var emptyContent = () => ({ key: randomBytes(KEY_BYTES), iv: randomBytes(IV_BYTE
 async function encryptText(text) {
   const key = randomBytes(KEY_BYTES);
   const iv = randomBytes(IV_BYTES);
-  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_RFGHASBJ.utf8)(text));
+  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_NBNIUYZZ.utf8)(text));
   return {
     key: concat(key, encrypted.subarray(-TAG_BYTES)),
     iv,
@@ -109,13 +109,13 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     key.slice(0, KEY_BYTES),
     iv,
     concat(payload, key.subarray(KEY_BYTES))
-  ).then(import_chunk_RFGHASBJ.fromUtf8, () => void 0);
+  ).then(import_chunk_NBNIUYZZ.fromUtf8, () => void 0);
 }
 var KEY_BYTES2 = 32;
 var DETAILS_BYTES = 256;
 var DETAILS = (
   /** @type {const} */
-  ["name", ...import_chunk_RFGHASBJ.NUMBERS]
+  ["name", ...import_chunk_NBNIUYZZ.NUMBERS]
 );
 var BYTES_MAX = 2e8;
 var LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
@@ -142,7 +142,7 @@ var TYPES = new Map([
 ]);
 var extensionOf = (name) => /\.([a-z\d]{1,8})$/i.exec(name)?.[1].toLowerCase();
 function describe(link) {
-  const file = (0, import_chunk_RFGHASBJ.fileOf)(void 0, link);
+  const file = (0, import_chunk_NBNIUYZZ.fileOf)(void 0, link);
   const type = TYPES.get(extensionOf(file.name) ?? "");
   return { ...file, ...type && { type } };
 }
@@ -155,21 +155,21 @@ function splitLink(body) {
 async function writeDetails(link, file) {
   const key = LINK.exec(link)?.[2];
   if (!key) return void 0;
-  const json = (0, import_chunk_RFGHASBJ.utf8)(JSON.stringify(file, [...DETAILS]));
-  const padded = concat(json, (0, import_chunk_RFGHASBJ.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
+  const json = (0, import_chunk_NBNIUYZZ.utf8)(JSON.stringify(file, [...DETAILS]));
+  const padded = concat(json, (0, import_chunk_NBNIUYZZ.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
   const iv = randomBytes(IV_BYTES);
   const encrypted = await gcm("encrypt", fromHex(key), iv, padded);
-  return (0, import_chunk_RFGHASBJ.export_xml)("file-details", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
+  return (0, import_chunk_NBNIUYZZ.export_xml)("file-details", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
 }
 async function withDetails(file, stanza) {
-  const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_WYRSUOJD.EIDER_CLIENT));
+  const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_5ZNTCJZH.EIDER_CLIENT));
   if (bytes.length === 0) return file;
   try {
     const key = fromHex(LINK.exec(file.url ?? "")?.[2] ?? "");
     const json = await gcm("decrypt", key, bytes.slice(0, IV_BYTES), bytes.slice(IV_BYTES));
-    const details = JSON.parse((0, import_chunk_RFGHASBJ.fromUtf8)(json));
-    const fields = DETAILS.map((name) => (0, import_chunk_RFGHASBJ.export_xml)(name, {}, `${details[name] ?? ""}`));
-    return { ...file, ...(0, import_chunk_RFGHASBJ.fileOf)((0, import_chunk_RFGHASBJ.export_xml)("file", {}, fields), file.url) };
+    const details = JSON.parse((0, import_chunk_NBNIUYZZ.fromUtf8)(json));
+    const fields = DETAILS.map((name) => (0, import_chunk_NBNIUYZZ.export_xml)(name, {}, `${details[name] ?? ""}`));
+    return { ...file, ...(0, import_chunk_NBNIUYZZ.fileOf)((0, import_chunk_NBNIUYZZ.export_xml)("file", {}, fields), file.url) };
   } catch {
     return file;
   }
@@ -189,7 +189,7 @@ function decryptFile(link, encrypted) {
 }
 async function download(link, { rewrite, signal, onProgress }) {
   if (!LINK.test(link)) throw new Error("It is not the link of an encrypted file.");
-  const url = (0, import_chunk_RFGHASBJ.webUrlOf)(link);
+  const url = (0, import_chunk_NBNIUYZZ.webUrlOf)(link);
   const response = await fetch(rewrite?.(url) ?? url, {
     credentials: "omit",
     referrerPolicy: "no-referrer",
@@ -446,7 +446,7 @@ var DOWNLOAD_ATTEMPTS = 5;
 var UPLOAD_LIFETIME_MS = 30 * 864e5;
 var isShortBase64 = (text) => typeof text === "string" && BASE64.test(text);
 var isWellFormed = ([name, found]) => [name, found?.key, found?.identity ?? name].every(isShortBase64);
-var writeHistory = (account, { keys, decisions }) => (0, import_chunk_RFGHASBJ.utf8)(
+var writeHistory = (account, { keys, decisions }) => (0, import_chunk_NBNIUYZZ.utf8)(
   JSON.stringify({
     format: FORMAT,
     account,
@@ -470,11 +470,11 @@ function readHistory(text, account) {
   }
 }
 var History = class {
-  incoming = new import_chunk_RFGHASBJ.Value(
+  incoming = new import_chunk_NBNIUYZZ.Value(
     /** @type {HistoryTransfer | undefined} */
     void 0
   );
-  waiting = new import_chunk_RFGHASBJ.Value(
+  waiting = new import_chunk_NBNIUYZZ.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
@@ -521,7 +521,7 @@ var History = class {
   /** Returns the number of keys that were new. @param {Blob} file */
   async import(file) {
     const { vault, session, tools } = this.#base;
-    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_RFGHASBJ.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
+    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_NBNIUYZZ.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
     const content = readHistory(text, session.account);
     if (!content)
       throw new tools.ChatError(
@@ -554,7 +554,7 @@ var History = class {
     const expiresAt = session.clock.now() + UPLOAD_LIFETIME_MS;
     const link = file.link(await tools.putFile(session, connection, { ...file, expiresAt }));
     const { key, iv, payload } = await encryptText(link);
-    const element = (0, import_chunk_RFGHASBJ.export_xml)("history", { xmlns: import_chunk_WYRSUOJD.EIDER_CLIENT }, toBase64(payload));
+    const element = (0, import_chunk_NBNIUYZZ.export_xml)("history", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }, toBase64(payload));
     if (await emptyMessages.send(connection, session.account, {
       isDue,
       content: { key, iv, element }
@@ -570,7 +570,7 @@ var History = class {
    */
   async receive(stanza, { name, key, iv, from }) {
     const { transfers } = this.#base.vault;
-    const payload = fromBase64(stanza.getChildText("history", import_chunk_WYRSUOJD.EIDER_CLIENT));
+    const payload = fromBase64(stanza.getChildText("history", import_chunk_5ZNTCJZH.EIDER_CLIENT));
     const link = payload.length > 0 && await decryptText(key, { iv, payload });
     if (!link) return;
     await transfers.update(
@@ -655,8 +655,8 @@ var SETTINGS = {
   "pubsub#send_last_published_item": "never"
 };
 var nodeOf = (slot) => `${BACKUP}:${slot}`;
-var claimOf = (role, { slot, serial: serial2 }) => (0, import_chunk_RFGHASBJ.utf8)(`${role} ${nodeOf(slot)} ${serial2}`);
-var settings = (type) => (0, import_chunk_RFGHASBJ.form)({ FORM_TYPE: `${import_chunk_WYRSUOJD.PUBSUB}#${type}`, ...SETTINGS });
+var claimOf = (role, { slot, serial: serial2 }) => (0, import_chunk_NBNIUYZZ.utf8)(`${role} ${nodeOf(slot)} ${serial2}`);
+var settings = (type) => (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: `${import_chunk_5ZNTCJZH.PUBSUB}#${type}`, ...SETTINGS });
 function ignoreMissing(error) {
   if (error?.code !== "item-not-found") throw error;
 }
@@ -664,11 +664,11 @@ var randomCode = () => toHex(randomBytes(CODE_BYTES)).toUpperCase().replace(/.{4
 function keyOf(code, account) {
   const digits = code.normalize("NFKC").toLowerCase().replace(/[\s\p{Pd}]/gu, "").replace(/o/g, "0").replace(/[il]/g, "1");
   if (!/^[\da-f]+$/.test(digits) || digits.length !== 2 * CODE_BYTES) return void 0;
-  return toBase64((0, import_chunk_VDBM7BAH.hkdf)(import_chunk_VDBM7BAH.sha256, fromHex(digits), (0, import_chunk_RFGHASBJ.utf8)(account), (0, import_chunk_RFGHASBJ.utf8)(BACKUP), KEY_BYTES3));
+  return toBase64((0, import_chunk_DITDNYCI.hkdf)(import_chunk_DITDNYCI.sha256, fromHex(digits), (0, import_chunk_NBNIUYZZ.utf8)(account), (0, import_chunk_NBNIUYZZ.utf8)(BACKUP), KEY_BYTES3));
 }
 async function readHeads(connection) {
   const reads = SLOTS.map(async (slot) => {
-    const request = (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: nodeOf(slot) }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id: HEAD })));
+    const request = (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: nodeOf(slot) }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id: HEAD })));
     const result = await connection.request("get", request).catch(ignoreMissing);
     const element = result?.getChild("items")?.getChild("item")?.getChild("batch", BACKUP);
     return element ? [{ slot, serial: Number(element.attrs.serial) || 0, element }] : [];
@@ -676,7 +676,7 @@ async function readHeads(connection) {
   return (await Promise.all(reads)).flat().sort((one, other) => other.serial - one.serial);
 }
 async function deleteSlot(connection, slot) {
-  await connection.request("set", (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: nodeOf(slot) }))).catch(ignoreMissing);
+  await connection.request("set", (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("delete", { node: nodeOf(slot) }))).catch(ignoreMissing);
 }
 async function findBackup(connection, tools, heads, key) {
   if (!key) return { serial: 0 };
@@ -720,9 +720,9 @@ var BackupNode = class {
   /** Another server may ignore the settings, and drop the oldest items without a word. */
   async create() {
     const node = this.#node;
-    const configuration = (0, import_chunk_RFGHASBJ.export_xml)("configure", {}, settings("node_config"));
-    await this.#connection.request("set", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("create", { node }), configuration));
-    const result = await this.#connection.request("get", (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("configure", { node })));
+    const configuration = (0, import_chunk_NBNIUYZZ.export_xml)("configure", {}, settings("node_config"));
+    await this.#connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("create", { node }), configuration));
+    const result = await this.#connection.request("get", (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("configure", { node })));
     const fields = result?.getChild("configure")?.getChild("x")?.getChildren("field");
     const whenFull = fields?.find(({ attrs }) => attrs.var === "pubsub#publish_node_full");
     if (whenFull?.getChildText("value") !== "reject")
@@ -763,8 +763,8 @@ var BackupNode = class {
   }
   /** @param {string[]} ids */
   async remove(ids) {
-    const items = ids.map((id) => (0, import_chunk_RFGHASBJ.export_xml)("item", { id }));
-    await this.#connection.request("set", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: this.#node }, items))).catch(ignoreMissing);
+    const items = ids.map((id) => (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }));
+    await this.#connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("retract", { node: this.#node }, items))).catch(ignoreMissing);
   }
   /**
    * The batches after this one, or all, oldest first. Nothing if the server no longer has the place.
@@ -774,8 +774,8 @@ var BackupNode = class {
   async read(after) {
     const batches = [];
     for (let bytes = 0; bytes <= FILE_BYTES_MAX; ) {
-      const set = (0, import_chunk_RFGHASBJ.export_xml)("set", { xmlns: import_chunk_WYRSUOJD.RSM }, after && (0, import_chunk_RFGHASBJ.export_xml)("after", {}, after));
-      const page = await this.#connection.request("get", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: this.#node }), set)).catch(ignoreMissing);
+      const set = (0, import_chunk_NBNIUYZZ.export_xml)("set", { xmlns: import_chunk_5ZNTCJZH.RSM }, after && (0, import_chunk_NBNIUYZZ.export_xml)("after", {}, after));
+      const page = await this.#connection.request("get", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: this.#node }), set)).catch(ignoreMissing);
       if (!page) return void 0;
       const items = page.getChild("items")?.getChildren("item") ?? [];
       for (const item of items) {
@@ -786,7 +786,7 @@ var BackupNode = class {
         const content = await this.#decrypt(item.getChild("batch", BACKUP)?.text());
         batches.push({ id, isLoose: id.startsWith(LOOSE), content });
       }
-      const place = page.getChild("set", import_chunk_WYRSUOJD.RSM);
+      const place = page.getChild("set", import_chunk_5ZNTCJZH.RSM);
       const end = Number(place?.getChild("first")?.attrs.index) + items.length;
       if (items.length === 0 || end >= Number(place?.getChildText("count"))) return batches;
     }
@@ -808,7 +808,7 @@ var BackupNode = class {
       bytes.slice(IV_BYTES),
       claim
     ).then(
-      (json) => readHistory((0, import_chunk_RFGHASBJ.fromUtf8)(json), this.#connection.account),
+      (json) => readHistory((0, import_chunk_NBNIUYZZ.fromUtf8)(json), this.#connection.account),
       () => void 0
     );
   }
@@ -816,10 +816,10 @@ var BackupNode = class {
   async #publish(id, text, attributes = {}) {
     const connection = this.#connection;
     const node = this.#node;
-    const batch = (0, import_chunk_RFGHASBJ.export_xml)("batch", { xmlns: BACKUP, ...attributes }, text);
-    const request = (0, import_chunk_VDBM7BAH.pubsub)(
-      (0, import_chunk_RFGHASBJ.export_xml)("publish", { node }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }, batch)),
-      (0, import_chunk_RFGHASBJ.export_xml)("publish-options", {}, settings("publish-options"))
+    const batch = (0, import_chunk_NBNIUYZZ.export_xml)("batch", { xmlns: BACKUP, ...attributes }, text);
+    const request = (0, import_chunk_DITDNYCI.pubsub)(
+      (0, import_chunk_NBNIUYZZ.export_xml)("publish", { node }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, batch)),
+      (0, import_chunk_NBNIUYZZ.export_xml)("publish-options", {}, settings("publish-options"))
     );
     const isStored = () => connection.request("set", request).then(
       () => true,
@@ -828,14 +828,14 @@ var BackupNode = class {
     if (await isStored()) return;
     await connection.request(
       "set",
-      (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("configure", { node }, settings("node_config")))
+      (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("configure", { node }, settings("node_config")))
     );
     if (!await isStored())
       throw new this.#tools.ChatError("backup-full", "The backup is full.");
   }
 };
 var PRECEDENCE = ["verified", "trusted", "distrusted"];
-var digestOf = (decision) => toBase64((0, import_chunk_VDBM7BAH.sha256)((0, import_chunk_RFGHASBJ.utf8)(JSON.stringify(decision))).subarray(0, 12));
+var digestOf = (decision) => toBase64((0, import_chunk_DITDNYCI.sha256)((0, import_chunk_NBNIUYZZ.utf8)(JSON.stringify(decision))).subarray(0, 12));
 function decisionsOf(address, person) {
   const verification = verificationOf(person);
   const choices = person.devices.flatMap((device) => {
@@ -1103,14 +1103,14 @@ var BackupSync = class {
 var DELAY_MS = 1e3;
 var INTERVAL_MS = 15e3;
 var Backup = class {
-  state = new import_chunk_RFGHASBJ.Value(
+  state = new import_chunk_NBNIUYZZ.Value(
     /** @type {BackupState | undefined} */
     void 0
   );
   #base;
   #history;
   #own;
-  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
+  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
   #hasAsked = false;
   #savedAt = -Infinity;
   /**
@@ -1195,13 +1195,13 @@ var Backup = class {
     const { tools } = this.#base;
     const opened = await this.#open(connection);
     const written = await findBackup(connection, tools, opened.heads, key);
-    const isWritten = written.node && written.serial >= await this.#highestSerial();
-    if (!isWritten && opened.heads.length > 0 && !opened.node)
+    const isWritten2 = written.node && written.serial >= await this.#highestSerial();
+    if (!isWritten2 && opened.heads.length > 0 && !opened.node)
       throw new tools.ChatError(
         "backup-locked",
         "A backup exists, and this device lacks its code."
       );
-    const serial2 = isWritten ? written.serial : await this.#write(connection, key, opened);
+    const serial2 = isWritten2 ? written.serial : await this.#write(connection, key, opened);
     await this.#adopt(key, serial2);
     const { node } = await this.#open(connection);
     if (!node) throw this.#changedElsewhere();
@@ -1292,7 +1292,7 @@ var Backup = class {
     const { vault } = this.#base;
     const serial2 = Math.max(next.serial ?? 0, await this.#highestSerial());
     const backup = next.state === "none" && serial2 === 0 ? null : { ...next, serial: serial2 };
-    if (!(0, import_chunk_RFGHASBJ.isEqual)(backup, await vault.backup.load()))
+    if (!(0, import_chunk_NBNIUYZZ.isEqual)(backup, await vault.backup.load()))
       await vault.locked(() => vault.backup.update(() => backup));
     this.#hasAsked = true;
     this.#publish();
@@ -1308,7 +1308,22 @@ var Backup = class {
     return this.#inTurn(() => session.storage.lock("omemo-backup", work));
   }
 };
+var MARKS = "urn:eider:omemo-conversations:0";
+var sinceOf = (item) => Number(item?.getChild("encrypted", MARKS)?.attrs.since) || void 0;
+var readMark = async (connection, address) => sinceOf(await (0, import_chunk_DITDNYCI.readPrivate)(connection, MARKS, address));
+var writeMark = (connection, id, since) => (0, import_chunk_DITDNYCI.publishPrivate)(
+  connection,
+  MARKS,
+  (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, (0, import_chunk_NBNIUYZZ.export_xml)("encrypted", { xmlns: MARKS, since }))
+);
+var deleteMark = (connection, id) => connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("retract", { node: MARKS }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }))));
+var marksOf = (stanza) => ((0, import_chunk_DITDNYCI.eventOf)(stanza, MARKS)?.getChildren("item") ?? []).map((item) => ({
+  address: item.attrs.id ?? "",
+  since: sinceOf(item)
+}));
 var CONVERSATIONS_MAX = 5e3;
+var PAGE_ROWS = 250;
+var REMOTE_PAGES_MAX = 20;
 var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
 var Conversations = class {
   #base;
@@ -1321,9 +1336,20 @@ var Conversations = class {
   #describing = /* @__PURE__ */ new Map();
   /** The conversations for which `hasWritten` is being stored. @type {Set<string>} */
   #storingWritten = /* @__PURE__ */ new Set();
+  #sharing;
   /** @param {import('./cipher.js').Base} base */
   constructor(base) {
+    const { session, tools } = base;
     this.#base = base;
+    this.#sharing = new tools.Job(session, (connection) => this.#shareChoices(connection));
+    session.online.on(() => this.#sharing.schedule());
+    session.stanzas.on((stanza) => {
+      if (!session.isFromAccount(stanza)) return;
+      for (const { address, since } of marksOf(stanza)) {
+        this.#searched.delete(address);
+        this.#noteMark(address, since).catch(tools.logUnexpected);
+      }
+    });
   }
   /** @param {string} address */
   get(address) {
@@ -1334,7 +1360,7 @@ var Conversations = class {
     return !this.#base.isOff && Boolean(this.get(address)?.isEncrypted);
   }
   /**
-   * The same, after a look at the newest messages, which this device need not have seen.
+   * The same, after a look at the mark and the newest messages, which this device need not have seen.
    * @param {Connection} connection
    * @param {string} address
    */
@@ -1346,15 +1372,72 @@ var Conversations = class {
       return this.isEncrypted(address);
     const group = groups.find(address);
     await group?.ready(connection);
-    if ((0, import_chunk_RFGHASBJ.resourceOf)(address) || group && !canEncrypt(group)) return false;
-    const page = await new tools.Archive(connection, groups, address).lastWrittenPage().catch(tools.ignoreRefusal);
+    if ((0, import_chunk_NBNIUYZZ.resourceOf)(address) || group && !canEncrypt(group)) return false;
+    const [page, since] = await Promise.all([
+      this.#lastWrittenPage(connection, address).catch(tools.ignoreRefusal),
+      readMark(connection, address)
+    ]);
     const includesOwn = !this.get(address);
     for (const { record, stanza } of page?.rows ?? []) {
       if (record && stanza) await this.note(record, stanza, { includesOwn });
     }
     if (page?.hiddenHistory === "encrypted") await this.noteHidden(address);
+    await this.#noteMark(address, since);
     if (page?.hiddenHistory !== "unknown") this.#searched.set(address, connection);
     return this.isEncrypted(address);
+  }
+  /**
+   * The newest page that has a written message. A few calls fill a page.
+   * @param {Connection} connection
+   * @param {string} address
+   */
+  async #lastWrittenPage(connection, address) {
+    const { tools, groups } = this.#base;
+    const archive = new tools.Archive(connection, groups, address);
+    const pagesMax = groups.find(address)?.isLocal === false ? REMOTE_PAGES_MAX : Infinity;
+    let page = await archive.rawPage({ before: "", asksAboutHidden: true });
+    for (let pages = 1; ; pages++) {
+      if (page.isComplete || page.rows.some(({ record }) => record && (0, import_chunk_NBNIUYZZ.isWritten)(record)))
+        return page;
+      const before = page.rows[0].id;
+      if (pages >= pagesMax) return { ...page, hiddenHistory: "encrypted" };
+      page = await archive.rawPage({ before, max: PAGE_ROWS, asksAboutHidden: true });
+    }
+  }
+  /** The user's own choice. @param {string} address @param {boolean} isEncrypted */
+  async choose(address, isEncrypted2) {
+    const offAt = this.#base.session.clock.now();
+    await this.change(address, () => ({ isEncrypted: isEncrypted2, offAt, isShared: false }));
+    this.#sharing.schedule();
+  }
+  /** Brings the marks up to date, also with choices that were made offline. @param {Connection} connection */
+  async #shareChoices(connection) {
+    const { vault, tools, isOff } = this.#base;
+    if (isOff) return;
+    for (const { address, offAt, isShared } of vault.conversations.get()) {
+      if (offAt && !isShared)
+        await this.#share(connection, address, offAt).catch(tools.ignoreRefusal);
+    }
+  }
+  /** @param {Connection} connection @param {string} address @param {number} chosenAt */
+  async #share(connection, address, chosenAt) {
+    const since = await readMark(connection, address);
+    await this.#noteMark(address, since);
+    const known = this.get(address);
+    if (known?.offAt !== chosenAt) return;
+    const isNewer = since !== void 0 && since > chosenAt;
+    if (known.isEncrypted) {
+      if (!isNewer) await writeMark(connection, address, chosenAt);
+    } else if (since && (!isNewer || since === known.markedAt)) {
+      await deleteMark(connection, address);
+    }
+    await this.change(address, ({ offAt }) => ({ isShared: offAt === chosenAt }));
+  }
+  /** A mark counts only once, because the clock of its writer can be ahead. @param {string} address @param {number} [since] */
+  async #noteMark(address, since) {
+    if (!since || since === this.get(address)?.markedAt) return;
+    await this.#turnOn(address, since);
+    if (this.isEncrypted(address)) await this.change(address, () => ({ markedAt: since }));
   }
   /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
   async note({ conversation, kind, sender, time }, stanza, { includesOwn } = {}) {
@@ -1380,14 +1463,14 @@ var Conversations = class {
   noteHidden(address) {
     return this.#turnOn(address, 0);
   }
-  /** @param {string} conversation @param {number} time That of an encrypted message. */
+  /** @param {string} conversation @param {number} time That of an encrypted message or a mark. */
   async #turnOn(conversation, time) {
     const { groups, isOff } = this.#base;
-    if (isOff || (0, import_chunk_RFGHASBJ.resourceOf)(conversation)) return;
+    if (isOff || (0, import_chunk_NBNIUYZZ.resourceOf)(conversation)) return;
     const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
     if (!isNews(this.get(conversation))) return;
     const group = groups.find(conversation);
-    if (group && !group.info) await this.#describe(group);
+    if (group && !group.info && (group.isLocal || group.takesPart)) await this.#describe(group);
     if (group && !canEncrypt(group)) return;
     await this.change(conversation, (known) => isNews(known) ? { isEncrypted: true } : {});
   }
@@ -1495,15 +1578,15 @@ function readBundle(element) {
 }
 function writeBundle({ identity, signature, signedPreKey, preKeys }) {
   const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_RFGHASBJ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+    ({ id, key }) => (0, import_chunk_NBNIUYZZ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
   );
-  return (0, import_chunk_RFGHASBJ.export_xml)(
+  return (0, import_chunk_NBNIUYZZ.export_xml)(
     "bundle",
     { xmlns: OMEMO },
-    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_RFGHASBJ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_RFGHASBJ.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_RFGHASBJ.export_xml)("prekeys", {}, listed)
+    (0, import_chunk_NBNIUYZZ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_NBNIUYZZ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_NBNIUYZZ.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_NBNIUYZZ.export_xml)("prekeys", {}, listed)
   );
 }
 var Directory = class {
@@ -1525,8 +1608,8 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number[]} ids */
   setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_RFGHASBJ.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_RFGHASBJ.export_xml)("list", { xmlns: OMEMO }, devices));
+    const devices = ids.map((id) => (0, import_chunk_NBNIUYZZ.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_NBNIUYZZ.export_xml)("list", { xmlns: OMEMO }, devices));
   }
   /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
   setBundle(connection, id, bundle) {
@@ -1545,12 +1628,12 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number} id */
   async deleteBundle(connection, id) {
-    await connection.request("set", (0, import_chunk_VDBM7BAH.asOwner)((0, import_chunk_RFGHASBJ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+    await connection.request("set", (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
   }
   /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
   async #read(connection, address, node, name) {
     const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node, max_items: 1 }));
+    const request = (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node, max_items: 1 }));
     const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
     return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
   }
@@ -1561,108 +1644,61 @@ var Directory = class {
    * @param {Element} payload
    */
   async #publish(connection, node, payload) {
-    const item = (0, import_chunk_RFGHASBJ.export_xml)("item", { id: "current" }, payload);
-    await (0, import_chunk_VDBM7BAH.publishWith)(connection, node, item, { "pubsub#access_model": "open" });
+    const item = (0, import_chunk_NBNIUYZZ.export_xml)("item", { id: "current" }, payload);
+    await (0, import_chunk_DITDNYCI.publishWith)(connection, node, item, { "pubsub#access_model": "open" });
   }
 };
-var SEARCHED_ROWS = 250;
-var SEARCHED_MAX = 1e3;
 var Acceptance = class {
-  /** The user may have accepted somebody. @type {Signal<void>} */
-  changed = new import_chunk_RFGHASBJ.Signal();
-  #base;
+  #strangers;
   #conversations;
-  /** The conversations in which the user is known to have written. @type {Set<string>} */
-  #written = /* @__PURE__ */ new Set();
-  /** The conversations whose archive was searched on this connection. Later messages arrive live. @type {Set<string>} */
-  #searched = /* @__PURE__ */ new Set();
   /** @param {import('./cipher.js').Base} base @param {import('./conversations.js').Conversations} conversations */
-  constructor(base, conversations) {
-    this.#base = base;
+  constructor({ session: { strangers }, feed }, conversations) {
+    this.#strangers = strangers;
     this.#conversations = conversations;
-    const { session, contacts, groups, feed } = base;
-    session.online.on(() => this.#searched.clear());
-    for (const { on } of [contacts.renamed, groups.changed, groups.listed])
-      on(() => this.changed.emit());
-    feed.arrived.on(({ record }) => {
-      const address = record.conversation;
-      if (this.#isOwnMessage(record) && !this.#written.has(address)) {
-        this.#written.add(address);
-        this.changed.emit();
-      }
-      if (this.#written.has(address)) conversations.noteWritten(address);
-    });
+    this.changed = strangers.changed;
+    feed.arrived.on(({ record }) => this.#store(record.conversation));
   }
-  /**
-   * Whether the user has accepted a person or a group, or has written there.
-   * @param {Connection} connection
-   * @param {string} address
-   */
-  async has(connection, address) {
-    const group = this.#base.groups.find(address);
-    if (!group) return this.#isContact(address) || this.#hasWritten(connection, address);
-    if (!group.takesPart) return false;
-    const isImposed = group.membership === "subscriber" && !(group.bookmark && group.isLocal) && (!group.isListed || group.isAddedByUser);
-    return !isImposed || this.#hasWritten(connection, address);
+  /** Whether the user has accepted a person or a group, or has written there. @param {string} address */
+  async has(address) {
+    if (this.#conversations.get(address)?.hasWritten) this.#strangers.written.add(address);
+    const isAccepted2 = await this.#strangers.isAcceptedByNow(address);
+    this.#store(address);
+    return isAccepted2;
   }
-  /** It includes the user herself, and somebody whom she has added, unless he has refused. @param {string} address */
-  #isContact(address) {
-    const { contacts, session } = this.#base;
-    const attrs = contacts.items.get(address)?.attrs;
-    const isAdded = attrs?.ask === "subscribe" || (0, import_chunk_RFGHASBJ.isTrue)(attrs?.approved) || contacts.hasAccepted(address);
-    return address === session.account || contacts.seesPresence(address) || isAdded;
-  }
-  /** @param {Connection} connection @param {string} address */
-  async #hasWritten(connection, address) {
-    if (this.#conversations.get(address)?.hasWritten) return true;
-    if (!this.#written.has(address)) await this.#search(connection, address);
-    if (!this.#written.has(address)) return false;
-    this.#conversations.noteWritten(address);
-    return true;
-  }
-  /** @param {Connection} connection @param {string} address */
-  async #search(connection, address) {
-    const { tools, groups } = this.#base;
-    if (this.#searched.has(address)) return;
-    const page = await new tools.Archive(connection, groups, address).rawPage({ before: "", max: SEARCHED_ROWS }).catch(tools.ignoreRefusal);
-    if (page?.rows.some(({ record }) => this.#isOwnMessage(record))) this.#written.add(address);
-    if (this.#searched.size >= SEARCHED_MAX) this.#searched.clear();
-    this.#searched.add(address);
-  }
-  /** @param {MessageRecord | undefined} record */
-  #isOwnMessage(record) {
-    return record?.kind === "message" && record.sender === this.#base.session.account;
+  /** @param {string} address */
+  #store(address) {
+    if (this.#strangers.written.has(address)) this.#conversations.noteWritten(address);
   }
 };
 var AFFILIATIONS = ["owner", "admin", "member"];
 async function audienceOf({ groups, tools }, connection, address) {
   const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
-  if ((0, import_chunk_RFGHASBJ.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
+  if ((0, import_chunk_NBNIUYZZ.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
   const group = groups.find(address);
   if (!group) return [.../* @__PURE__ */ new Set([connection.account, address])];
   await group.ready(connection);
   if (!canEncrypt(group))
     throw refusal("Only a private group that shows its members' addresses can be encrypted.");
   const lists = AFFILIATIONS.map(
-    (affiliation) => connection.request("get", (0, import_chunk_RFGHASBJ.adminQuery)({ affiliation }), address)
+    (affiliation) => connection.request("get", (0, import_chunk_NBNIUYZZ.adminQuery)({ affiliation }), address)
   );
   const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
   if (!results) throw refusal("The group does not show its members to this user.");
-  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_RFGHASBJ.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
+  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_NBNIUYZZ.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
   return [.../* @__PURE__ */ new Set([connection.account, ...members])];
 }
-var PAGE_ROWS = 250;
+var PAGE_ROWS2 = 250;
 var OVERLAP_MS = 6e4;
 var LIST_WAIT_MS = 3e4;
 var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
 var byName = (positions) => new Map(positions.map((position) => [position[0], position]));
 var CatchUp = class {
   /** No archive has a message left. @type {Signal<void>} */
-  completed = new import_chunk_RFGHASBJ.Signal();
+  completed = new import_chunk_NBNIUYZZ.Signal();
   #base;
   #handle;
   /** Whether this connection has compared the list, and read what differs. */
-  #isListRead = new import_chunk_RFGHASBJ.Value(false);
+  #isListRead = new import_chunk_NBNIUYZZ.Value(false);
   /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
   #run;
   /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
@@ -1703,7 +1739,7 @@ var CatchUp = class {
     const { vault, groups, entries, tools, session, picomemo } = this.#base;
     if (addresses.length > 0) {
       const isOver = () => this.#isListRead.get() || !session.connection;
-      await (0, import_chunk_RFGHASBJ.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
+      await (0, import_chunk_NBNIUYZZ.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
     }
     const keys = await vault.keys.load().catch(() => null);
     if (!keys || !picomemo.isLoaded) return void 0;
@@ -1754,7 +1790,7 @@ var CatchUp = class {
   async #assertReachable(connection, address) {
     const { groups, remoteServers, tools } = this.#base;
     if (groups.find(address)?.isLocal !== false) return;
-    const ping = connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("ping", { xmlns: import_chunk_WYRSUOJD.PING }), address).catch(tools.ignoreRefusal);
+    const ping = connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("ping", { xmlns: import_chunk_5ZNTCJZH.PING }), address).catch(tools.ignoreRefusal);
     if (!await remoteServers.ask(connection, address, ping, { isRefresh: false }))
       throw new tools.ChatError(
         "remote-server-timeout",
@@ -1768,7 +1804,7 @@ var CatchUp = class {
     if (rows.length > 0 || isComplete) return;
     try {
       if (!after) await this.#assertReachable(connection, cursor.name);
-      const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
+      const page = await archive.rawPage({ since, after, max: PAGE_ROWS2 }).catch(this.#base.tools.ignoreRefusal);
       if (!page) cursor.version = void 0;
       cursor.after = page?.rows.at(-1)?.id;
       cursor.rows = page?.rows ?? [];
@@ -1802,14 +1838,14 @@ var CLOCK_ERROR_MS = 2e3;
 var APP_NAME = /^[a-z][a-z -]{2,30}(?=[./])/i;
 var QUOTATION = /^(>[^\n]*\n+)+$/;
 function describesText(element) {
-  if (element.is("fallback", import_chunk_WYRSUOJD.FALLBACK)) return element.attrs.for === import_chunk_WYRSUOJD.REPLY;
-  return [import_chunk_WYRSUOJD.REPLY, import_chunk_WYRSUOJD.CORRECT, import_chunk_WYRSUOJD.STYLING, import_chunk_WYRSUOJD.EIDER_CLIENT].includes(element.getNS() ?? "");
+  if (element.is("fallback", import_chunk_5ZNTCJZH.FALLBACK)) return element.attrs.for === import_chunk_5ZNTCJZH.REPLY;
+  return [import_chunk_5ZNTCJZH.REPLY, import_chunk_5ZNTCJZH.CORRECT, import_chunk_5ZNTCJZH.STYLING, import_chunk_5ZNTCJZH.EIDER_CLIENT].includes(element.getNS() ?? "");
 }
 var Receiver = class {
   /** @type {Signal<import('./empty-messages.js').Request>} */
-  needsEmptyMessage = new import_chunk_RFGHASBJ.Signal();
+  needsEmptyMessage = new import_chunk_NBNIUYZZ.Signal();
   /** The address of a conversation with a message that has no key for this device. @type {Signal<string>} */
-  leftOut = new import_chunk_RFGHASBJ.Signal();
+  leftOut = new import_chunk_NBNIUYZZ.Signal();
   catchUp;
   #history;
   #connectedAt = 0;
@@ -1946,7 +1982,7 @@ var Receiver = class {
       keys?.id
     );
     const time = Math.min(stated, session.clock.now());
-    const resource = sender === session.account && !isGroup && (0, import_chunk_RFGHASBJ.resourceOf)(stanza.attrs.from ?? "");
+    const resource = sender === session.account && !isGroup && (0, import_chunk_NBNIUYZZ.resourceOf)(stanza.attrs.from ?? "");
     return {
       name: nameOf(conversation, sender, envelope),
       conversation,
@@ -1956,7 +1992,7 @@ var Receiver = class {
       hasExactTime: source !== "live" && (!isGroup || Boolean(groups.find(conversation)?.isLocal)),
       app: APP_NAME.exec(resource || "")?.[0],
       envelope,
-      hasContent: Boolean(envelope.payload || stanza.getChild("history", import_chunk_WYRSUOJD.EIDER_CLIENT))
+      hasContent: Boolean(envelope.payload || stanza.getChild("history", import_chunk_5ZNTCJZH.EIDER_CLIENT))
     };
   }
   /**
@@ -2083,10 +2119,10 @@ var Receiver = class {
 };
 var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
 async function withText(record, stanza, body, encryption) {
-  const { text } = (0, import_chunk_RFGHASBJ.splitReply)(stanza, body);
+  const { text } = (0, import_chunk_NBNIUYZZ.splitReply)(stanza, body);
   const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
   const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
-  const payload = (0, import_chunk_RFGHASBJ.readPayload)((0, import_chunk_RFGHASBJ.export_xml)("message", {}, (0, import_chunk_RFGHASBJ.export_xml)("body", {}, body), elements));
+  const payload = (0, import_chunk_NBNIUYZZ.readPayload)((0, import_chunk_NBNIUYZZ.export_xml)("message", {}, (0, import_chunk_NBNIUYZZ.export_xml)("body", {}, body), elements));
   if (payload.kind !== "message") return record;
   const split2 = splitLink(payload.content.text);
   const file = split2.file && await withDetails(split2.file, stanza);
@@ -2196,9 +2232,9 @@ var EmptyMessages = class {
     const children = [
       writeEnvelope(envelope),
       content.element,
-      (0, import_chunk_RFGHASBJ.export_xml)("store", { xmlns: import_chunk_WYRSUOJD.HINTS })
+      (0, import_chunk_NBNIUYZZ.export_xml)("store", { xmlns: import_chunk_5ZNTCJZH.HINTS })
     ];
-    connection.send((0, import_chunk_RFGHASBJ.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_RFGHASBJ.randomId)() }, children));
+    connection.send((0, import_chunk_NBNIUYZZ.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_NBNIUYZZ.randomId)() }, children));
     return true;
   }
   /** @param {Connection} connection */
@@ -2221,16 +2257,16 @@ var EmptyMessages = class {
       const isRested = clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS[reason];
       return time >= (current?.time ?? 0) && isRested;
     };
-    if ((0, import_chunk_RFGHASBJ.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
-    if (!await this.#mayAnswer(connection, request)) return this.#postpone(request);
+    if ((0, import_chunk_NBNIUYZZ.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
+    if (!await this.#mayAnswer(request)) return this.#postpone(request);
     await this.send(connection, person, {
       isDue: (device) => device.id === id && isDue(device),
       startsSession: reason !== "unanswered"
     });
   }
-  /** @param {Connection} connection @param {Request} request */
-  async #mayAnswer(connection, { person, conversation }) {
-    return person === connection.account || await this.#acceptance.has(connection, conversation) || this.#acceptance.has(connection, person);
+  /** @param {Request} request */
+  async #mayAnswer({ person, conversation }) {
+    return person === this.#base.session.account || await this.#acceptance.has(conversation) || this.#acceptance.has(person);
   }
   /** Stores a stranger's request until the user accepts him. @param {Request} request */
   async #postpone(request) {
@@ -2255,7 +2291,7 @@ var EmptyMessages = class {
   /** @param {Connection} connection @param {Request} request One that was postponed. */
   async #resume(connection, request) {
     const { vault } = this.#base;
-    if (!await this.#mayAnswer(connection, request)) return;
+    if (!await this.#mayAnswer(request)) return;
     await this.#answer(connection, request);
     await vault.locked(
       () => vault.waiting.update((all) => all.filter((one) => keyOf2(one) !== keyOf2(request)))
@@ -2276,7 +2312,7 @@ var EmptyMessages = class {
   }
   /** @param {Connection} connection @param {string} address @returns {Promise<'waits' | void>} */
   async #introduce(connection, address) {
-    const isAccepted2 = await this.#acceptance.has(connection, address);
+    const isAccepted2 = await this.#acceptance.has(address);
     if (!isAccepted2 && this.#base.groups.find(address)) return "waits";
     const audience = isAccepted2 ? await audienceOf(this.#base, connection, address) : [connection.account];
     if (audience.length > INTRODUCED_MAX) return;
@@ -2296,8 +2332,8 @@ var EmptyMessages = class {
     const { contacts, groups, session } = this.#base;
     if (person === session.account) return false;
     const group = groups.find(conversation);
-    const isLocal = group?.isLocal && (0, import_chunk_RFGHASBJ.domainOf)(person) === (0, import_chunk_RFGHASBJ.domainOf)(session.account);
-    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_RFGHASBJ.isTrue)(group.bookmark?.attrs.autojoin));
+    const isLocal = group?.isLocal && (0, import_chunk_NBNIUYZZ.domainOf)(person) === (0, import_chunk_NBNIUYZZ.domainOf)(session.account);
+    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_NBNIUYZZ.isTrue)(group.bookmark?.attrs.autojoin));
   }
 };
 var LISTED_MAX = 50;
@@ -2313,7 +2349,7 @@ function limitList(ids, person) {
 }
 var People = class {
   /** The address of a person whose server has reported a new device list. @type {Signal<string>} */
-  listChanged = new import_chunk_RFGHASBJ.Signal();
+  listChanged = new import_chunk_NBNIUYZZ.Signal();
   #base;
   /** By address, the lists that were read on this connection. @type {Map<string, {ids: number[], time: number}>} */
   #lists = /* @__PURE__ */ new Map();
@@ -2323,7 +2359,7 @@ var People = class {
     this.#base = base;
     session.online.on(() => this.#lists.clear());
     session.stanzas.on((stanza) => {
-      if (!(0, import_chunk_VDBM7BAH.eventOf)(stanza, DEVICE_LIST)) return;
+      if (!(0, import_chunk_DITDNYCI.eventOf)(stanza, DEVICE_LIST)) return;
       const address = stanza.attrs.from ?? session.account;
       this.forgetList(address);
       this.listChanged.emit(address);
@@ -3280,12 +3316,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_VDBM7BAH.hmac)(import_chunk_VDBM7BAH.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_DITDNYCI.hmac)(import_chunk_DITDNYCI.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_VDBM7BAH.hkdf)(
-          import_chunk_VDBM7BAH.sha256,
+        (0, import_chunk_DITDNYCI.hkdf)(
+          import_chunk_DITDNYCI.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -3314,7 +3350,7 @@ var PROBE_AFTER_MS = 30 * DAY_MS;
 var ABANDONED_MS = 90 * DAY_MS;
 var NAME_CHARACTERS = 100;
 async function readUsage(connection) {
-  const items = await (0, import_chunk_VDBM7BAH.itemsOf)(connection.request("get", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("items", { node: NODE }))));
+  const items = await (0, import_chunk_DITDNYCI.itemsOf)(connection.request("get", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: NODE }))));
   return new Map(
     items.map((item) => {
       const { name, bundle, ...times } = item.getChild("device", NODE)?.attrs ?? {};
@@ -3328,12 +3364,12 @@ async function readUsage(connection) {
     })
   );
 }
-var writeUsage = (connection, id, record) => (0, import_chunk_VDBM7BAH.publishPrivate)(
+var writeUsage = (connection, id, record) => (0, import_chunk_DITDNYCI.publishPrivate)(
   connection,
   NODE,
-  (0, import_chunk_RFGHASBJ.export_xml)("item", { id }, (0, import_chunk_RFGHASBJ.export_xml)("device", { xmlns: NODE, ...record }))
+  (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, (0, import_chunk_NBNIUYZZ.export_xml)("device", { xmlns: NODE, ...record }))
 );
-var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_VDBM7BAH.pubsub)((0, import_chunk_RFGHASBJ.export_xml)("retract", { node: NODE }, (0, import_chunk_RFGHASBJ.export_xml)("item", { id }))));
+var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("retract", { node: NODE }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }))));
 var Usage = class {
   #base;
   #people;
@@ -3402,7 +3438,7 @@ var Usage = class {
     const { directory, session } = this.#base;
     const now = session.clock.now();
     const published = await directory.bundle(connection, session.account, id);
-    const bundle = published ? toBase64((0, import_chunk_VDBM7BAH.sha256)((0, import_chunk_RFGHASBJ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
+    const bundle = published ? toBase64((0, import_chunk_DITDNYCI.sha256)((0, import_chunk_NBNIUYZZ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
     const { found = now, used = 0, probed } = record;
     const usedNow = Math.max(
       used,
@@ -3440,13 +3476,13 @@ function idsOf({ fullAddress }) {
   );
 }
 var OwnDevice = class {
-  published = new import_chunk_RFGHASBJ.Value(
+  published = new import_chunk_NBNIUYZZ.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
   #base;
   #job;
-  #inTurn = (0, import_chunk_WYRSUOJD.serial)();
+  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
   /** @type {Connection | undefined} */
   #checkedOn;
   /** Keys that another tab's logout has deleted must not be replaced. */
@@ -3468,7 +3504,7 @@ var OwnDevice = class {
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_VDBM7BAH.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_DITDNYCI.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -3499,7 +3535,7 @@ var OwnDevice = class {
     const usedPreKeys = [...keys.usedPreKeys, ...added].map(
       (used) => used.id === id ? { ...used, claims: withClaim(used.claims, claim) } : used
     ).slice(-USED_PRE_KEYS_MAX);
-    if ((0, import_chunk_RFGHASBJ.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
+    if ((0, import_chunk_NBNIUYZZ.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
     await vault.keys.update(() => ({
       ...keys,
       store: replaced?.store ?? keys.store,
@@ -3628,8 +3664,8 @@ var RemoteServers = class {
    * @returns {Promise<{value: T} | undefined>}
    */
   ask(connection, address, request, { isRefresh }) {
-    const domain = (0, import_chunk_RFGHASBJ.domainOf)(address);
-    if (domain === (0, import_chunk_RFGHASBJ.domainOf)(connection.account)) return request.then((value) => ({ value }));
+    const domain = (0, import_chunk_NBNIUYZZ.domainOf)(address);
+    if (domain === (0, import_chunk_NBNIUYZZ.domainOf)(connection.account)) return request.then((value) => ({ value }));
     const state = this.#states.get(domain);
     const startedAt = performance.now();
     return new Promise((resolve, reject) => {
@@ -3658,7 +3694,7 @@ var RemoteServers = class {
   }
 };
 var FALLBACK2 = "This message is encrypted with OMEMO, which your app does not support.";
-var HARMLESS = [import_chunk_WYRSUOJD.RECEIPTS, import_chunk_WYRSUOJD.MARKERS, import_chunk_WYRSUOJD.CHAT_STATES, import_chunk_WYRSUOJD.STANZA_ID, import_chunk_WYRSUOJD.HINTS];
+var HARMLESS = [import_chunk_5ZNTCJZH.RECEIPTS, import_chunk_5ZNTCJZH.MARKERS, import_chunk_5ZNTCJZH.CHAT_STATES, import_chunk_5ZNTCJZH.STANZA_ID, import_chunk_5ZNTCJZH.HINTS];
 var SMALL_GROUP = 20;
 var Sender = class {
   #base;
@@ -3684,13 +3720,13 @@ var Sender = class {
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
     if (!await this.mustEncrypt(connection, entry)) {
-      if ((0, import_chunk_RFGHASBJ.isEncryptedUrl)(entry.url))
+      if ((0, import_chunk_NBNIUYZZ.isEncryptedUrl)(entry.url))
         throw this.#refusal("The file's link has its key, so it must be encrypted.");
       return void 0;
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_RFGHASBJ.compose)(entry, isGroup);
+    const plain = (0, import_chunk_NBNIUYZZ.compose)(entry, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
     const envelope = await vault.locked(async (own) => {
@@ -3727,13 +3763,13 @@ var Sender = class {
       ]);
       return sealed;
     });
-    return (0, import_chunk_RFGHASBJ.export_xml)(
+    return (0, import_chunk_NBNIUYZZ.export_xml)(
       "message",
       { ...plain.attrs },
       writeEnvelope(envelope),
       entry.url && entry.file && await writeDetails(entry.url, entry.file),
-      (0, import_chunk_RFGHASBJ.export_xml)("encryption", { xmlns: import_chunk_WYRSUOJD.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
-      (0, import_chunk_RFGHASBJ.export_xml)("body", {}, FALLBACK2),
+      (0, import_chunk_NBNIUYZZ.export_xml)("encryption", { xmlns: import_chunk_5ZNTCJZH.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
+      (0, import_chunk_NBNIUYZZ.export_xml)("body", {}, FALLBACK2),
       plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? ""))
     );
   }
@@ -3838,7 +3874,7 @@ var Table = class {
   }
   /** @param {string} key */
   #numberOf(key) {
-    return (0, import_chunk_VDBM7BAH.sha256)((0, import_chunk_RFGHASBJ.utf8)(key))[0] % this.#parts;
+    return (0, import_chunk_DITDNYCI.sha256)((0, import_chunk_NBNIUYZZ.utf8)(key))[0] % this.#parts;
   }
   /** @param {string} key */
   #partOf(key) {
@@ -3934,11 +3970,11 @@ async function openVault(session, { ChatError }, onFailure) {
   await Promise.all([backupQueue.load(), backupPlace.load()]).catch(
     (error) => error instanceof SyntaxError ? backupPlace.erase().then(() => backupQueue.erase()) : void 0
   ).catch(onFailure);
-  const queued = new import_chunk_RFGHASBJ.Signal();
+  const queued = new import_chunk_NBNIUYZZ.Signal();
   const people = new Table(storage, "omemo/people", 64);
   const messageKeys = new Table(storage, "omemo/messages", 256, MESSAGE_KEYS_PER_PART);
   const deleted = () => new ChatError("closed", "The keys of this device have been deleted.");
-  const inTurn = (0, import_chunk_WYRSUOJD.serial)();
+  const inTurn = (0, import_chunk_5ZNTCJZH.serial)();
   const exclusively = (work) => inTurn(() => storage.lock("omemo", work));
   session.savers.push(() => inTurn(async () => {
   }));
@@ -4018,10 +4054,10 @@ async function openVault(session, { ChatError }, onFailure) {
   };
 }
 async function features(own) {
-  const names = [...own, `${DEVICE_LIST}+notify`].sort();
+  const names = [...own, `${DEVICE_LIST}+notify`, `${MARKS}+notify`].sort();
   const hash = await crypto.subtle.digest(
     "SHA-1",
-    (0, import_chunk_RFGHASBJ.utf8)(["client/web//", ...names, ""].join("<"))
+    (0, import_chunk_NBNIUYZZ.utf8)(["client/web//", ...names, ""].join("<"))
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
@@ -4038,7 +4074,7 @@ async function openBase({ session, groups, entries, contacts, feed }, tools, opt
       "invalid",
       "With encryption, a store that has `share` needs `lock`."
     );
-  const problem = new import_chunk_RFGHASBJ.Value(
+  const problem = new import_chunk_NBNIUYZZ.Value(
     /** @type {Reason | undefined} */
     void 0
   );
@@ -4121,37 +4157,37 @@ function omemo({ isOff = false, asksUser = false } = {}) {
 }
 var Omemo = class {
   protocol = OMEMO;
-  device = new import_chunk_RFGHASBJ.Value(
+  device = new import_chunk_NBNIUYZZ.Value(
     /** @type {ReturnType<api.Omemo['device']['get']>} */
     void 0
   );
-  conversations = new import_chunk_RFGHASBJ.Value(
+  conversations = new import_chunk_NBNIUYZZ.Value(
     /** @type {api.EncryptedConversation[]} */
     []
   );
-  notices = new import_chunk_RFGHASBJ.Value(
+  notices = new import_chunk_NBNIUYZZ.Value(
     /** @type {api.DeviceNotice[]} */
     []
   );
-  problem = new import_chunk_RFGHASBJ.Value(
+  problem = new import_chunk_NBNIUYZZ.Value(
     /** @type {ReturnType<api.Omemo['problem']['get']>} */
     void 0
   );
-  incomingHistory = new import_chunk_RFGHASBJ.Value(
+  incomingHistory = new import_chunk_NBNIUYZZ.Value(
     /** @type {api.HistoryTransfer | undefined} */
     void 0
   );
-  waitingHistory = new import_chunk_RFGHASBJ.Value(
+  waitingHistory = new import_chunk_NBNIUYZZ.Value(
     /** @type {ReturnType<api.Omemo['waitingHistory']['get']>} */
     void 0
   );
-  backup = new import_chunk_RFGHASBJ.Value(
+  backup = new import_chunk_NBNIUYZZ.Value(
     /** @type {api.BackupState | undefined} */
     void 0
   );
   #options;
   /** @type {Signal<string>} */
-  #devicesChanged = new import_chunk_RFGHASBJ.Signal();
+  #devicesChanged = new import_chunk_NBNIUYZZ.Signal();
   onDevicesChanged = this.#devicesChanged.on;
   #isAttached = false;
   /** @type {(parts: Promise<Assembled>) => void} */
@@ -4201,15 +4237,12 @@ var Omemo = class {
   }
   /** @param {string} conversation @param {boolean} isEncrypted */
   async setEncrypted(conversation, isEncrypted2) {
-    const { conversations, session, tools } = await this.#parts;
+    const { conversations, tools } = await this.#parts;
     if (typeof isEncrypted2 !== "boolean")
       throw new tools.ChatError("invalid", "isEncrypted must be true or false.");
     if (isEncrypted2 && this.#options.isOff)
       throw new tools.ChatError("cannot-encrypt", "Encryption is turned off.");
-    await conversations.change((0, import_chunk_RFGHASBJ.normalise)(conversation), () => ({
-      isEncrypted: isEncrypted2,
-      offAt: session.clock.now()
-    }));
+    await conversations.choose((0, import_chunk_NBNIUYZZ.normalise)(conversation), isEncrypted2);
   }
   /** @param {string} conversation */
   async withoutKeys(conversation) {
@@ -4222,18 +4255,18 @@ var Omemo = class {
   /** @param {string} conversation */
   async checkKeys(conversation) {
     const { sender, session } = await this.#parts;
-    return sender.checkKeys(await session.connected(), (0, import_chunk_RFGHASBJ.normalise)(conversation));
+    return sender.checkKeys(await session.connected(), (0, import_chunk_NBNIUYZZ.normalise)(conversation));
   }
   /** @param {string} group @param {readonly string[]} people */
   async leaveOut(group, people) {
     const { conversations } = await this.#parts;
-    const leftOut = people.map(import_chunk_RFGHASBJ.normalise);
-    await conversations.change((0, import_chunk_RFGHASBJ.normalise)(group), () => ({ leftOut }));
+    const leftOut = people.map(import_chunk_NBNIUYZZ.normalise);
+    await conversations.change((0, import_chunk_NBNIUYZZ.normalise)(group), () => ({ leftOut }));
   }
   /** @param {string} given */
   async devices(given) {
     const { own, people, session, vault } = await this.#parts;
-    const address = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(given));
+    const address = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(given));
     const connection = await session.connected();
     const published = await people.lookUp(connection, await own.ready(connection), address, {
       readsAll: true
@@ -4303,7 +4336,7 @@ var Omemo = class {
   /** @type {api.Omemo['setTrust']} */
   async setTrust(given, { id, fingerprint }, trust) {
     const { people, session, tools, vault } = await this.#parts;
-    const address = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(given));
+    const address = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(given));
     if (!CHOICES.includes(trust))
       throw new tools.ChatError("invalid", `The trust must be one of ${CHOICES.join(", ")}.`);
     await vault.locked(async (keys) => {
@@ -4331,7 +4364,7 @@ var Omemo = class {
   /** @param {string} given */
   async dismiss(given) {
     const { session, vault } = await this.#parts;
-    const address = (0, import_chunk_RFGHASBJ.bare)((0, import_chunk_RFGHASBJ.normalise)(given));
+    const address = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(given));
     session.assertRunning();
     await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
   }

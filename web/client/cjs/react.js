@@ -25,11 +25,11 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_OPX7KHWQ = require("./chunk-OPX7KHWQ.js");
-var import_chunk_VDBM7BAH = require("./chunk-VDBM7BAH.js");
-var import_chunk_NCM4EILU = require("./chunk-NCM4EILU.js");
-var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
-var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
+var import_chunk_5I4T4ODT = require("./chunk-5I4T4ODT.js");
+var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
+var import_chunk_YWN3WEPN = require("./chunk-YWN3WEPN.js");
+var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
+var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
 var import_react = require("react");
 var NO_VALUE = { get: () => void 0, subscribe: () => () => {
 } };
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_OPX7KHWQ.createChat)(
+      chat = (0, import_chunk_5I4T4ODT.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });
@@ -69,7 +69,7 @@ function useChat(options) {
       isWanted = false;
       setResult(void 0);
       if (chat)
-        closing = Promise.all([closing, chat.close().catch(import_chunk_WYRSUOJD.logUnexpected)]).then(doNothing);
+        closing = Promise.all([closing, chat.close().catch(import_chunk_5ZNTCJZH.logUnexpected)]).then(doNothing);
     };
   }, [login]);
   if (result?.error) throw result.error;
@@ -125,7 +125,7 @@ function usePeople(chat, addresses, lookUp) {
     const load = async () => {
       const attempt = ++newest;
       const loaded = await lookUp(chat, wanted).catch((error) => {
-        if (!(error instanceof import_chunk_WYRSUOJD.ChatError)) (0, import_chunk_WYRSUOJD.logUnexpected)(error);
+        if (!(error instanceof import_chunk_5ZNTCJZH.ChatError)) (0, import_chunk_5ZNTCJZH.logUnexpected)(error);
       });
       if (!loaded || attempt !== newest) return;
       const content = JSON.stringify([...loaded]);

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_NCM4EILU_exports = {};
-__export(chunk_NCM4EILU_exports, {
+var chunk_YWN3WEPN_exports = {};
+__export(chunk_YWN3WEPN_exports, {
   Archive: () => Archive,
   OWN_FEATURES: () => OWN_FEATURES,
   PAGE_ROWS: () => PAGE_ROWS,
@@ -32,72 +32,71 @@ __export(chunk_NCM4EILU_exports, {
   describe: () => describe,
   findServices: () => findServices,
   followCalls: () => followCalls,
+  followEncrypted: () => followEncrypted,
   readRow: () => readRow,
   recordsOf: () => recordsOf,
+  refusalOf: () => refusalOf,
   stanzaFor: () => stanzaFor
 });
-module.exports = __toCommonJS(chunk_NCM4EILU_exports);
-var import_chunk_RFGHASBJ = require("./chunk-RFGHASBJ.js");
-var import_chunk_WYRSUOJD = require("./chunk-WYRSUOJD.js");
+module.exports = __toCommonJS(chunk_YWN3WEPN_exports);
+var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
+var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
 var FEATURES = [
-  import_chunk_WYRSUOJD.CAPS,
-  import_chunk_WYRSUOJD.CHAT_STATES,
-  import_chunk_WYRSUOJD.CORRECT,
-  import_chunk_WYRSUOJD.DIRECT_INVITATION,
-  import_chunk_WYRSUOJD.DISCO_INFO,
-  import_chunk_WYRSUOJD.MARKERS,
-  import_chunk_WYRSUOJD.MUC,
-  import_chunk_WYRSUOJD.PING,
-  import_chunk_WYRSUOJD.REACTIONS,
-  import_chunk_WYRSUOJD.RECEIPTS,
-  import_chunk_WYRSUOJD.REPLY,
-  import_chunk_WYRSUOJD.RETRACT,
-  `${import_chunk_WYRSUOJD.BOOKMARKS}+notify`,
-  `${import_chunk_WYRSUOJD.DISPLAYED}+notify`
+  import_chunk_5ZNTCJZH.CAPS,
+  import_chunk_5ZNTCJZH.CHAT_STATES,
+  import_chunk_5ZNTCJZH.CORRECT,
+  import_chunk_5ZNTCJZH.DIRECT_INVITATION,
+  import_chunk_5ZNTCJZH.DISCO_INFO,
+  import_chunk_5ZNTCJZH.MARKERS,
+  import_chunk_5ZNTCJZH.MUC,
+  import_chunk_5ZNTCJZH.PING,
+  import_chunk_5ZNTCJZH.REACTIONS,
+  import_chunk_5ZNTCJZH.RECEIPTS,
+  import_chunk_5ZNTCJZH.REPLY,
+  import_chunk_5ZNTCJZH.RETRACT,
+  `${import_chunk_5ZNTCJZH.BOOKMARKS}+notify`,
+  `${import_chunk_5ZNTCJZH.DISPLAYED}+notify`
 ].sort();
 var FEATURES_HASH = "6St0Tc0r8hZ28cB1e4Z5yc7L2TA=";
 var OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
-var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_RFGHASBJ.export_xml)("c", { xmlns: import_chunk_WYRSUOJD.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
+var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_NBNIUYZZ.export_xml)("c", { xmlns: import_chunk_5ZNTCJZH.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
+function refusalOf({ attrs: { id, from } }) {
+  const condition = (0, import_chunk_NBNIUYZZ.export_xml)("service-unavailable", { xmlns: import_chunk_5ZNTCJZH.STANZA_ERRORS });
+  return (0, import_chunk_NBNIUYZZ.export_xml)("iq", { type: "error", id, to: from }, (0, import_chunk_NBNIUYZZ.export_xml)("error", { type: "cancel" }, condition));
+}
 function answerTo(request, account, features = OWN_FEATURES) {
   const { id, from } = request.attrs;
-  const query = request.getChild("query", import_chunk_WYRSUOJD.DISCO_INFO);
+  const query = request.getChild("query", import_chunk_5ZNTCJZH.DISCO_INFO);
   const namespace = request.getChildElements()[0]?.getNS();
-  const isPush = (from ?? account) === account && (namespace === import_chunk_WYRSUOJD.ROSTER || namespace === import_chunk_WYRSUOJD.BLOCKING);
-  if (!query && !isPush && namespace !== import_chunk_WYRSUOJD.PING) {
-    const condition = (0, import_chunk_RFGHASBJ.export_xml)("service-unavailable", { xmlns: import_chunk_WYRSUOJD.STANZA_ERRORS });
-    return (0, import_chunk_RFGHASBJ.export_xml)(
-      "iq",
-      { type: "error", id, to: from },
-      (0, import_chunk_RFGHASBJ.export_xml)("error", { type: "cancel" }, condition)
-    );
-  }
-  const info = query && (0, import_chunk_RFGHASBJ.export_xml)(
+  const isPush = (from ?? account) === account && (namespace === import_chunk_5ZNTCJZH.ROSTER || namespace === import_chunk_5ZNTCJZH.BLOCKING);
+  if (!query && !isPush && namespace !== import_chunk_5ZNTCJZH.PING) return refusalOf(request);
+  const info = query && (0, import_chunk_NBNIUYZZ.export_xml)(
     "query",
-    { xmlns: import_chunk_WYRSUOJD.DISCO_INFO, node: query.attrs.node },
-    (0, import_chunk_RFGHASBJ.export_xml)("identity", { category: "client", type: "web" }),
-    features.names.map((feature) => (0, import_chunk_RFGHASBJ.export_xml)("feature", { var: feature }))
+    { xmlns: import_chunk_5ZNTCJZH.DISCO_INFO, node: query.attrs.node },
+    (0, import_chunk_NBNIUYZZ.export_xml)("identity", { category: "client", type: "web" }),
+    features.names.map((feature) => (0, import_chunk_NBNIUYZZ.export_xml)("feature", { var: feature }))
   );
-  return (0, import_chunk_RFGHASBJ.export_xml)("iq", { type: "result", id, to: from }, info);
+  return (0, import_chunk_NBNIUYZZ.export_xml)("iq", { type: "result", id, to: from }, info);
 }
 async function describe(connection, address) {
-  const info = await connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_INFO }), address);
+  const info = await connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.DISCO_INFO }), address);
   const identities = info?.getChildren("identity") ?? [];
   return {
     address,
     name: identities[0]?.attrs.name,
     kinds: identities.map(({ attrs }) => `${attrs.category}/${attrs.type}`),
     features: info?.getChildren("feature").map(({ attrs }) => attrs.var) ?? [],
-    membersMayInvite: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
-    hidesHistory: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
-    isChannel: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
-    isForEverybody: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
-    enforcesNicknames: (0, import_chunk_RFGHASBJ.isTrue)((0, import_chunk_RFGHASBJ.fieldOf)(info, "x-muc#roomconfig_reservednick") ?? void 0),
-    fileBytesMax: Number((0, import_chunk_RFGHASBJ.fieldOf)(info, "max-file-size")) || void 0
+    membersMayInvite: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
+    hidesHistory: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
+    isChannel: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
+    isForEverybody: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
+    enforcesNicknames: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_reservednick") ?? void 0),
+    fileBytesMax: Number((0, import_chunk_NBNIUYZZ.fieldOf)(info, "max-file-size")) || void 0
   };
 }
 async function findServices(connection) {
-  const host = (0, import_chunk_RFGHASBJ.domainOf)(connection.account);
-  const items = await connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.DISCO_ITEMS }), host);
+  const host = (0, import_chunk_NBNIUYZZ.domainOf)(connection.account);
+  const items = await connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.DISCO_ITEMS }), host);
   const addresses = items?.getChildren("item").flatMap(({ attrs }) => attrs.jid?.endsWith(`.${host}`) ? attrs.jid : []) ?? [];
   const services = await Promise.all(
     addresses.map(
@@ -126,50 +125,59 @@ function decryptRows(cipher, rows, source = "archive") {
     })
   );
 }
-function assertCipher(cipher, entry) {
-  const needsCipher = entry.isEncrypted || (0, import_chunk_RFGHASBJ.isEncryptedUrl)(entry.url ?? entry.uri);
-  if (needsCipher && !cipher)
-    throw new import_chunk_WYRSUOJD.ChatError("cannot-encrypt", "This client was started without encryption.");
+async function followEncrypted({ storage }) {
+  const none = (
+    /** @type {import('../omemo.js').EncryptedConversation[]} */
+    []
+  );
+  const stored = await storage.add("omemo/conversations", none).catch(console.error);
+  return (address) => Boolean(stored?.get().some((one) => one.address === address && one.isEncrypted));
 }
-async function stanzaFor(cipher, connection, entry, isGroup) {
-  assertCipher(cipher, entry);
-  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_RFGHASBJ.compose)(entry, isGroup);
+function assertCipher({ cipher, lacksCipherFor }, entry) {
+  const mayBePlain = entry.mayBeUnencrypted || entry.retracts || entry.reactions?.emojis.length === 0;
+  const needsCipher = entry.isEncrypted || (0, import_chunk_NBNIUYZZ.isEncryptedUrl)(entry.url ?? entry.uri) || !mayBePlain && lacksCipherFor?.(entry.to);
+  if (needsCipher && !cipher)
+    throw new import_chunk_5ZNTCJZH.ChatError("cannot-encrypt", "This client was started without encryption.");
+}
+async function stanzaFor(session, connection, entry, isGroup) {
+  assertCipher(session, entry);
+  return await session.cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_NBNIUYZZ.compose)(entry, isGroup);
 }
 var PAGE_ROWS = 50;
 var PAGE_ROWS_MAX = 250;
 var STEP_PAGES_MAX = 20;
 async function collect(connection, type, to, payload) {
-  const id = (0, import_chunk_RFGHASBJ.randomId)();
+  const id = (0, import_chunk_NBNIUYZZ.randomId)();
   const results = [];
   const stop = connection.received.on((stanza) => {
     const { from = connection.account } = stanza.attrs;
-    if (from === to && stanza.getChild("result", import_chunk_WYRSUOJD.MAM)?.attrs.queryid === id)
+    if (from === to && stanza.getChild("result", import_chunk_5ZNTCJZH.MAM)?.attrs.queryid === id)
       results.push(stanza);
   });
   const fin = await connection.request(type, payload(id), to, id).finally(stop);
   return { results, fin };
 }
 function readRow(stanza, reader) {
-  const result = stanza.getChild("result", import_chunk_WYRSUOJD.MAM);
+  const result = stanza.getChild("result", import_chunk_5ZNTCJZH.MAM);
   const forwarded = result?.getChild("forwarded");
   const message = forwarded?.getChild("message");
   const id = result?.attrs.id ?? "";
   return {
     id,
     stanza: message,
-    record: message && (0, import_chunk_RFGHASBJ.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
+    record: message && (0, import_chunk_NBNIUYZZ.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
   };
 }
 function markerOf({ attrs }, group, reader) {
   const { id, nick = "", jid } = attrs;
-  const marker = (0, import_chunk_RFGHASBJ.export_xml)(
+  const marker = (0, import_chunk_NBNIUYZZ.export_xml)(
     "message",
     { type: "groupchat", from: `${group}/${nick}`, id: `read ${id}` },
-    (0, import_chunk_RFGHASBJ.export_xml)("displayed", { xmlns: import_chunk_WYRSUOJD.MARKERS, id }),
-    (0, import_chunk_RFGHASBJ.export_xml)("occupant-id", { xmlns: import_chunk_WYRSUOJD.OCCUPANT_ID, id: attrs["occupant-id"] }),
-    (0, import_chunk_RFGHASBJ.export_xml)("x", { xmlns: import_chunk_WYRSUOJD.MUC_USER }, (0, import_chunk_RFGHASBJ.export_xml)("item", { jid }))
+    (0, import_chunk_NBNIUYZZ.export_xml)("displayed", { xmlns: import_chunk_5ZNTCJZH.MARKERS, id }),
+    (0, import_chunk_NBNIUYZZ.export_xml)("occupant-id", { xmlns: import_chunk_5ZNTCJZH.OCCUPANT_ID, id: attrs["occupant-id"] }),
+    (0, import_chunk_NBNIUYZZ.export_xml)("x", { xmlns: import_chunk_5ZNTCJZH.MUC_USER }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { jid }))
   );
-  return (0, import_chunk_RFGHASBJ.readRecord)(marker, reader, {});
+  return (0, import_chunk_NBNIUYZZ.readRecord)(marker, reader, {});
 }
 var isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.["deleted-at"]);
 var isEncrypted = (record) => record.kind === "message" && record.content.unsupported === "encrypted";
@@ -206,31 +214,31 @@ var Archive = class {
   async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf, asksAboutHidden }) {
     const group = this.#group;
     if (before === void 0) after ??= group?.marks?.deleted;
-    const filter = (0, import_chunk_RFGHASBJ.form)({
-      FORM_TYPE: import_chunk_WYRSUOJD.MAM,
+    const filter = (0, import_chunk_NBNIUYZZ.form)({
+      FORM_TYPE: import_chunk_5ZNTCJZH.MAM,
       with: group ? void 0 : this.#address,
       start: since === void 0 ? void 0 : new Date(since).toISOString(),
       "{urn:xmpp:fulltext:0}fulltext": words,
       "{urn:eider:mam:0}changes-of": changesOf,
       "{urn:eider:mam:0}only-files": this.#selectsFiles && !changesOf ? "true" : void 0
     });
-    const paging = (0, import_chunk_RFGHASBJ.export_xml)(
+    const paging = (0, import_chunk_NBNIUYZZ.export_xml)(
       "set",
-      { xmlns: import_chunk_WYRSUOJD.RSM },
-      (0, import_chunk_RFGHASBJ.export_xml)("max", {}, String(max)),
-      before !== void 0 && (0, import_chunk_RFGHASBJ.export_xml)("before", {}, before),
-      after && (0, import_chunk_RFGHASBJ.export_xml)("after", {}, after)
+      { xmlns: import_chunk_5ZNTCJZH.RSM },
+      (0, import_chunk_NBNIUYZZ.export_xml)("max", {}, String(max)),
+      before !== void 0 && (0, import_chunk_NBNIUYZZ.export_xml)("before", {}, before),
+      after && (0, import_chunk_NBNIUYZZ.export_xml)("after", {}, after)
     );
     const options = [
-      this.#listsReaders && (0, import_chunk_RFGHASBJ.export_xml)("readers", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM }),
-      asksAboutHidden && (0, import_chunk_RFGHASBJ.export_xml)("hidden-encryption", { xmlns: import_chunk_WYRSUOJD.EIDER_MAM })
+      this.#listsReaders && (0, import_chunk_NBNIUYZZ.export_xml)("readers", { xmlns: import_chunk_5ZNTCJZH.EIDER_MAM }),
+      asksAboutHidden && (0, import_chunk_NBNIUYZZ.export_xml)("hidden-encryption", { xmlns: import_chunk_5ZNTCJZH.EIDER_MAM })
     ];
     const { results, fin } = await collect(
       this.#connection,
       "set",
       group?.address ?? this.#connection.account,
-      (queryid) => (0, import_chunk_RFGHASBJ.export_xml)("query", { xmlns: import_chunk_WYRSUOJD.MAM, queryid }, filter, paging, ...options)
-    ).catch(import_chunk_WYRSUOJD.expectReturn);
+      (queryid) => (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.MAM, queryid }, filter, paging, ...options)
+    ).catch(import_chunk_5ZNTCJZH.expectReturn);
     const { account, now } = this.#groups;
     const reader = group ? { account, now, find: (address) => address === group.address ? group : void 0 } : this.#groups;
     const rows = results.map((result) => readRow(result, reader)).map(({ id, record, stanza }) => {
@@ -238,12 +246,12 @@ var Archive = class {
       return { id, stanza, record: belongs ? record : void 0 };
     });
     const deleted = before === void 0 ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
-    const isLast = (0, import_chunk_RFGHASBJ.isTrue)(fin?.attrs.complete);
+    const isLast = (0, import_chunk_NBNIUYZZ.isTrue)(fin?.attrs.complete);
     const first = isLast ? void 0 : fin?.getChild("set")?.getChildText("first");
-    const compared = fin?.getChild("whole-words", import_chunk_WYRSUOJD.EIDER_MAM)?.attrs.beyond;
-    const readers = fin?.getChild("readers", import_chunk_WYRSUOJD.EIDER_MAM)?.getChildren("reader") ?? [];
+    const compared = fin?.getChild("whole-words", import_chunk_5ZNTCJZH.EIDER_MAM)?.attrs.beyond;
+    const readers = fin?.getChild("readers", import_chunk_5ZNTCJZH.EIDER_MAM)?.getChildren("reader") ?? [];
     const hasDeletedEncrypted = recordsOf(rows.slice(0, deleted)).some(isEncrypted);
-    const reported = fin?.getChild("hidden-encryption", import_chunk_WYRSUOJD.EIDER_MAM)?.attrs.state;
+    const reported = fin?.getChild("hidden-encryption", import_chunk_5ZNTCJZH.EIDER_MAM)?.attrs.state;
     return {
       rows: rows.slice(deleted),
       hiddenHistory: (
@@ -257,16 +265,6 @@ var Archive = class {
       /** Where a search continues backwards, which it can after an empty page too. */
       olderBefore: deleted > 0 ? void 0 : compared ?? first ?? void 0
     };
-  }
-  /** The newest page that has a written message. A few calls fill a page. */
-  async lastWrittenPage() {
-    let page = await this.rawPage({ before: "", asksAboutHidden: true });
-    for (let pages = 1; pages < STEP_PAGES_MAX; pages++) {
-      if (page.isComplete || recordsOf(page.rows).some(import_chunk_RFGHASBJ.isWritten)) break;
-      const before = page.rows[0].id;
-      page = await this.rawPage({ before, max: PAGE_ROWS_MAX, asksAboutHidden: true });
-    }
-    return page;
   }
   /**
    * Reads backwards from the end, up to and including a wanted row. Unlike a query for the rows after an id, this notices if
@@ -288,13 +286,13 @@ var Archive = class {
         return { rows, readers, isFound: position >= 0, isComplete: page.isComplete };
       }
       if (rows[0].id === before)
-        throw new import_chunk_WYRSUOJD.ChatError("unsupported", "The archive does not support paging.");
+        throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "The archive does not support paging.");
     }
   }
   /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
   async isKept(isContact) {
     if (this.#group) return this.#group.hasArchive;
-    const preferences = await this.#connection.request("get", (0, import_chunk_RFGHASBJ.export_xml)("prefs", { xmlns: import_chunk_WYRSUOJD.MAM })).catch(import_chunk_WYRSUOJD.ignoreRefusal);
+    const preferences = await this.#connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("prefs", { xmlns: import_chunk_5ZNTCJZH.MAM })).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
     const isIn = (list) => preferences?.getChild(list)?.getChildren("jid").some((jid) => jid.text() === this.#address);
     const rule = preferences?.attrs.default;
     return !isIn("never") && (isIn("always") || rule === "always" || rule === "roster" && isContact);
@@ -305,13 +303,13 @@ var RING_MS = 6e4;
 var FEATURES_WITH_CALLS = {
   names: [
     ...OWN_FEATURES.names,
-    import_chunk_WYRSUOJD.CALLS,
-    import_chunk_WYRSUOJD.JINGLE,
-    import_chunk_WYRSUOJD.ICE,
-    import_chunk_WYRSUOJD.DTLS,
-    import_chunk_WYRSUOJD.RTP,
-    import_chunk_WYRSUOJD.RTP_FEEDBACK,
-    import_chunk_WYRSUOJD.RTP_EXTENSIONS,
+    import_chunk_5ZNTCJZH.CALLS,
+    import_chunk_5ZNTCJZH.JINGLE,
+    import_chunk_5ZNTCJZH.ICE,
+    import_chunk_5ZNTCJZH.DTLS,
+    import_chunk_5ZNTCJZH.RTP,
+    import_chunk_5ZNTCJZH.RTP_FEEDBACK,
+    import_chunk_5ZNTCJZH.RTP_EXTENSIONS,
     "urn:xmpp:jingle:apps:rtp:audio",
     "urn:xmpp:jingle:apps:rtp:video",
     "urn:ietf:rfc:5576",
@@ -320,7 +318,7 @@ var FEATURES_WITH_CALLS = {
   hash: "6uwwXl3mrOx9aB0YdP/PehHBmqM="
 };
 var isAboutCall = (message) => Boolean(
-  message.record && message.stanza?.getChildElements().some((child) => child.getNS() === import_chunk_WYRSUOJD.CALLS)
+  message.record && message.stanza?.getChildElements().some((child) => child.getNS() === import_chunk_5ZNTCJZH.CALLS)
 );
 function followCalls(parts, source) {
   if (typeof source !== "function" && !source?.isSupported) return void 0;
@@ -331,7 +329,7 @@ function followCalls(parts, source) {
   let caughtUp = null;
   let hasFailed = false;
   let announced = FEATURES_WITH_CALLS;
-  const announcing = new import_chunk_WYRSUOJD.Job(session, async () => {
+  const announcing = new import_chunk_5ZNTCJZH.Job(session, async () => {
     const features = hasFailed ? OWN_FEATURES : FEATURES_WITH_CALLS;
     if (features === announced) return;
     await session.setFeatures(features);
@@ -343,7 +341,7 @@ function followCalls(parts, source) {
       /** @type {Extension} */
       typeof source === "function" ? await source() : source
     );
-    extension.attach(parts, { ChatError: import_chunk_WYRSUOJD.ChatError, readMembers: import_chunk_RFGHASBJ.readMembers });
+    extension.attach(parts, { ChatError: import_chunk_5ZNTCJZH.ChatError, readMembers: import_chunk_NBNIUYZZ.readMembers });
     return extension;
   }
   function load() {
@@ -360,7 +358,7 @@ function followCalls(parts, source) {
     ).finally(() => announcing.schedule());
     return loading;
   }
-  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_RFGHASBJ.OWN && record.time > session.clock.now() - RING_MS;
+  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_NBNIUYZZ.OWN && record.time > session.clock.now() - RING_MS;
   async function deliver() {
     if (caughtUp !== session.connection || !(loading || hasFailed || held.some(mayRing)))
       return;
@@ -375,7 +373,7 @@ function followCalls(parts, source) {
   session.online.on(async (connection) => {
     announcing.schedule();
     const query = { before: "", since: session.clock.now() - RING_MS, max: PAGE_ROWS_MAX };
-    const page = await new Archive(connection, groups).rawPage(query).catch(import_chunk_WYRSUOJD.logUnexpected);
+    const page = await new Archive(connection, groups).rawPage(query).catch(import_chunk_5ZNTCJZH.logUnexpected);
     if (connection.error) return;
     held = [...(page?.rows ?? []).flatMap((row) => isAboutCall(row) ? row : []), ...held];
     caughtUp = connection;
