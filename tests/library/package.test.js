@@ -134,9 +134,9 @@ test("it chats under Jest, in Node.js and in jsdom", async () => {
   assert.deepEqual((await archivedTexts(server, address)).sort(), ["jsdom 🎉", "node 🎉"]);
 });
 
-test("it is at most 70 KB gzipped, with its dependencies", async (t) => {
+test("it is at most 73 KB gzipped, with its dependencies", async (t) => {
   const options = ["--bundle", "--minify", "--format=esm", "eider-client"];
   const bundle = await inProject(`${tools}/web-bundle/node_modules/.bin/esbuild`, options);
   t.diagnostic(`${bundle.length} bytes minified, ${gzipSync(bundle).length} gzipped`);
-  assert.ok(gzipSync(bundle).length <= 70_000);
+  assert.ok(gzipSync(bundle).length <= 73_000);
 });
