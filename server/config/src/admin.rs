@@ -20,8 +20,8 @@ section! {
         /// Days for which entries of the audit log are kept.
         #[option(range(1..=36_500))]
         pub audit_days: u32 = 365,
-        /// Maximum entries in the audit log. Maintenance deletes the oldest beyond this number. The entries of
-        /// `message-send` are counted separately, with the same limit.
+        /// Maximum entries in the audit log. Beyond this number, maintenance deletes the oldest entries of the most frequent
+        /// operations on the busiest hosts.
         #[option(counted_per_cluster, range(1_000..=100_000_000))]
         pub audit_entries: u32 = 1_000_000,
         /// Whether the audit log records `message-send`. Disable this to save a write for each message of a backend.

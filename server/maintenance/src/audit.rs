@@ -39,21 +39,38 @@ async fn trim(storage: &dyn Storage, pace: &Pace) -> Result<u64, Error> {
     Ok(dropped)
 }
 
-/// Each share with the number of entries that it loses. The limit applies to the entries of messages and to all others
-/// separately. The hosts with the most entries lose theirs, so that no tenant can push another one's out.
+/// Each share with the number of entries that it loses. The limit is divided among the hosts, and each host's part among its
+/// shares, so that no tenant can push out another one's entries, and no operation those of another.
 pub(super) fn excesses(mut shares: Vec<AuditShare>, limit: u32) -> Vec<(AuditShare, i64)> {
-    shares.sort_by_key(|share| (share.is_of_messages, share.entries));
+    shares.sort();
+    let hosts: Vec<&[AuditShare]> = shares
+        .chunk_by(|one, other| one.host == other.host)
+        .collect();
+    let entries_of_host =
+        |host: &&[AuditShare]| host.iter().map(|share| share.entries).sum::<i64>();
+
     let mut all = Vec::new();
-    for rivals in shares.chunk_by(|one, other| one.is_of_messages == other.is_of_messages) {
-        // Starting with the host that has the fewest entries, each keeps at most an equal part of the remaining capacity.
-        let mut capacity_left = i64::from(limit);
-        for (at, share) in rivals.iter().enumerate() {
-            let kept = (capacity_left / (rivals.len() - at) as i64).min(share.entries);
-            capacity_left -= kept;
-            all.push((share.clone(), share.entries - kept));
+    for (host, capacity) in divide(i64::from(limit), hosts, entries_of_host) {
+        for (share, kept) in divide(capacity, host.to_vec(), |share| share.entries) {
+            let excess = share.entries - kept;
+            all.push((share, excess));
         }
     }
     all
+}
+
+/// Each rival with the number of entries that it keeps. Starting with the smallest, each keeps at most an equal part of the
+/// remaining capacity.
+fn divide<T>(mut capacity: i64, mut rivals: Vec<T>, entries: impl Fn(&T) -> i64) -> Vec<(T, i64)> {
+    rivals.sort_by_key(&entries);
+    let count = rivals.len();
+    let mut parts = Vec::new();
+    for (at, rival) in rivals.into_iter().enumerate() {
+        let kept = (capacity / (count - at) as i64).min(entries(&rival));
+        capacity -= kept;
+        parts.push((rival, kept));
+    }
+    parts
 }
 
 #[cfg(test)]
@@ -64,21 +81,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_displace_only_the_messages_of_their_own_host() {
-        let share = |host: &str, is_of_messages, entries| AuditShare {
+    fn floods_displace_only_their_own_kind() {
+        let share = |host: &str, operation: &str, has_failed, entries| AuditShare {
             host: Some(host.to_owned()),
-            is_of_messages,
+            operation: operation.to_owned(),
+            has_failed,
             entries,
         };
-        let flood = share("one", true, 5_000);
+        let messages = share("one", "message-send", false, 5_000);
+        let failures = share("one", "user-add", true, 6_000);
         let shares = vec![
-            share("one", false, 900),
-            flood.clone(),
-            share("two", true, 100),
+            messages.clone(),
+            share("two", "message-send", false, 500),
+            share("one", "user-add", false, 100),
+            failures.clone(),
         ];
         let mut losses = excesses(shares, 1_000);
         losses.retain(|(_, excess)| *excess > 0);
-        assert_eq!(losses, [(flood, 4_100)]);
+        assert_eq!(losses, [(messages, 4_800), (failures, 5_800)]);
     }
 
     #[test]

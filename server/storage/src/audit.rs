@@ -32,12 +32,16 @@ impl AuditEntry {
     }
 }
 
-/// The entries of one host, or of the whole server, that compete for one limit. Those of `message-send` have their own, because a
-/// backend can write any number of them.
+/// The condition for an entry whose operation was refused or has failed.
+const HAS_FAILED: &str = "(coalesce(outcome, '') IN ('refused', 'failed'))";
+
+/// The entries of one operation on one host, or on the whole server. Shares compete for the space in the log.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AuditShare {
     pub host: Option<String>,
-    pub is_of_messages: bool,
+    pub operation: String,
+    /// Refused and failed calls have their own share, so that they cannot displace the record of a change.
+    pub has_failed: bool,
     pub entries: i64,
 }
 
@@ -90,7 +94,7 @@ pub trait Audit: Sql {
     ) -> Result<Vec<AuditEntry>, Error> {
         let sql = format!(
             "SELECT id, at, host, caller, front_end, address, operation, arguments, outcome, detail FROM audit_entry
-             WHERE host IS NULL AND operation {} AND coalesce(outcome, '') NOT IN ('refused', 'failed')
+             WHERE host IS NULL AND operation {} AND NOT {HAS_FAILED}
              ORDER BY id DESC LIMIT $2",
             self.dialect().is_among("$1")
         );
@@ -101,14 +105,16 @@ pub trait Audit: Sql {
 
     /// Counts the entries of each share.
     async fn audit_counts(&self) -> Result<Vec<AuditShare>, Error> {
-        let sql =
-            "SELECT host, operation = 'message-send', count(*) FROM audit_entry GROUP BY 1, 2";
+        let sql = format!(
+            "SELECT host, operation, {HAS_FAILED}, count(*) FROM audit_entry GROUP BY 1, 2, 3"
+        );
         let rows = self.select_as(Workload::FullScan, statement!(sql)).await?;
         rows.all(|row| {
             Ok(AuditShare {
                 host: row.get(0)?,
-                is_of_messages: row.get(1)?,
-                entries: row.get(2)?,
+                operation: row.get(1)?,
+                has_failed: row.get(2)?,
+                entries: row.get(3)?,
             })
         })
     }
@@ -122,19 +128,21 @@ pub trait Audit: Sql {
     ) -> Result<u64, Error> {
         // Two statements, so that each uses the index.
         let oldest = match &share.host {
-            Some(host) => statement!(
-                "DELETE FROM audit_entry WHERE id IN
-                 (SELECT id FROM audit_entry WHERE host = $1 AND (operation = 'message-send') = $2 ORDER BY id LIMIT $3)",
-                host,
-                share.is_of_messages,
-                count
-            ),
-            None => statement!(
-                "DELETE FROM audit_entry WHERE id IN
-                 (SELECT id FROM audit_entry WHERE host IS NULL AND (operation = 'message-send') = $1 ORDER BY host, id LIMIT $2)",
-                share.is_of_messages,
-                count
-            ),
+            Some(host) => {
+                let sql = format!(
+                    "DELETE FROM audit_entry WHERE id IN
+                     (SELECT id FROM audit_entry WHERE host = $1 AND operation = $2 AND {HAS_FAILED} = $3 ORDER BY id LIMIT $4)"
+                );
+                statement!(sql, host, share.operation, share.has_failed, count)
+            }
+            None => {
+                let sql = format!(
+                    "DELETE FROM audit_entry WHERE id IN
+                     (SELECT id FROM audit_entry WHERE host IS NULL AND operation = $1 AND {HAS_FAILED} = $2
+                      ORDER BY host, id LIMIT $3)"
+                );
+                statement!(sql, share.operation, share.has_failed, count)
+            }
         };
         self.execute(oldest).await
     }

@@ -117,17 +117,21 @@ async fn the_oldest_entries_beyond_the_limit_are_deleted() -> Result<()> {
     let database = Connection::open(server.directory.join("data/eider.sqlite"))?;
     database.execute_batch(
         "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1600)
-         INSERT INTO audit_entry (id, at, caller, front_end, operation, arguments)
-         SELECT printf('%022x', i), i, 'somebody', 'api', 'reload', 'null' FROM n",
+         INSERT INTO audit_entry (id, at, caller, front_end, operation, arguments, outcome)
+         SELECT printf('%022x', i), i, 'somebody', 'api', 'reload', 'null', 'failed' FROM n",
     )?;
-    // The oldest entry is a quiet host's, which the others must not push out.
-    database.execute_batch("UPDATE audit_entry SET host = 'quiet.example' WHERE at = 1")?;
+    // The failed calls must not push out the oldest entries: those of another host, another operation and a successful call.
+    database.execute_batch(
+        "UPDATE audit_entry SET host = 'quiet.example' WHERE at = 1;
+         UPDATE audit_entry SET operation = 'token-add' WHERE at = 2;
+         UPDATE audit_entry SET outcome = 'done' WHERE at = 3",
+    )?;
     server.run()?;
     until(async || {
-        let sql = "SELECT count(*), min(at) FILTER (WHERE host IS NULL) FROM audit_entry WHERE caller <> 'server'";
+        let sql = "SELECT count(*), min(at) FILTER (WHERE at > 3) FROM audit_entry WHERE caller <> 'server'";
         let left: (i64, i64) = database.query_row(sql, [], |row| Ok((row.get(0)?, row.get(1)?)))?;
-        // That entry and the one of `user add` stay, which leaves room for the 998 entries from 603 to 1,600.
-        ensure!(left == (1_000, 603), "{left:?}");
+        // Those three and the entry of `user add` stay, which leaves room for the 996 entries from 605 to 1,600.
+        ensure!(left == (1_000, 605), "{left:?}");
         Ok(())
     })
     .await

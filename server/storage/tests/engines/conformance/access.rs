@@ -128,8 +128,7 @@ pub async fn logouts_stay_until_their_session_expires(bench: &mut Bench) {
     assert!(!s.logout_exists("a").await.unwrap() && s.logout_exists("b").await.unwrap());
 }
 
-/// `audit_list` and `audit_sweep` apply to the ids below the given one. `audit_drop` deletes the oldest entries of a host, or
-/// with `None` the oldest that have no host.
+/// `audit_list` and `audit_sweep` apply to the ids below the given one. `audit_drop` deletes the oldest entries of a share.
 pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
     let s = &bench.storage;
     let begun = entry(1, Some("one"));
@@ -154,9 +153,10 @@ pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
     assert_eq!(list(None, "id3", 1).await, [entry(2, None)]);
     let mut counts = s.audit_counts().await.unwrap();
     counts.sort();
-    let share = |host: Option<&str>, is_of_messages, entries| eider_storage::AuditShare {
+    let share = |host: Option<&str>, has_failed, entries| eider_storage::AuditShare {
         host: host.map(str::to_owned),
-        is_of_messages,
+        operation: begun.operation.clone(),
+        has_failed,
         entries,
     };
     let shares = [share(None, false, 1), share(Some("one"), false, 2)];
@@ -171,9 +171,24 @@ pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
         ..entry(5, Some("one"))
     };
     s.audit_put(&message).await.unwrap();
-    let messages = share(Some("one"), true, 1);
-    assert!(s.audit_counts().await.unwrap().contains(&messages));
-    for (share, count) in [(&messages, 9), (&shares[1], 1), (&shares[0], 9)] {
+    let failure = AuditEntry {
+        outcome: Some("failed".into()),
+        ..entry(6, Some("one"))
+    };
+    s.audit_put(&failure).await.unwrap();
+    let failures = share(Some("one"), true, 1);
+    let messages = eider_storage::AuditShare {
+        operation: message.operation,
+        ..share(Some("one"), false, 1)
+    };
+    let counts = s.audit_counts().await.unwrap();
+    assert!(counts.contains(&messages) && counts.contains(&failures));
+    for (share, count) in [
+        (&messages, 9),
+        (&failures, 9),
+        (&shares[1], 1),
+        (&shares[0], 9),
+    ] {
         assert_eq!(s.audit_drop(share, count, Cause::Request).await, Ok(1));
     }
     assert_eq!(list(None, "z", 9).await, [entry(4, Some("one"))]);
