@@ -88,3 +88,30 @@ test("a new device lists them all, and they are deleted with the group's chat", 
   assert.deepEqual(await archivedTexts(server, anna.address), []);
   await publishes(0);
 });
+
+test("deleting the group's chat includes those that she exchanged in another app", async (t) => {
+  const group = "fair@conference.localhost";
+  const [bert, carla, anna] = await people(t, server, "bert", "carla", "anna");
+  await anna.chat.logout();
+  await server.command("room", "create", group, "membersonly=0", "--owner", bert.address);
+  for (const [nickname, { chat }] of Object.entries({ bert, carla }))
+    await chat.groups.join(group, { nickname });
+  await plainSession(server, anna.address, async (exchange) => {
+    const join = `<presence to='${group}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>`;
+    await exchange([join], /code=.110/);
+    const say = (to, text) => `<message type='chat' to='${to}'><body>${text}</body></message>`;
+    await exchange([say(`${group}/bert`, "one"), say(`${group}/carla`, "two"), PING]);
+    await exchange([say(bert.address, "direct"), PING]);
+  });
+  await equals(() => archivedTexts(server, anna.address), ["one", "two", "direct"]);
+
+  const laptop = await (await deviceOf(t, anna)).online();
+  await laptop.chat.groups.join(group, { nickname: "anna" });
+  await laptop.say(group, "public");
+  await laptop.sees(group, "public");
+  assert.equal(laptop.summary(`${group}/bert`), undefined);
+  await laptop.with(group).delete();
+
+  assert.deepEqual(await archivedTexts(server, anna.address), ["direct"]);
+  assert.deepEqual(await archivedTexts(server, carla.address), ["two"]);
+});

@@ -286,14 +286,17 @@ export class Conversation {
     }
 
     async delete() {
-        const { outbox, unlisted } = this.#parts;
+        const { session, outbox, unlisted } = this.#parts;
+        const askedAt = session.clock.now();
         const summary = this.#flags.summaries
             .get()
             ?.find(({ address }) => address === this.address);
-        const privateChats = unlisted
-            .addresses()
-            .filter((address) => resourceOf(address) && bare(address) === this.address)
-            .map((address) => ({ address, seen: unlisted.messages(address) }));
+        const privateChats = new Map(
+            unlisted
+                .addresses()
+                .filter((address) => resourceOf(address) && bare(address) === this.address)
+                .map((address) => [address, unlisted.messages(address)]),
+        );
         const unsent = fold(outbox.records(this.address), { hasOlder: true });
         const seen = [summary?.latest ?? [], unsent, ...this.#listed(), ...this.#shown()].flat();
         const failed = outbox.entries.get().flatMap(({ id, failure }) => (failure ? id : []));
@@ -304,7 +307,7 @@ export class Conversation {
             ({ id, to, failure }) => to === this.address && Boolean(failure) && failed.includes(id),
         );
         if (draft && draft === this.draft.get()) await this.setDraft('');
-        await deletePrivate(this.#parts, privateChats);
+        await deletePrivate(this.#parts, this.address, privateChats, askedAt);
     }
 
     /** @param {string} text @param {Pick<api.Content, 'mentions'>} options */

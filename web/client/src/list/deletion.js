@@ -2,7 +2,7 @@
 // The device checks up to the newest row that it can read, and the server checks the rest.
 
 import { ChatError, ignoreRefusal } from '../errors.js';
-import { Archive, recordsOf } from '../messages/archive.js';
+import { Archive, privatePeers, recordsOf } from '../messages/archive.js';
 import { fold } from '../messages/fold.js';
 import { isEvent } from '../messages/record.js';
 import * as ns from '../protocol/ns.js';
@@ -18,22 +18,37 @@ const ROWS_MAX = 1000;
 /**
  * Deletes the private messages of a deleted group. A conversation with a new message stays in the list.
  * @param {Parts} parts
- * @param {{address: string, seen: Message[]}[]} chats As the device had them when the user asked.
+ * @param {string} group
+ * @param {Map<string, Message[]>} known The conversations as the device had them when the user asked.
+ * @param {number} askedAt
  */
-export async function deletePrivate(parts, chats) {
-    for (const { address, seen } of chats) {
-        await deleteSeen(parts, address, seen).catch((error) => {
+export async function deletePrivate(parts, group, known, askedAt) {
+    const { session, groups } = parts;
+    if (!groups.find(group)) return;
+
+    // Only the archive knows the conversations that the user had in another app.
+    const connection = await session.connected();
+    const archived = await privatePeers(connection, groups, group).catch(ignoreRefusal);
+
+    for (const address of new Set([...known.keys(), ...(archived ?? [])])) {
+        const seen = known.get(address);
+        await deleteSeen(parts, address, seen ?? [], seen ? undefined : askedAt).catch((error) => {
             // Eider 0.6 cannot delete them.
             if (!['conflict', 'bad-request'].includes(error.code)) throw error;
         });
     }
 }
 
-/** @param {Parts} parts @param {string} address @param {readonly Message[]} seen What the device has now. */
-export async function deleteSeen(parts, address, seen) {
+/**
+ * @param {Parts} parts
+ * @param {string} address
+ * @param {readonly Message[]} seen The messages that the device has now.
+ * @param {number} [seenUntil] All messages up to this time count as seen too.
+ */
+export async function deleteSeen(parts, address, seen, seenUntil) {
     const { session, entries, unlisted } = parts;
     // An app without a list has shown nothing, and means all that exists by now.
-    const since = entries.all ? -Infinity : session.clock.now();
+    const since = seenUntil ?? (entries.all ? -Infinity : session.clock.now());
     const keys = new Set(seen.map(({ key }) => key));
     const ids = new Set(seen.flatMap((message) => message.ids.stanza ?? []));
     /** @param {Message | undefined} message */

@@ -4,6 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { decryptRows } from '../cipher.js';
 import { ChatError, expectReturn, ignoreRefusal } from '../errors.js';
 import { randomId } from '../platform.js';
+import { bare } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { form, isTrue } from '../protocol/xml.js';
 import { readRecord } from './record.js';
@@ -222,6 +223,33 @@ export class Archive {
             !isIn('never') &&
             (isIn('always') || rule === 'always' || (rule === 'roster' && isContact))
         );
+    }
+}
+
+/**
+ * The addresses of the occupants with whom the account's archive has private messages.
+ * @param {Connection} connection
+ * @param {Reader} reader
+ * @param {string} group
+ */
+export async function privatePeers(connection, reader, group) {
+    /** @type {Set<string>} */
+    const peers = new Set();
+    for (let after = ''; ;) {
+        const filter = form({ FORM_TYPE: ns.MAM, with: group });
+        const max = xml('max', {}, String(PAGE_ROWS_MAX));
+        const paging = xml('set', { xmlns: ns.RSM }, max, after !== '' && xml('after', {}, after));
+        const { results, fin } = await collect(connection, 'set', connection.account, (queryid) =>
+            xml('query', { xmlns: ns.MAM, queryid }, filter, paging),
+        ).catch(expectReturn);
+
+        const rows = results.map((result) => readRow(result, reader));
+        for (const { conversation } of recordsOf(rows))
+            if (conversation !== group && bare(conversation) === group) peers.add(conversation);
+
+        const last = rows.at(-1)?.id;
+        if (!last || last === after || isTrue(fin?.attrs.complete)) return [...peers];
+        after = last;
     }
 }
 
