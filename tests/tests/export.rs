@@ -269,6 +269,30 @@ async fn an_imported_group_keeps_its_room_and_still_decides_who_is_in_it() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leaving_a_group_that_existed_before_the_import_ends_the_imported_room() -> Result<()> {
+    let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
+    let (room, group) = ("team@conference.localhost", "Team@localhost");
+    let old = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    old.add_accounts(&users, PASSWORD).await?;
+    let members = "anna@localhost bert@localhost";
+    eider(&old, &format!("group add {group} {members} --room {room}")).await?;
+    let export = old.directory.join("export").display().to_string();
+    eider(&old, &format!("export {export}")).await?;
+
+    let new = Server::start(Kind::Eider, "")?;
+    eider(&new, &format!("group add {group}")).await?;
+    for _ in 0..2 {
+        eider(&new, &format!("import {export}")).await?;
+    }
+    let change = "--add cleo@localhost --remove bert@localhost";
+    eider(&new, &format!("group set {group} {change}")).await?;
+    let shown = new.json_rows(&["room", "show", room])?.remove(0);
+    assert_eq!(shown["members"], serde_json::json!(["anna@localhost"]));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn contacts_of_an_imported_group_end_with_it_and_stay_without_it() -> Result<()> {
     let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
     let contacts = |server: &Server| {

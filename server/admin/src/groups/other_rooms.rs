@@ -1,4 +1,5 @@
-//! The other rooms of imported groups. On the old server a group could have several rooms, and on Eider it has one.
+//! The other rooms of imported groups. On the old server a group could have several rooms, and on Eider it has one. If the
+//! import cannot give a group its room, that counts as another room too.
 //!
 //! The grants for the other rooms name their groups, and end when the account is in none of them. Newcomers get no such grant.
 
@@ -10,6 +11,7 @@ use eider_xmpp::jid::BareJid;
 
 use super::rooms::{Grant, IMPORTED, decode, encode, grants_of, group_of};
 use super::{SharedGroups, find};
+use crate::operations::import::{ImportGroupMark, member_entry};
 use crate::protocol::Failure;
 
 /// Replaces the grants of an earlier pass of the import with those of this one.
@@ -77,6 +79,66 @@ pub(crate) async fn record_new_members(
         }
     }
     Ok(())
+}
+
+/// If a group has not got its imported room, names the group in its imported members' grants for that room, which would otherwise
+/// never end. `running` is `None` for a stopped server.
+pub(crate) async fn record_imported_room(
+    storage: &dyn Storage,
+    running: Option<&SharedGroups>,
+    imported: &ImportGroupMark,
+) -> Result<(), Failure> {
+    let host = &imported.host;
+    let Some(room) = &imported.room else {
+        return Ok(());
+    };
+    let Some(group) = find(storage, host, &imported.name).await? else {
+        return Ok(());
+    };
+    if group.room.as_ref().is_some_and(|(own, _)| own == room) {
+        return Ok(());
+    }
+    // An update that is under way would store the grants as it has read them.
+    if let Some(running) = running {
+        running.wait_until_applied().await;
+    }
+
+    let entries = BTreeSet::from_iter(&imported.set);
+    for name in &group.members {
+        if entries.contains(&member_entry(&format!("{name}@{host}")))
+            && let Some(id) = storage.account_id(host, name).await?
+        {
+            name_group(storage, id, room, &group).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Adds a group to the account's grant for a room, unless only a group that has this room keeps the grant.
+async fn name_group(
+    storage: &dyn Storage,
+    id: AccountId,
+    room: &str,
+    group: &SharedGroup,
+) -> Result<(), Error> {
+    let progress = storage.group_progress(id).await?;
+    let mut grants = progress.as_ref().map(decode).unwrap_or_default();
+    let Some(grant) = grants.iter_mut().find(|one| one.room == room) else {
+        return Ok(());
+    };
+    if grant.groups.contains(&group.name) || (grant.room_id != IMPORTED && grant.groups.is_empty())
+    {
+        return Ok(());
+    }
+
+    grant.groups.push(group.name.clone());
+    if grant.last_groups.is_empty() {
+        let groups = storage.group_memberships(id).await?;
+        grant.last_groups = groups.into_iter().map(|one| one.name).collect();
+    } else if !grant.last_groups.contains(&group.name) {
+        grant.last_groups.push(group.name.clone());
+    }
+    storage.group_progress_set_rooms(id, &encode(&grants)).await
 }
 
 impl SharedGroups {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::groups::other_rooms;
 use crate::migration::import;
 use crate::protocol::Failure;
 
@@ -118,6 +119,8 @@ inputs! {
         pub set: Vec<String>,
         /// The entries that the import has removed.
         pub clear: Vec<String>,
+        /// The group's room on the old server, if it was imported. The members in `set` lose it when they leave the group.
+        pub room: Option<String>,
     }
 }
 
@@ -232,6 +235,8 @@ impl Operation for ImportGroupMark {
     audit!(host, name);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let running = context.commands.live.as_ref().map(|live| &*live.groups);
+        other_rooms::record_imported_room(context.storage(), running, &self).await?;
         Ok(import::group_marks::put(context.storage(), self).await?)
     }
 }

@@ -124,6 +124,7 @@ async fn end_memberships(
             name: request.name,
             set: Vec::new(),
             clear,
+            room: None,
         };
         job.ask(&mark).await?;
     }

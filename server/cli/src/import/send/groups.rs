@@ -56,6 +56,9 @@ impl Sender<'_> {
             name: name.to_owned(),
             set: members.iter().map(|jid| member_entry(jid)).collect(),
             clear: Vec::new(),
+            room: room
+                .clone()
+                .filter(|room| self.rooms.borrow().contains(room)),
         };
         mark.set.push(GROUP.to_owned());
 
@@ -185,6 +188,7 @@ impl Sender<'_> {
             name: name.to_owned(),
             set: Vec::from_iter(wanted),
             clear,
+            room: None,
         };
         self.ask(&mark).await.map(|()| true)
     }
@@ -258,6 +262,7 @@ impl Sender<'_> {
             name: name.to_owned(),
             set: vec![wanted],
             clear: Vec::from_iter(current),
+            room: None,
         };
         self.ask(&mark).await.map(|()| outcome)
     }
