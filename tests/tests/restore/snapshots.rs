@@ -174,7 +174,7 @@ async fn a_member_without_the_files_reads_the_destination_on_postgresql() -> Res
     revoke(member).await?;
     let sent =
         "test -s destination/*/erased-accounts && grep -q '\"token ' destination/*/revocations &&
-                grep -q '\"account .*anna' destination/*/revocations";
+                test $(grep -c '\"account ' destination/*/revocations) = 2";
     until("the records are sent", async || {
         Ok(shell(member, None, sent).is_ok())
     })
