@@ -33,6 +33,15 @@ pub(super) struct Senders {
 }
 
 impl Senders {
+    fn new(data: &Value) -> Senders {
+        let mut senders = Senders {
+            shows_jids: shows_jids(data),
+            ..Senders::default()
+        };
+        (senders.salt).extend(data.get("occupant_id_salt").bytes().unwrap_or_default());
+        senders
+    }
+
     fn occupant_id(&self, jid: &str) -> String {
         let key = hmac::Key::new(hmac::HMAC_SHA256, jid.as_bytes());
         STANDARD.encode(hmac::sign(&key, &self.salt))
@@ -111,11 +120,7 @@ impl Reader<'_> {
         };
         self.sink.record(at.place, &owner, Record::Room(room))?;
 
-        let mut senders = Senders {
-            shows_jids: shows_jids(data),
-            ..Senders::default()
-        };
-        (senders.salt).extend(data.get("occupant_id_salt").bytes().unwrap_or_default());
+        let mut senders = Senders::new(data);
         let details: HashMap<_, _> = table.get("_affiliation_data").named().collect();
         // Older versions have a separate table. Newer ones put the JIDs beside fields such as `_data`, which are left out below.
         let affiliations = match table.get("_affiliations") {
