@@ -122,6 +122,7 @@ const HOST_META_FILE: &str = r#"{"links": [...]}"#;
 
 /// Examples that take precedence for one kind: its id, the placeholder and the value.
 const OVERRIDES: &[(&str, &str, &str)] = &[
+    ("invitation-creator-unknown", "id", "5f0c2a9e"),
     ("alert-active", "name", "token-expiring"),
     ("alert-active", "remedy", "Give its program a new token"),
     ("alert-active", "since", "2030-01-01"),
