@@ -166,7 +166,7 @@ import-compare {"request":"import-compare","owner":"a@one.example","is_room":fal
 import-owners {"request":"import-owners","domain":"one.example","is_room":false,"after":"a"}
 import-held-names {"request":"import-held-names","domain":"one.example","records":[{"salt":"hunter2"}],"recreate":false}
 import-group-marked {"request":"import-group-marked","host":"one.example","name":"A b","entries":["a"]}
-import-group-mark {"request":"import-group-mark","host":"one.example","name":"A b","set":["a"],"clear":["b"]}
+import-group-mark {"request":"import-group-mark","host":"one.example","name":"A b","set":["a"],"clear":["b"],"room":"a@conference.one.example"}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
 quota-show {"request":"quota-show","account":"a@one.example"}
 quota-set {"request":"quota-set","account":"a@localhost","upload":"5 GiB","transfer":"default"}
