@@ -9,20 +9,27 @@ locals {
     "backup.bucket.prefix" = local.backups
   }
 
-  # No other bucket has the uploads, and versioning would keep erased files. So only the server may delete them.
+  # No other bucket has the uploads and backups, and versioning would keep erased files. So only the server may delete them.
   protections = concat(
     [{ Sid = "KeepBucket", Effect = "Deny", Principal = "*", Action = "s3:DeleteBucket", Resource = aws_s3_bucket.main.arn }],
-    # A server with keys of its own does not act as the instances' role.
-    can(var.options["uploads.bucket.access_key"]) || can(var.options["uploads.bucket.access_key_file"]) ? [] : [{
-      Sid       = "KeepUploads"
+    [for kept in local.kept : {
+      Sid       = kept.sid
       Effect    = "Deny"
       Principal = "*"
       # The console's "Empty bucket" deletes by version, also without versioning.
       Action    = ["s3:DeleteObject", "s3:DeleteObjectVersion"]
-      Resource  = "${aws_s3_bucket.main.arn}/${local.uploads}*"
+      Resource  = "${aws_s3_bucket.main.arn}/${kept.prefix}*"
       Condition = { ArnNotEquals = { "aws:PrincipalArn" = aws_iam_role.machine.arn } }
     }],
   )
+  kept = [
+    for section, kept in {
+      uploads = { sid = "KeepUploads", prefix = local.uploads }
+      backup  = { sid = "KeepBackups", prefix = local.backups }
+    } : kept
+    # A server with keys of its own does not act as the instances' role.
+    if !can(var.options["${section}.bucket.access_key"]) && !can(var.options["${section}.bucket.access_key_file"])
+  ]
 
   # What a machine fetches at its first start, before it has any program to prove who it is: from the network's endpoint.
   files = {

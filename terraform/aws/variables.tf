@@ -257,7 +257,7 @@ variable "alarm_actions" {
 }
 
 variable "deletion_protection" {
-  description = "Whether AWS refuses to delete the databases, the bucket and its uploads. Apply with false before you destroy."
+  description = "Whether AWS refuses to delete the databases, the bucket, uploads and backups. Apply with false before a destroy."
   type        = bool
   default     = true
 }

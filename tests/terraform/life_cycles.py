@@ -56,11 +56,16 @@ def leaks(workspace: Workspace, plan: dict[str, Any], deployments: list[str]) ->
     return {place for place, text in places.items() if any(secret in text for secret in secrets)}
 
 
-def denied_actions(workspace: Workspace, deployment: str) -> dict[str, Any]:
-    """The actions that the bucket's policy denies, each with its condition."""
+def denied_actions(workspace: Workspace, deployment: str) -> dict[tuple[str, str], Any]:
+    """The actions that the bucket's policy denies and their key patterns, each with its condition."""
     [policy] = workspace.resources("aws_s3_bucket_policy", deployment).values()
     statements = [one for one in json.loads(policy["policy"])["Statement"] if one["Effect"] == "Deny"]
-    return {action: one.get("Condition") for one in statements for action in listed(one["Action"])}
+    return {
+        (action, resource.partition("/")[2]): one.get("Condition")
+        for one in statements
+        for action in listed(one["Action"])
+        for resource in listed(one["Resource"])
+    }
 
 
 def delete_database(identifier: str) -> None:
@@ -216,8 +221,10 @@ class LifeCycles(unittest.TestCase):
         destination = {"name": outputs["bucket"]["name"], "region": emulator.REGION, "prefix": "backups/"}
         self.assertEqual(cluster["backup"], {"by_provider": True, "bucket": destination})
         self.assertEqual(cluster["uploads"]["bucket"], destination | {"prefix": "uploads/"})
-        self.assertIsNone(denied["s3:DeleteBucket"])
-        self.assertEqual(denied["s3:DeleteObject"], {"ArnNotEquals": {"aws:PrincipalArn": outputs["role"]["arn"]}})
+        self.assertIsNone(denied["s3:DeleteBucket", ""])
+        for action in ("s3:DeleteObject", "s3:DeleteObjectVersion"):
+            for keys in ("uploads/*", "backups/*"):
+                self.assertEqual(denied[action, keys], {"ArnNotEquals": {"aws:PrincipalArn": outputs["role"]["arn"]}})
         self.assertNotIn("Status", emulator.client("s3").get_bucket_versioning(Bucket=outputs["bucket"]["name"]))
 
     def rotate_join_secret(self) -> None:
@@ -292,7 +299,7 @@ class LifeCycles(unittest.TestCase):
     def destroy(self) -> None:
         self.change(self.clusters, deletion_protection=False)
         self.workspace.apply()
-        self.assertEqual(denied_actions(self.workspace, "default").keys(), {"s3:*"})
+        self.assertEqual(denied_actions(self.workspace, "default").keys(), {("s3:*", ""), ("s3:*", "*")})
         final = [self.workspace.output(name)["database"]["final_snapshot"] for name in self.clusters]
         self.workspace.edit(f"{ONE_MACHINE}/main.tf", "prevent_destroy = true", "prevent_destroy = false")
         self.workspace.apply("-destroy")
