@@ -125,8 +125,8 @@ backup:
   volume: {}
   # The number of backups to keep.
   keep: 14
-  # Whether backups include uploaded files. This does not work with a bucket.
-  uploads: false
+  # Whether backups include uploaded files. If null, they do unless the files are in a bucket, or the job cannot mount them.
+  uploads: null
 
 # Stops all servers, and keeps one idle pod for commands such as `eider restore` and `eider cluster recover`.
 maintenance:

@@ -41,9 +41,13 @@ let
   };
   ownBackup = options.settings.backup or { };
   hasBackupDestination = ownBackup.directory or null != null || ownBackup.bucket.name or null != null;
+  hasUploadBucket = options.settings.uploads.bucket.name or null != null;
+  isCluster = options.secrets ? "cluster.join_secret" || options.settings.cluster.join_secret_file or null != null;
+  # A cluster has no default directory for uploads.
+  hasUploadDirectory = !hasUploadBucket && (isCluster -> options.settings.uploads.directory or null != null);
   backupAssertions = lib.optionals options.backup.enable [
     {
-      assertion = options.backup.uploads -> options.settings.uploads.bucket.name or null == null;
+      assertion = options.backup.uploads -> !hasUploadBucket;
       message = "services.eider.backup.uploads cannot include files in a bucket. Remove it, or use services.eider.settings.backup instead of the timer.";
     }
     {
@@ -129,7 +133,8 @@ in
       };
       uploads = mkOption {
         type = types.bool;
-        default = false;
+        default = hasUploadDirectory;
+        defaultText = lib.literalMD "`true` if the uploads are in a directory";
         description = "Whether each backup includes the uploaded files. This does not work with a bucket.";
       };
     };

@@ -46,7 +46,8 @@ spec:
               args:
                 - backup
                 - --keep={{ int (.Values.backup.keep | default 14) }}
-                {{- if .Values.backup.uploads }}
+                {{- $uploads := .Values.backup.uploads }}
+                {{- if kindIs "bool" $uploads | ternary $uploads (include "eider.jobReachesUploads" .) }}
                 - --uploads
                 {{- end }}
                 - /backups
@@ -60,3 +61,17 @@ spec:
             - name: backups
               {{- toYaml .Values.backup.volume | nindent 14 }}
 {{- end }}
+
+{{- /* Not empty if the job shares the upload directory with the first server. A cluster has no default directory. */ -}}
+{{- define "eider.jobReachesUploads" -}}
+{{- $uploads := .Values.config.uploads | default dict -}}
+{{- $default := hasKey .Values.secrets "cluster.join_secret" | ternary "" "/var/lib/eider/uploads" -}}
+{{- $directory := $uploads.directory | default $default -}}
+{{- $isShared := hasPrefix "/var/lib/eider/" (print $directory "/") -}}
+{{- range $path, $volume := .Values.volumes -}}
+{{- if hasPrefix (print (clean $path) "/") (print $directory "/") -}}
+{{- $isShared = not (or (hasKey $volume "emptyDir") (hasKey $volume "ephemeral")) -}}
+{{- end -}}
+{{- end -}}
+{{- if and $isShared (not ($uploads.bucket).name) }}true{{ end -}}
+{{- end -}}

@@ -99,10 +99,9 @@ def check_scheduled_backup(release: Release) -> None:
         release.upgrade()
         release.settled()
         before = release.ids()
-        release.upgrade("--set=backup.schedule=* * * * *,backup.uploads=true")
+        release.upgrade("--set=backup.schedule=* * * * *")
         cron_job = f"/apis/batch/v1/namespaces/{release.namespace}/cronjobs/eider-backup"
         until("a job has succeeded", lambda: release.kubernetes.get(cron_job)["status"].get("lastSuccessfulTime"))
-        release.arguments.append("--set=backup.uploads=true")
         release.upgrade()
         until("no job runs", lambda: not release.kubernetes.get(cron_job)["status"].get("active"))
         assert release.ids() == before

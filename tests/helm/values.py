@@ -135,6 +135,22 @@ def check_declared_secrets() -> None:
     refused(declared("accounts", {"accounts.but@example.org.password": "bot/password"}), "config.accounts has no entry")
 
 
+def check_backup_uploads() -> None:
+    def has_uploads(*values: str) -> bool:
+        job = "--set=backup.schedule=@daily,backup.volume.persistentVolumeClaim.claimName=backups"
+        return "- --uploads" in run("helm", "template", "eider", CHART, *LEAST, job, *(f"--set={one}" for one in values))
+
+    cluster = r"replicas=3,secrets.storage\.dsn=database,secrets.cluster\.join_secret=join"
+    directory, bucket = "config.uploads.directory=/files/eider", "config.uploads.bucket.name=files"
+    assert has_uploads()
+    assert has_uploads(cluster, directory, "volumes./files.persistentVolumeClaim.claimName=files")
+    assert not has_uploads("backup.uploads=false")
+    assert not has_uploads(bucket)
+    assert not has_uploads(cluster)
+    assert not has_uploads(cluster, bucket)
+    assert not has_uploads(directory, "volumes./files.emptyDir.medium=Memory")
+
+
 def check_backup_threshold(eider: Path, file: Path) -> None:
     def threshold(schedule: str, *arguments: str) -> int:
         """The one that the server takes from its file and its environment."""
@@ -266,6 +282,8 @@ def check(eider: Path, directory: Path) -> None:
         jobs = [one for one in rendered.split("\n---\n") if re.search("(?m)^kind: (Cron)?Job$", one)]
         assert len(jobs) == 2 and "7Gi" in rendered, rendered
         assert all("7Gi" not in job and "activeDeadlineSeconds" in job for job in jobs), jobs
+    with step("the CronJob includes the uploads that it can reach"):
+        check_backup_uploads()
     with step("the threshold of backup-overdue follows the schedule, unless it is set"):
         check_backup_threshold(eider, directory / "thresholds.toml")
     with step("the pods' ports, which probes and policy name, and the members' Service follow the options"):

@@ -155,9 +155,17 @@ in
 
   "backups are scheduled only on request" =
     scheduled.systemd.timers.eider-backup.timerConfig.OnCalendar == "hourly"
-    && lib.hasSuffix " backup --keep 3 /srv/备份" scheduled.systemd.services.eider-backup.serviceConfig.ExecStart
+    && lib.hasSuffix " backup --keep 3 --uploads /srv/备份" scheduled.systemd.services.eider-backup.serviceConfig.ExecStart
     && !plain.systemd.timers ? eider-backup
     && !plain.systemd.services ? eider-backup;
+  "the timer includes uploads if they are in a directory" =
+    let
+      hasUploads = options: (eider options).services.eider.backup.uploads;
+      secrets."cluster.join_secret" = "/run/keys/join";
+    in
+    hasUploads { inherit secrets; settings.uploads.directory = "/srv/uploads"; }
+    && !hasUploads { inherit secrets; }
+    && !hasUploads { settings.uploads.bucket.name = "files"; };
   "the threshold of backup-overdue follows the schedule, unless it is set" =
     let
       backup = { enable = true; startAt = "weekly"; };
