@@ -279,11 +279,26 @@ async fn maintenance_removes_a_chat_that_is_only_marked() -> Result<()> {
     Ok(())
 }
 
+/// Waits until some keys of `meta` match the pattern, and none has work left.
+async fn until_retractions_are_done(server: &Server, keys: &str) -> Result<()> {
+    let sql = "SELECT coalesce(min(CAST(value AS TEXT) = 'done'), 0) FROM meta WHERE key LIKE ?1";
+    let began = Instant::now();
+    while database(server)?.query_row(sql, [keys], |row| row.get::<_, i64>(0))? == 0 {
+        ensure!(began.elapsed() < TIMEOUT * 12, "the work is not done");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn maintenance_applies_the_retractions_of_an_earlier_release() -> Result<()> {
     // The server ignores an unknown namespace, which is corrected below.
     let retract = "<retract xmlns='urn:xmpp:message-retract:X' id='a'/>";
-    for (config, kept) in [("", 0), ("archive.admin_access = true", 4)] {
+    for (config, is_served, kept) in [
+        ("", true, 0),
+        ("archive.admin_access = true", true, 4),
+        ("", false, 0),
+    ] {
         let server = start(config).await?;
         let edit = "<body>mistake again</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/>";
         let mut anna = log_in(&server, "anna").await?;
@@ -308,13 +323,16 @@ async fn maintenance_applies_the_retractions_of_an_earlier_release() -> Result<(
              DELETE FROM meta WHERE key = 'old_retractions'",
         )?;
         assert_eq!(copies(&server, "mistake")?, 4);
-        server.run()?;
-        let sql = "SELECT count(*) FROM meta WHERE key = 'old_retractions' AND CAST(value AS TEXT) = 'done'";
-        let began = Instant::now();
-        while database(&server)?.query_row(sql, [], |row| row.get::<_, i64>(0))? == 0 {
-            ensure!(began.elapsed() < TIMEOUT * 12, "the work is not done");
-            tokio::time::sleep(Duration::from_millis(50)).await;
+        if !is_served {
+            server.change_config("hosts = [{ name = 'other.localhost' }]")?;
+            server.run()?;
+            until_retractions_are_done(&server, "old_retractions").await?;
+            assert_eq!(copies(&server, "mistake")?, 4);
+            server.kill();
+            server.change_config("hosts = [{ name = 'localhost' }]")?;
         }
+        server.run()?;
+        until_retractions_are_done(&server, "old_retractions%").await?;
         assert_eq!(copies(&server, "<retracted ")?, 4, "{config}");
         assert_eq!(copies(&server, "mistake")?, kept, "{config}");
         assert_eq!(copies(&server, ">stays<")?, 4, "{config}");

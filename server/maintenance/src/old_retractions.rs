@@ -16,6 +16,8 @@ use super::{PAUSE, ROWS_PER_STEP};
 
 /// Its value is [`DONE`], or an account's id and the last position that was handled in it.
 const PROGRESS_KEY: &str = "old_retractions";
+/// Precedes the name of a host that was not served during the pass. The value is the progress from which its own pass continues.
+const POSTPONED_PREFIX: &str = "old_retractions/";
 const DONE: &[u8] = b"done";
 /// No step starts later in a round, so that other maintenance is not held up.
 const ROUND_TIME: Duration = Duration::from_secs(20);
@@ -34,6 +36,14 @@ fn parse(stored: &[u8]) -> Option<Progress> {
     ))
 }
 
+fn encode((account, position): Progress) -> Vec<u8> {
+    format!("{} {}", account.0, position.0).into_bytes()
+}
+
+fn postponed_key(host: &str) -> String {
+    format!("{POSTPONED_PREFIX}{host}")
+}
+
 /// True for a database that no earlier release has used, and otherwise only after all members have been upgraded.
 pub(super) async fn is_done(storage: &dyn Storage) -> Result<bool, Error> {
     Ok(storage.meta_get(PROGRESS_KEY).await?.as_deref() == Some(DONE))
@@ -46,27 +56,61 @@ pub(super) async fn has_begun(storage: &dyn Storage) -> Result<bool, Error> {
 
 /// Continues the work for one round, unless it is done. All members must have been upgraded.
 pub(super) async fn apply(storage: &dyn Storage, config: &Config) -> Result<(), Error> {
+    let deadline = Instant::now() + ROUND_TIME;
     let stored = storage.meta_get(PROGRESS_KEY).await?.unwrap_or_default();
-    if stored == DONE {
-        return Ok(());
+    if stored != DONE {
+        return advance(storage, config, None, &stored, deadline).await;
     }
 
-    let mut progress = parse(&stored).unwrap_or((AccountId(0), Position(0)));
-    let (began, mut outcome) = (Instant::now(), Ok(()));
-    while outcome.is_ok() && began.elapsed() < ROUND_TIME {
+    let keys = Vec::from_iter(config.hosts.iter().map(|host| postponed_key(&host.name)));
+    for (key, stored) in storage.meta_values(&keys).await? {
+        let host = key.strip_prefix(POSTPONED_PREFIX);
+        advance(storage, config, host, &stored, deadline).await?;
+    }
+    Ok(())
+}
+
+/// Continues the pass over all accounts, or over those of one postponed host, and stores its progress.
+async fn advance(
+    storage: &dyn Storage,
+    config: &Config,
+    only_host: Option<&str>,
+    stored: &[u8],
+    deadline: Instant,
+) -> Result<(), Error> {
+    let key = only_host.map_or_else(|| PROGRESS_KEY.to_owned(), postponed_key);
+    let mut progress = parse(stored).unwrap_or((AccountId(0), Position(0)));
+    let mut outcome = Ok(());
+    while outcome.is_ok() && Instant::now() < deadline {
         let Some((owner, host)) = storage.account_from_id(progress.0).await? else {
-            tracing::info!("applied the retractions that earlier releases have stored");
-            return storage.meta_set(PROGRESS_KEY, DONE).await;
+            tracing::info!(
+                host = only_host,
+                "applied the retractions that earlier releases have stored"
+            );
+            return match only_host {
+                Some(_) => storage.meta_remove(&key).await.map(drop),
+                None => storage.meta_set(&key, DONE).await,
+            };
         };
         if owner != progress.0 {
             progress = (owner, Position(0));
         }
-        // Without the host's settings, it is unknown whether its administrators may lose the texts.
-        let settings = config.host(&host);
-        let keeps_text = settings.is_none_or(|settings| config.keeps_deleted_text(settings));
 
         let next_account = (AccountId(owner.0 + 1), Position(0));
-        match step(storage, progress, keeps_text).await {
+        if only_host.is_some_and(|only| only != host) {
+            progress = next_account;
+            continue;
+        }
+        // Without the host's settings, it is unknown whether the texts must be kept.
+        let Some(settings) = config.host(&host) else {
+            storage
+                .meta_init(&postponed_key(&host), &encode(progress))
+                .await?;
+            progress = next_account;
+            continue;
+        };
+
+        match step(storage, progress, config.keeps_deleted_text(settings)).await {
             Ok(Some(position)) => progress.1 = position,
             Ok(None) => progress = next_account,
             Err(error) if retry::should_retry("apply earlier retractions", &error) => {
@@ -81,9 +125,7 @@ pub(super) async fn apply(storage: &dyn Storage, config: &Config) -> Result<(), 
         sleep(PAUSE).await;
     }
 
-    let (owner, position) = progress;
-    let value = format!("{} {}", owner.0, position.0);
-    storage.meta_set(PROGRESS_KEY, value.as_bytes()).await?;
+    storage.meta_set(&key, &encode(progress)).await?;
     outcome
 }
 

@@ -197,6 +197,11 @@ pub const META_KEYS: &[MetaKey] = &[
         account: &[Kept(Rows::Where("key = 'notices'"), "the host's texts")],
         host: OfHost::ByCode("admin/src/hosts/erase.rs"),
     },
+    MetaKey {
+        name: "old_retractions/",
+        account: &[],
+        host: OfHost::Matching("key = ('old_retractions/' || {host})"),
+    },
     // These keys end with a room's JID. Its host is the part after the first dot that follows the `@`.
     MetaKey {
         name: "room_destroyed_by/",
