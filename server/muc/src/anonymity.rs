@@ -1,6 +1,8 @@
 //! Hides a room's members. The senders of earlier messages stay anonymous when it starts to show real JIDs.
 
-use eider_storage::Position;
+use std::sync::Arc;
+
+use eider_storage::{Position, RoomAffiliation};
 use eider_xep::archive::{KeptSenders, Senders};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::{Affiliation, Role};
@@ -10,9 +12,13 @@ use crate::access::is_of_same_host;
 use crate::affiliation::Entry;
 use crate::change::{Change, Update};
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
+use crate::moderation::has_occupant_id;
 use crate::nick;
 use crate::occupant::PresenceDetails;
-use crate::room::{Effect, Effects, Incoming, Room};
+use crate::room::{Effect, Effects, Incoming, Room, occupant_id};
+
+/// Encrypted messages keep their sender if they are from one of this many most recent periods in which the room showed real JIDs.
+const PUBLIC_PERIODS_MAX: usize = 16;
 
 impl RoomConfig {
     /// Whether the room shows neither the addresses nor the presence of its ordinary people, as a channel for everybody does.
@@ -48,12 +54,33 @@ impl Room {
 
     /// The archived messages whose real sender an account still sees after a change of `whois`.
     pub(crate) fn kept_senders(&self, account: &BareJid) -> KeptSenders {
-        if self.config.anonymity_changes == 0 {
-            KeptSenders::None
-        } else if self.affiliations.of(account) >= Affiliation::Member {
-            KeptSenders::OwnAndEncrypted
-        } else {
-            KeptSenders::Own
+        let changes = self.config.anonymity_changes;
+        if changes == 0 {
+            return KeptSenders::None;
+        }
+        // The entry of a domain does not tell since when this account has belonged to the room.
+        let row = self.affiliations.row(account.as_str());
+        let Some(row) = row.filter(RoomAffiliation::takes_part) else {
+            return KeptSenders::Own;
+        };
+        if self.affiliations.of(account) < Affiliation::Member {
+            return KeptSenders::Own;
+        }
+
+        // Public and anonymous periods alternate, and the occupant id of a message shows in which one it was sent.
+        let last_public = changes - u32::from(!self.config.shows_jids);
+        let ids = Arc::clone(&self.ids);
+        let room = self.id;
+        let was_public = move |author: &BareJid, message: &Stanza| {
+            let periods = (0..=last_public).rev().step_by(2);
+            periods
+                .take(PUBLIC_PERIODS_MAX)
+                .map(|period| occupant_id(&ids.occupants, room, period, author))
+                .any(|id| has_occupant_id(message, &id))
+        };
+        KeptSenders::OwnAndEncrypted {
+            since: row.since,
+            was_public: Box::new(was_public),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use eider_storage::{ArchivedRow, Position};
 use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Fragment, Stanza};
 
@@ -18,15 +19,21 @@ pub enum Senders {
     All,
 }
 
+/// Tells whether the room showed addresses when an account sent a message.
+type WasPublic = dyn Fn(&BareJid, &Stanza) -> bool + Send + Sync;
+
 /// The messages that show their real sender in addition to [`Senders`], because a change of the room's `whois` would otherwise
 /// take them from the requester.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeptSenders {
     None,
     /// Her own, which have an occupant id that she no longer knows.
     Own,
-    /// Also the encrypted ones. Only a room that shows addresses has those, and nobody can decrypt one without its sender.
-    OwnAndEncrypted,
+    /// Also those that were encrypted for her, which she cannot decrypt without their sender.
+    OwnAndEncrypted {
+        /// Where the archive ended when she became a member or subscriber.
+        since: Position,
+        was_public: Box<WasPublic>,
+    },
 }
 
 impl ArchiveRequest<'_> {
@@ -42,10 +49,16 @@ impl ArchiveRequest<'_> {
     /// Whether a row is among the requester's [`KeptSenders`]. `message` is its content.
     pub(super) fn keeps_sender(&self, row: &ArchivedRow, message: &Stanza) -> bool {
         let is_own = row.peer == self.session.bare.as_str();
-        match self.kept_senders {
+        match &self.kept_senders {
             KeptSenders::None => false,
             KeptSenders::Own => is_own,
-            KeptSenders::OwnAndEncrypted => is_own || is_encrypted(message),
+            KeptSenders::OwnAndEncrypted { since, was_public } => {
+                let is_public = |author: BareJid| was_public(&author, message);
+                is_own
+                    || (row.pos > *since
+                        && is_encrypted(message)
+                        && BareJid::parse(&row.peer).is_ok_and(is_public))
+            }
         }
     }
 }
