@@ -14,6 +14,7 @@ pub mod files;
 pub mod health;
 pub mod interrupted_uploads;
 mod old_bookmarks;
+mod old_links;
 mod old_listings;
 mod old_retractions;
 pub mod ownership;
@@ -228,14 +229,15 @@ async fn correct_old_data(storage: &dyn Storage, config: &Config, peers: &Peers)
     // A member of 0.6.0 may store more of the same.
     if withdrawn.is_ok() && peers.all_support(FeatureLevel::V0_7) {
         let corrected = async {
-            // The progress of the retractions also records that the bookmarks are done.
+            // The progress of the retractions also records that the links and bookmarks are done.
             if !old_retractions::has_begun(storage).await? {
+                old_links::close(storage).await?;
                 old_bookmarks::make_private(storage).await?;
             }
             old_retractions::apply(storage, config).await
         };
         let corrected = corrected.await.map(|()| 0);
-        rows_or_warn("correcting earlier bookmarks and retractions", corrected);
+        rows_or_warn("correcting earlier links, bookmarks and retractions", corrected);
     }
     rows_or_warn("withdrawing earlier listings in the user search", withdrawn);
 }

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::creators::{in_console, log_in_to_console};
 use super::{eider, expect, until};
+use crate::pages::{get, link};
 
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 
@@ -79,6 +80,53 @@ async fn contacts_lose_access_to_bookmarks_and_read_positions() -> Result<()> {
         ensure!(is_granted(&mut anna, "get", &items(node)).await?, "{node}");
     }
     ensure!(is_granted(&mut bert, "get", &items(SHARED)).await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn links_from_before_a_member_was_disabled_are_closed() -> Result<()> {
+    const ROOM: &str = "team@conference.localhost";
+    let server = start("").await?;
+    eider(
+        &server,
+        "group add Team@localhost anna@localhost bert@localhost",
+    )
+    .await?;
+    let create = format!("room create {ROOM} --owner anna@localhost --member bert@localhost");
+    eider(&server, &create).await?;
+    let invite = |option: &str, target: &str| {
+        link(
+            &server,
+            &[
+                "invite",
+                "--from",
+                "anna@localhost",
+                "--uses",
+                "3",
+                option,
+                target,
+            ],
+        )
+    };
+    let earlier = invite("--group", "Team")?;
+    invite("--room", ROOM)?;
+    eider(&server, "user disable bert@localhost").await?;
+    let later = invite("--group", "Team")?;
+
+    upgrade(
+        &server,
+        "UPDATE invitation SET room = (SELECT room FROM invitation c WHERE c.id = invitation.id || '/closed') WHERE state = 0;
+         DELETE FROM invitation WHERE state = 3;
+         DELETE FROM meta WHERE key = 'old_retractions'",
+    )?;
+    until(async || {
+        ensure!(!get(&server, &earlier, "").await?.is_ok());
+        Ok(())
+    })
+    .await?;
+    let listed = server.json_rows(&["invite", "list"])?;
+    ensure!(listed.iter().all(|one| one["room"] != ROOM), "{listed:?}");
+    get(&server, &later, "").await?.expect(200, &[]);
     Ok(())
 }
 
