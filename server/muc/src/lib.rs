@@ -100,7 +100,7 @@ pub use mentions::is_withdrawn_mention;
 pub use mutes::is_muted;
 pub use operator_commands::change_stored;
 pub use operator_queries::{OccupantSummary, fields_of, open_with_members};
-pub use private_past::{PrivatePast, with_private_past};
+pub use private_past::{PrivatePast, check_opening, with_private_past};
 pub use queueing::Queued;
 pub use retired_nicks::RetiredNicks;
 pub use service::{Rooms, RoomsParts, name_of};

@@ -1,6 +1,7 @@
 //! Records where the archive ended when a room's settings last let more people read, so that its audience never grows backwards.
 //! `Access::history` in `access.rs` decides what that hides from whom.
 
+use eider_core::peers::{FeatureLevel, Peers};
 use eider_storage::{Position, RoomSettings};
 use serde::{Deserialize, Serialize};
 
@@ -86,6 +87,26 @@ impl RoomConfig {
         before.is_open && (self.admits_more_than(before) || shows_more_stored || stops_hiding)
     }
 
+    /// Whether the change from `before` turns on the public log. As for [`RoomConfig::opens`], a first configuration does not.
+    fn starts_public_log(&self, before: &RoomConfig) -> bool {
+        before.is_open && self.public_log && !before.public_log
+    }
+
+    /// Refuses to let more people read while an older cluster member could get the room, and show them its private past.
+    pub(crate) fn check_opening(
+        &self,
+        before: &RoomConfig,
+        peers: &Peers,
+    ) -> Result<(), &'static str> {
+        let has_more_readers = self.opens(before) || self.starts_public_log(before);
+        if has_more_readers && !peers.all_support(FeatureLevel::V0_7) {
+            return Err(
+                "this change would reveal the room's earlier messages; try again once the server's upgrade is finished",
+            );
+        }
+        Ok(())
+    }
+
     /// Takes over the private past of the configuration that this one replaces, and extends it to `last`, the end of the archive,
     /// if this one lets more people read.
     pub(crate) fn keep_past_private(&mut self, before: &RoomConfig, last: Position) {
@@ -102,10 +123,22 @@ impl RoomConfig {
             self.past.has_private_data |= self.admits_more_than(before);
         }
         self.past.has_private_data &= !self.data.is_empty() && self.data == before.data;
-        if before.is_open && self.public_log && !before.public_log {
+        if self.starts_public_log(before) {
             self.past.unlogged_up_to = Some(last.0);
         }
     }
+}
+
+/// Checks an operator's change, which is stored even if the loaded room refuses it.
+///
+/// # Errors
+/// With the reason, if `wanted` lets more people read than `before` during a rolling upgrade.
+pub fn check_opening(
+    before: &RoomSettings,
+    wanted: &RoomSettings,
+    peers: &Peers,
+) -> Result<(), &'static str> {
+    config_of(wanted).check_opening(&config_of(before), peers)
 }
 
 /// The settings to store in place of `before`, for a change that no loaded room has applied. `last` is the end of the archive.

@@ -132,6 +132,10 @@ impl Task {
     /// members, subscribe, register, and reserve these nicknames.
     async fn check_change(&self, room: &Room, update: &mut Update) -> Result<(), StanzaError> {
         self.shared.check_new_channel(room, update)?;
+        if let Update::Config(new, _) = update {
+            new.check_opening(&room.config, &self.shared.sessions.peers)
+                .map_err(|text| refuse(StanzaCondition::NotAllowed).text(text))?;
+        }
         if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
             room.check_muted_reservation(ranks)?;
             self.shared.check_new_members(room, ranks).await?;

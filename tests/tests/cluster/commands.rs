@@ -7,11 +7,12 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{Cluster, Server};
+use eider_tests::harness::{Cluster, Server, older_binary};
+use eider_tests::scripts::run::PASSWORD;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
-use super::homes::users_at;
+use super::homes::{pin, users_at};
 use crate::commands::{ad_hoc, log_in, logged, pages, refused, run, trace};
 
 const ROOM: &str = "team@conference.localhost";
@@ -190,5 +191,38 @@ async fn all_members_restart_and_one_is_drained_by_name() -> Result<()> {
     run(here, &format!("cluster drain --member {id}"), "").await?;
     ensure!(block_in_place(|| there.await_exit())? == Some(0));
     ensure!(!here.has_ended()?);
+    Ok(())
+}
+
+/// Needs `EIDER_OLDER`, with which the second member would show outsiders the room's past.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_room_is_opened_beside_an_older_member() -> Result<()> {
+    const REASON: &str = "upgrade is finished";
+    if older_binary().is_none() {
+        return Ok(());
+    }
+
+    let cluster = Cluster::start(2, "")?;
+    let server = &*cluster.members[0];
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    pin(&cluster, ROOM, 0).await?;
+    let create = format!("room create {ROOM} enablelogging=0 --owner anna@localhost");
+    run(server, &create, "").await?;
+
+    for change in ["membersonly=0", "enablelogging=1"] {
+        refused(server, &format!("room set {ROOM} {change}"), REASON).await?;
+    }
+    run(server, &format!("room set {ROOM} roomname=Team"), "").await?;
+
+    let mut anna = super::log_in(server, "anna", PASSWORD).await?;
+    let opening = format!(
+        "<iq type='set' id='open' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#owner'>\
+         <x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_membersonly'><value>0</value></field></x></query></iq>"
+    );
+    anna.send(opening.as_bytes()).await?;
+    let answer = anna
+        .until(|stanza| stanza.attr("id") == Some("open"))
+        .await?;
+    ensure!(answer.to_string().contains(REASON), "{answer}");
     Ok(())
 }

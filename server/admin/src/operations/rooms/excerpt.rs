@@ -5,10 +5,9 @@ use eider_core::account::changes::{AccountChanges, ChangedRoom};
 use eider_core::presence::RoomChange;
 use eider_storage::{RoomAffiliation, RoomRecord, Storage};
 use eider_xmpp::jid::BareJid;
-use futures_util::TryFutureExt as _;
 
 use super::{changed, find, host_of, record};
-use crate::protocol::Failure;
+use crate::protocol::{Failure, FailureKind};
 
 /// A stored room with only the rows of the addresses that a change names.
 pub(super) struct Excerpt {
@@ -52,13 +51,19 @@ impl Excerpt {
     ) -> Result<(), Failure> {
         let archives = host_of(config, room).archives();
         let plan = |record: RoomRecord, known| {
-            let changing = changed(room, record.settings, known, change.clone(), archives);
-            changing.map_ok(move |(settings, rows)| ChangedRoom {
-                id: record.id,
-                settings,
-                rows,
-                complete: eider_muc::with_private_past,
-            })
+            let (id, before) = (record.id, record.settings);
+            let changing = changed(room, before.clone(), known, change.clone(), archives);
+            async move {
+                let (settings, rows) = changing.await?;
+                eider_muc::check_opening(&before, &settings, &accounts.sessions.peers)
+                    .map_err(|text| Failure::new(FailureKind::Failed, text))?;
+                Ok::<_, Failure>(ChangedRoom {
+                    id,
+                    settings,
+                    rows,
+                    complete: eider_muc::with_private_past,
+                })
+            }
         };
         let plan_with_all = || async {
             let (record, all) = find(storage, room).await?;
