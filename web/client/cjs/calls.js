@@ -21,7 +21,7 @@ __export(calls_exports, {
   calls: () => calls
 });
 module.exports = __toCommonJS(calls_exports);
-var import_chunk_YWN3WEPN = require("./chunk-YWN3WEPN.js");
+var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
 var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
 var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
 var GROUPS_MAX = 200;
@@ -356,7 +356,7 @@ var Inbox = class {
       else if (from === this.#session.connection?.fullAddress && call.id === this.#listener.call()?.id)
         this.#proposedAt = record.time;
       else if ((0, import_chunk_NBNIUYZZ.bare)(from) === record.conversation && from !== record.conversation && call.id.length <= ID_LENGTH_MAX) {
-        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_YWN3WEPN.RING_MS;
+        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_EU2TAQKI.RING_MS;
         this.#receiveProposal({ ...call, from, endsAt, stanza });
       }
     }
@@ -417,7 +417,7 @@ var Inbox = class {
     this.#settle(keyOf((0, import_chunk_NBNIUYZZ.bare)(proposal.from), proposal.id));
     if (this.#contacts.isBlocked(proposal.from)) return;
     if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
-    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_YWN3WEPN.RING_MS;
+    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_EU2TAQKI.RING_MS;
   }
   /** @param {string} key */
   #settle(key) {
@@ -474,7 +474,7 @@ var Requests = class {
       session.stanzas.on((stanza) => {
         const { from, type } = stanza.attrs;
         if (!stanza.is("presence") || from !== device) return;
-        const isLibrary = stanza.getChild("c", import_chunk_5ZNTCJZH.CAPS)?.attrs.node === (0, import_chunk_YWN3WEPN.capabilities)().attrs.node;
+        const isLibrary = stanza.getChild("c", import_chunk_5ZNTCJZH.CAPS)?.attrs.node === (0, import_chunk_EU2TAQKI.capabilities)().attrs.node;
         if (!type && (hasLeft || isLibrary)) this.#wake();
         hasLeft = type === "unavailable";
       })
@@ -2100,7 +2100,7 @@ function inSession(call, event) {
       return finish(call, event.lacksRelay ? "no-relay" : "failed", "failed-transport");
   }
 }
-var TIMEOUTS_MS = { calling: import_chunk_YWN3WEPN.RING_MS, connecting: 3e4, reconnecting: 45e3 };
+var TIMEOUTS_MS = { calling: import_chunk_EU2TAQKI.RING_MS, connecting: 3e4, reconnecting: 45e3 };
 var RECONNECT_MS = 2e3;
 function calls(options = {}) {
   return new Calls(options);
@@ -2328,7 +2328,7 @@ var Calls = class {
     if (contacts.seesPresence(peer)) return;
     this.#sharesPresence = true;
     messages.connection?.send(
-      (0, import_chunk_NBNIUYZZ.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_YWN3WEPN.capabilities)(session.features))
+      (0, import_chunk_NBNIUYZZ.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_EU2TAQKI.capabilities)(session.features))
     );
   }
   async #openDevices() {

@@ -19,16 +19,16 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_5ZNTCJZH.ChatError,
-  createChat: () => import_chunk_5I4T4ODT.createChat,
+  createChat: () => import_chunk_F6EC7EHZ.createChat,
   findLinks: () => findLinks,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_5I4T4ODT.memoryStore,
+  memoryStore: () => import_chunk_F6EC7EHZ.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_5I4T4ODT = require("./chunk-5I4T4ODT.js");
+var import_chunk_F6EC7EHZ = require("./chunk-F6EC7EHZ.js");
 var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
-var import_chunk_YWN3WEPN = require("./chunk-YWN3WEPN.js");
+var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
 var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
 var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
 var INVISIBLE = String.raw`\xad\u061c\u180e\u200b-\u200f\u202a-\u202e\u2060-\u206f`;
@@ -82,7 +82,7 @@ function findLinks(text) {
 }
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_5I4T4ODT.Connection((0, import_chunk_5I4T4ODT.checkOptions)(options));
+  const connection = new import_chunk_F6EC7EHZ.Connection((0, import_chunk_F6EC7EHZ.checkOptions)(options));
   const host = (0, import_chunk_NBNIUYZZ.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.REGISTER }, content), host);
   try {

@@ -25,9 +25,9 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_5I4T4ODT = require("./chunk-5I4T4ODT.js");
+var import_chunk_F6EC7EHZ = require("./chunk-F6EC7EHZ.js");
 var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
-var import_chunk_YWN3WEPN = require("./chunk-YWN3WEPN.js");
+var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
 var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
 var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
 var import_react = require("react");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_5I4T4ODT.createChat)(
+      chat = (0, import_chunk_F6EC7EHZ.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

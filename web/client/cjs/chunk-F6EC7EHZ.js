@@ -16,16 +16,16 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_5I4T4ODT_exports = {};
-__export(chunk_5I4T4ODT_exports, {
+var chunk_F6EC7EHZ_exports = {};
+__export(chunk_F6EC7EHZ_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_5I4T4ODT_exports);
+module.exports = __toCommonJS(chunk_F6EC7EHZ_exports);
 var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
-var import_chunk_YWN3WEPN = require("./chunk-YWN3WEPN.js");
+var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
 var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
 var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
 var stores = /* @__PURE__ */ new WeakSet();
@@ -498,7 +498,7 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
     (0, import_chunk_NBNIUYZZ.export_xml)("select", { xmlns: import_chunk_5ZNTCJZH.CONVERSATIONS, groups: "all", totals }, items),
     paging
   );
-  const { results, fin } = await (0, import_chunk_YWN3WEPN.collect)(connection, "get", connection.account, () => request);
+  const { results, fin } = await (0, import_chunk_EU2TAQKI.collect)(connection, "get", connection.account, () => request);
   return {
     results,
     isComplete: fin?.attrs.complete !== "false",
@@ -508,9 +508,9 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
   };
 }
 async function readLatest(result, groups) {
-  const row = (0, import_chunk_YWN3WEPN.readRow)(result, groups);
+  const row = (0, import_chunk_EU2TAQKI.readRow)(result, groups);
   try {
-    const [{ record }] = await (0, import_chunk_YWN3WEPN.decryptRows)(groups.cipher, [row], "list");
+    const [{ record }] = await (0, import_chunk_EU2TAQKI.decryptRows)(groups.cipher, [row], "list");
     return record;
   } catch (error) {
     if (error instanceof import_chunk_5ZNTCJZH.ChatError) throw error;
@@ -601,7 +601,7 @@ async function changeFlags(parts, address, change) {
 async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted, row: checked }) {
   const last = unlisted.lastId(group.address);
   if (deleted) {
-    const archive = new import_chunk_YWN3WEPN.Archive(connection, groups, group.address);
+    const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, group.address);
     const row = checked ?? (await archive.page({ before: "", max: 1 }).catch(import_chunk_5ZNTCJZH.ignoreRefusal))?.rows[0];
     const unarchived = group.hasArchive ? {} : { deleted: last };
     const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
@@ -633,16 +633,21 @@ async function storeMarks({ groups }, connection, { address }, changed) {
   groups.setBookmark(address, bookmark);
 }
 var ROWS_MAX = 1e3;
-async function deletePrivate(parts, chats) {
-  for (const { address, seen } of chats) {
-    await deleteSeen(parts, address, seen).catch((error) => {
+async function deletePrivate(parts, group, known2, askedAt) {
+  const { session, groups } = parts;
+  if (!groups.find(group)) return;
+  const connection = await session.connected();
+  const archived = await (0, import_chunk_EU2TAQKI.privatePeers)(connection, groups, group).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  for (const address of /* @__PURE__ */ new Set([...known2.keys(), ...archived ?? []])) {
+    const seen = known2.get(address);
+    await deleteSeen(parts, address, seen ?? [], seen ? void 0 : askedAt).catch((error) => {
       if (!["conflict", "bad-request"].includes(error.code)) throw error;
     });
   }
 }
-async function deleteSeen(parts, address, seen) {
+async function deleteSeen(parts, address, seen, seenUntil) {
   const { session, entries, unlisted } = parts;
-  const since = entries.all ? -Infinity : session.clock.now();
+  const since = seenUntil ?? (entries.all ? -Infinity : session.clock.now());
   const keys = new Set(seen.map(({ key }) => key));
   const ids = new Set(seen.flatMap((message) => message.ids.stanza ?? []));
   const isNew = (message) => message && message.time > since && !(message.retracted || (0, import_chunk_NBNIUYZZ.isEvent)(message)) && !(keys.has(message.key) || ids.has(message.ids.stanza ?? ""));
@@ -662,11 +667,11 @@ async function archivedAfter({ groups }, connection, address, ids, since) {
     if (seen2 === "" || seen2 && ids.has(seen2)) return { later: [], seen: seen2 };
   }
   if (group?.membership === "removed") return { later: [] };
-  const found = await new import_chunk_YWN3WEPN.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const found = await new import_chunk_EU2TAQKI.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
   if (!found) return { later: [] };
   const row = found.rows.at(-1);
   const seen = group?.isLocal === false ? void 0 : row?.id ?? "";
-  return { later: fold((0, import_chunk_YWN3WEPN.recordsOf)(found.rows), { hasOlder: true }), seen, row };
+  return { later: fold((0, import_chunk_EU2TAQKI.recordsOf)(found.rows), { hasOlder: true }), seen, row };
 }
 var CLOCK_ERROR_MS = 1e4;
 function furthest(message, known2, isPosition) {
@@ -701,7 +706,7 @@ async function laterChanges(archive, records, last) {
       const ids = new Set(versions.flatMap(idsOf));
       const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
       if (!page) return changes;
-      const found = (0, import_chunk_YWN3WEPN.recordsOf)(page.rows);
+      const found = (0, import_chunk_EU2TAQKI.recordsOf)(page.rows);
       changes.push(...found);
       if (page.isComplete) break;
       versions.push(...found.filter(isMessage));
@@ -947,7 +952,7 @@ var Timeline = class {
     if (group?.isGone && group.membership === "removed")
       throw new import_chunk_5ZNTCJZH.ChatError("gone", "The group has been deleted.");
     if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
-    return new import_chunk_YWN3WEPN.Archive(connection, this.#parts.groups, this.#address, {
+    return new import_chunk_EU2TAQKI.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
       withReaders: true
     });
@@ -1073,11 +1078,11 @@ var Timeline = class {
   /** @param {Archive} archive @param {'hasOlder' | 'hasNewer'} side */
   async #extend(archive, side) {
     const isOlder = side === "hasOlder";
-    const isEnough = (messages) => messages >= STEP_MESSAGES && (0, import_chunk_YWN3WEPN.recordsOf)(this.#rows).some(import_chunk_NBNIUYZZ.isWritten);
-    for (let pages = 0, messages = 0; pages < import_chunk_YWN3WEPN.STEP_PAGES_MAX && !isEnough(messages); pages++) {
+    const isEnough = (messages) => messages >= STEP_MESSAGES && (0, import_chunk_EU2TAQKI.recordsOf)(this.#rows).some(import_chunk_NBNIUYZZ.isWritten);
+    for (let pages = 0, messages = 0; pages < import_chunk_EU2TAQKI.STEP_PAGES_MAX && !isEnough(messages); pages++) {
       const query = isOlder ? { before: this.#rows[0]?.id ?? "", asksAboutHidden: true } : { after: this.#rows.at(-1)?.id };
       const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
-      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_YWN3WEPN.PAGE_ROWS : import_chunk_YWN3WEPN.PAGE_ROWS_MAX;
+      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_EU2TAQKI.PAGE_ROWS : import_chunk_EU2TAQKI.PAGE_ROWS_MAX;
       const page = await archive.page({ ...query, max });
       const { rows, readers, isComplete, hiddenHistory } = page;
       if (isOlder && (hiddenHistory || this.#window.hiddenHistory))
@@ -1087,7 +1092,7 @@ var Timeline = class {
       this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
       this.#window[side] = !isComplete;
       if (isComplete) return;
-      messages += (0, import_chunk_YWN3WEPN.recordsOf)(rows).filter(
+      messages += (0, import_chunk_EU2TAQKI.recordsOf)(rows).filter(
         (record) => this.#onlyFiles ? hasFile(record) : record.kind === "message" && !record.target
       ).length;
     }
@@ -1095,7 +1100,7 @@ var Timeline = class {
   /** @param {Row[]} rows */
   #noteMissed(rows) {
     const live = new Set(this.#live.map((record) => record.ids.stanza));
-    this.#parts.feed.noteMissed((0, import_chunk_YWN3WEPN.recordsOf)(rows.filter((row) => !live.has(row.id))));
+    this.#parts.feed.noteMissed((0, import_chunk_EU2TAQKI.recordsOf)(rows.filter((row) => !live.has(row.id))));
   }
   /** @param {Archive} archive */
   async #loadChanges(archive) {
@@ -1103,13 +1108,13 @@ var Timeline = class {
       return;
     const { records, covered } = this.#later;
     const rows = this.#rows.filter((row) => !covered.has(row));
-    records.push(...await laterChanges(archive, (0, import_chunk_YWN3WEPN.recordsOf)(rows), this.#rows.at(-1)?.id));
+    records.push(...await laterChanges(archive, (0, import_chunk_EU2TAQKI.recordsOf)(rows), this.#rows.at(-1)?.id));
     records.sort((one, other) => one.time - other.time);
     for (const row of rows) covered.add(row);
   }
   #publish() {
     const { feed, outbox } = this.#parts;
-    const archived = (0, import_chunk_YWN3WEPN.recordsOf)(this.#rows);
+    const archived = (0, import_chunk_EU2TAQKI.recordsOf)(this.#rows);
     const unarchived = feed.unarchived(this.#address);
     const unsent = (0, import_chunk_NBNIUYZZ.reuse)(
       this.#unsent.get(),
@@ -1205,12 +1210,12 @@ async function firstUnread({ session, groups, markers }, address) {
     groups.find(address)?.ready(connection).catch(import_chunk_5ZNTCJZH.ignoreRefusal),
     markers.loadPosition(connection, address)
   ]);
-  const archive = new import_chunk_YWN3WEPN.Archive(connection, groups, address);
+  const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, address);
   const marked = /* @__PURE__ */ new Set();
   let first;
   for (let pages = 0, before = ""; pages < PAGES_MAX2; pages++) {
-    const { rows, isComplete } = await archive.page({ before, max: import_chunk_YWN3WEPN.PAGE_ROWS_MAX });
-    for (const record of (0, import_chunk_YWN3WEPN.recordsOf)(rows).reverse()) {
+    const { rows, isComplete } = await archive.page({ before, max: import_chunk_EU2TAQKI.PAGE_ROWS_MAX });
+    for (const record of (0, import_chunk_EU2TAQKI.recordsOf)(rows).reverse()) {
       if (record.kind === "event" && record.event?.address === session.account) return first;
       if (record.kind === "read" && record.author === import_chunk_NBNIUYZZ.OWN) marked.add(record.target);
       if (record.kind !== "message" || record.target || record.content.sources) continue;
@@ -1484,9 +1489,12 @@ var Conversation = class {
     await this.#flags.set(this.address, Object.fromEntries(given));
   }
   async delete() {
-    const { outbox, unlisted } = this.#parts;
+    const { session, outbox, unlisted } = this.#parts;
+    const askedAt = session.clock.now();
     const summary = this.#flags.summaries.get()?.find(({ address }) => address === this.address);
-    const privateChats = unlisted.addresses().filter((address) => (0, import_chunk_NBNIUYZZ.resourceOf)(address) && (0, import_chunk_NBNIUYZZ.bare)(address) === this.address).map((address) => ({ address, seen: unlisted.messages(address) }));
+    const privateChats = new Map(
+      unlisted.addresses().filter((address) => (0, import_chunk_NBNIUYZZ.resourceOf)(address) && (0, import_chunk_NBNIUYZZ.bare)(address) === this.address).map((address) => [address, unlisted.messages(address)])
+    );
     const unsent = fold(outbox.records(this.address), { hasOlder: true });
     const seen = [summary?.latest ?? [], unsent, ...this.#listed(), ...this.#shown()].flat();
     const failed = outbox.entries.get().flatMap(({ id, failure }) => failure ? id : []);
@@ -1496,7 +1504,7 @@ var Conversation = class {
       ({ id, to, failure }) => to === this.address && Boolean(failure) && failed.includes(id)
     );
     if (draft && draft === this.draft.get()) await this.setDraft("");
-    await deletePrivate(this.#parts, privateChats);
+    await deletePrivate(this.#parts, this.address, privateChats, askedAt);
   }
   /** @param {string} text @param {Pick<api.Content, 'mentions'>} options */
   setDraft(text, { mentions } = {}) {
@@ -1713,7 +1721,7 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_YWN3WEPN.describe)(connection, (0, import_chunk_NBNIUYZZ.normalise)(address));
+    const info = await (0, import_chunk_EU2TAQKI.describe)(connection, (0, import_chunk_NBNIUYZZ.normalise)(address));
     if (!info.features.includes(import_chunk_5ZNTCJZH.MUC)) throw (0, import_chunk_5ZNTCJZH.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
@@ -1770,7 +1778,7 @@ var GroupActions = class {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
         refusal = (0, import_chunk_5ZNTCJZH.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_YWN3WEPN.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_EU2TAQKI.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1821,7 +1829,7 @@ var GroupActions = class {
   /** @param {string} address */
   async isHistoryHidden(address) {
     const connection = await this.#session.connected();
-    return (await (0, import_chunk_YWN3WEPN.describe)(connection, (0, import_chunk_NBNIUYZZ.normalise)(address))).hidesHistory;
+    return (await (0, import_chunk_EU2TAQKI.describe)(connection, (0, import_chunk_NBNIUYZZ.normalise)(address))).hidesHistory;
   }
   /** @param {string} address @param {boolean} isHidden */
   async setHistoryHidden(address, isHidden) {
@@ -2173,7 +2181,7 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    const info = await (0, import_chunk_YWN3WEPN.describe)(connection, this.address);
+    const info = await (0, import_chunk_EU2TAQKI.describe)(connection, this.address);
     const { info: before, showsAddresses, hidesNames } = this;
     this.info = info;
     if (before && !showsAddresses && this.showsAddresses && !this.isSubscribed)
@@ -2590,7 +2598,7 @@ var Groups = class {
     const { storage, services } = this.#session;
     for (const { group, isMember: known2 } of storage.invitations.get()) {
       if (known2 !== void 0 || (0, import_chunk_NBNIUYZZ.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_YWN3WEPN.describe)(connection, group).catch(import_chunk_5ZNTCJZH.ignoreRefusal) ?? {};
+      const { name, features = [] } = await (0, import_chunk_EU2TAQKI.describe)(connection, group).catch(import_chunk_5ZNTCJZH.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -2701,7 +2709,7 @@ function questionFor(group) {
 async function readArchivedInvitation(connection, group) {
   const filter = (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: import_chunk_5ZNTCJZH.MAM, with: group });
   const paging = (0, import_chunk_NBNIUYZZ.export_xml)("set", { xmlns: import_chunk_5ZNTCJZH.RSM }, (0, import_chunk_NBNIUYZZ.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_NBNIUYZZ.export_xml)("before"));
-  const page = await (0, import_chunk_YWN3WEPN.collect)(
+  const page = await (0, import_chunk_EU2TAQKI.collect)(
     connection,
     "set",
     connection.account,
@@ -4431,12 +4439,12 @@ var Unlisted = class {
   /** @param {Connection} connection @param {string} address */
   async #readArchive(connection, address) {
     const covered = new Set(this.#records(address));
-    const { rows } = await new import_chunk_YWN3WEPN.Archive(connection, this.#parts.groups, address).page({
+    const { rows } = await new import_chunk_EU2TAQKI.Archive(connection, this.#parts.groups, address).page({
       before: "",
       max: UNREAD_MAX
     });
     this.#set(address, [
-      ...(0, import_chunk_YWN3WEPN.recordsOf)(rows),
+      ...(0, import_chunk_EU2TAQKI.recordsOf)(rows),
       ...this.#records(address).filter((record) => !covered.has(record))
     ]);
   }
@@ -4998,7 +5006,7 @@ var Search = class {
       { address: conversation },
       ...others.map(({ address }) => ({ address, mayRefuse: true }))
     ].map((archive) => ({ ...archive, before: "", rows: /* @__PURE__ */ new Map(), changes: [] }));
-    return findOnServer(this.#parts, words, archives, import_chunk_YWN3WEPN.PAGE_ROWS);
+    return findOnServer(this.#parts, words, archives, import_chunk_EU2TAQKI.PAGE_ROWS);
   }
   /** @param {Connection} connection @param {string} words @param {string} address */
   async #findOnDevice(connection, words, address) {
@@ -5008,7 +5016,7 @@ var Search = class {
     if (group?.hasArchive === false)
       return { messages: matches(feed.unarchived(address), words, true) };
     const known2 = this.#loaded?.address === address ? this.#loaded : void 0;
-    const archive = new import_chunk_YWN3WEPN.Archive(connection, groups, address);
+    const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, address);
     const newest = await archive.backTo(
       ({ id }) => id === known2?.rows.at(-1)?.id,
       ON_DEVICE_ROWS
@@ -5018,18 +5026,18 @@ var Search = class {
     const rows = all.slice(-ON_DEVICE_ROWS);
     const isComplete = (continued ?? newest).isComplete && rows.length === all.length;
     this.#loaded = { address, rows, isComplete };
-    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_YWN3WEPN.PAGE_ROWS);
+    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_EU2TAQKI.PAGE_ROWS);
   }
 };
 function resultsAmong(parts, words, loaded, limit) {
   const { address, rows, isComplete } = loaded;
-  const found = matches((0, import_chunk_YWN3WEPN.recordsOf)(rows), words, true);
+  const found = matches((0, import_chunk_EU2TAQKI.recordsOf)(rows), words, true);
   async function loadOlder() {
-    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_YWN3WEPN.PAGE_ROWS);
-    const archive = new import_chunk_YWN3WEPN.Archive(await parts.session.connected(), parts.groups, address);
+    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_EU2TAQKI.PAGE_ROWS);
+    const archive = new import_chunk_EU2TAQKI.Archive(await parts.session.connected(), parts.groups, address);
     const older = await archive.backTo(() => false, ON_DEVICE_ROWS, rows[0].id);
     const extended = { address, rows: [...older.rows, ...rows], isComplete: older.isComplete };
-    return resultsAmong(parts, words, extended, found.length + import_chunk_YWN3WEPN.PAGE_ROWS);
+    return resultsAmong(parts, words, extended, found.length + import_chunk_EU2TAQKI.PAGE_ROWS);
   }
   const hasOlder = found.length > limit || !isComplete;
   return { messages: found.slice(0, limit), ...hasOlder && { loadOlder } };
@@ -5050,19 +5058,19 @@ async function findOnServer(parts, words, earlier, limit) {
   const archives = await Promise.all(
     earlier.map((progress) => searchFurther(parts, connection, words, progress))
   );
-  const records = (0, import_chunk_YWN3WEPN.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
+  const records = (0, import_chunk_EU2TAQKI.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
   records.sort((one, other) => one.time - other.time);
   const changes = archives.flatMap((archive) => archive.changes);
   const addresses = new Set(records.map((record) => record.conversation));
   const found = [...addresses].flatMap((address) => resultsIn(address, records, changes, words)).sort((one, other) => other.time - one.time);
   const hasOlder = found.length > limit || archives.some(({ before }) => before !== void 0);
   const messages = found.slice(0, limit);
-  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_YWN3WEPN.PAGE_ROWS);
+  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_EU2TAQKI.PAGE_ROWS);
   return { messages, ...hasOlder && { loadOlder } };
 }
 async function searchFurther({ groups }, connection, words, progress) {
   const { address, mayRefuse } = progress;
-  const archive = new import_chunk_YWN3WEPN.Archive(connection, groups, address);
+  const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, address);
   const rows = new Map(progress.rows);
   let added = [];
   let { before } = progress;
@@ -5072,9 +5080,9 @@ async function searchFurther({ groups }, connection, words, progress) {
     before = page?.olderBefore;
     added = [...page?.rows.filter(({ id }) => !rows.has(id)) ?? [], ...added];
     for (const row of added) rows.set(row.id, row);
-    if (added.length >= import_chunk_YWN3WEPN.PAGE_ROWS) break;
+    if (added.length >= import_chunk_EU2TAQKI.PAGE_ROWS) break;
   }
-  const records = (0, import_chunk_YWN3WEPN.recordsOf)(added).sort((one, other) => one.time - other.time);
+  const records = (0, import_chunk_EU2TAQKI.recordsOf)(added).sort((one, other) => one.time - other.time);
   const later = await laterChanges(archive, records, records[0]?.ids.stanza);
   return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
@@ -5294,7 +5302,7 @@ var CHUNK_BYTES = 65536;
 var failedSlots = /* @__PURE__ */ new WeakMap();
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
-  (0, import_chunk_YWN3WEPN.assertCipher)(session, entry);
+  (0, import_chunk_EU2TAQKI.assertCipher)(session, entry);
   let cancelBeat = () => {
   };
   let beatAt = performance.now();
@@ -5659,13 +5667,13 @@ var Sender = class {
     const { groups, session } = this.#parts;
     const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
     await group?.ready(connection);
-    const archive = new import_chunk_YWN3WEPN.Archive(connection, groups, entry.to);
+    const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, entry.to);
     if (entry.attempt && await this.#wasStored(connection, archive, entry, entry.attempt))
       return;
     const { reply } = entry;
     const isPrivate = reply && group?.mayBePrivate({ ...reply, nickname: (0, import_chunk_NBNIUYZZ.resourceOf)(reply.to ?? "") });
     const content = isPrivate ? { ...entry, reply: { id: reply.id, text: "" } } : entry;
-    const stanza = await (0, import_chunk_YWN3WEPN.stanzaFor)(session, connection, content, Boolean(group));
+    const stanza = await (0, import_chunk_EU2TAQKI.stanzaFor)(session, connection, content, Boolean(group));
     const first = entry.attempt ?? {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
@@ -6486,7 +6494,7 @@ var Strangers = class {
     const { session, groups } = this.#parts;
     const connection = await session.connected();
     if (this.#searches.size >= SEARCHED_MAX) this.#searches.clear();
-    const search = this.#searches.get(address) ?? new import_chunk_YWN3WEPN.Archive(connection, groups, address).rawPage({ before: "", max: import_chunk_YWN3WEPN.PAGE_ROWS_MAX }).then(
+    const search = this.#searches.get(address) ?? new import_chunk_EU2TAQKI.Archive(connection, groups, address).rawPage({ before: "", max: import_chunk_EU2TAQKI.PAGE_ROWS_MAX }).then(
       ({ rows }) => rows.forEach(({ record }) => this.#note(record)),
       import_chunk_5ZNTCJZH.ignoreRefusal
     );
@@ -7124,7 +7132,7 @@ var Session = class {
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** The features that it announces. The other entry points add theirs before the first connection. */
-  features = import_chunk_YWN3WEPN.OWN_FEATURES;
+  features = import_chunk_EU2TAQKI.OWN_FEATURES;
   /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
   handlers = /* @__PURE__ */ new Map();
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -7196,7 +7204,7 @@ var Session = class {
       (0, import_chunk_NBNIUYZZ.export_xml)(
         "presence",
         {},
-        (0, import_chunk_YWN3WEPN.capabilities)(this.features),
+        (0, import_chunk_EU2TAQKI.capabilities)(this.features),
         this.show && (0, import_chunk_NBNIUYZZ.export_xml)("show", {}, this.show)
       )
     );
@@ -7317,7 +7325,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_YWN3WEPN.findServices)(connection);
+    const services = await (0, import_chunk_EU2TAQKI.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -7338,9 +7346,9 @@ var Session = class {
       this.#undecided--;
     }
     const handler = this.handlers.get(request.getChildElements()[0]?.getNS());
-    if (!isKnown) connection.send((0, import_chunk_YWN3WEPN.refusalOf)(request));
+    if (!isKnown) connection.send((0, import_chunk_EU2TAQKI.refusalOf)(request));
     else if (handler) handler(request, connection);
-    else connection.send((0, import_chunk_YWN3WEPN.answerTo)(request, this.account, this.features));
+    else connection.send((0, import_chunk_EU2TAQKI.answerTo)(request, this.account, this.features));
   }
   /** @param {Connection} connection */
   async #start(connection) {
@@ -7413,13 +7421,13 @@ function createChat(options) {
   waitInRemoteGroups(parts, hasPush);
   let loadCalls;
   session.prepare = async () => {
-    loadCalls = (0, import_chunk_YWN3WEPN.followCalls)(parts, await options.calls);
+    loadCalls = (0, import_chunk_EU2TAQKI.followCalls)(parts, await options.calls);
     const extension = (
       /** @type {import('./cipher.js').Extension | undefined} */
       await options.encryption
     );
     session.cipher = await extension?.attach(parts, {
-      Archive: import_chunk_YWN3WEPN.Archive,
+      Archive: import_chunk_EU2TAQKI.Archive,
       ChatError: import_chunk_5ZNTCJZH.ChatError,
       Job: import_chunk_5ZNTCJZH.Job,
       expectReturn: import_chunk_5ZNTCJZH.expectReturn,
@@ -7429,7 +7437,7 @@ function createChat(options) {
       putFile,
       deleteFiles
     });
-    if (!extension) session.lacksCipherFor = await (0, import_chunk_YWN3WEPN.followEncrypted)(session);
+    if (!extension) session.lacksCipherFor = await (0, import_chunk_EU2TAQKI.followEncrypted)(session);
     await session.setFeatures(session.features);
   };
   const conversations = /* @__PURE__ */ new Map();

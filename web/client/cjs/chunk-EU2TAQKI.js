@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_YWN3WEPN_exports = {};
-__export(chunk_YWN3WEPN_exports, {
+var chunk_EU2TAQKI_exports = {};
+__export(chunk_EU2TAQKI_exports, {
   Archive: () => Archive,
   OWN_FEATURES: () => OWN_FEATURES,
   PAGE_ROWS: () => PAGE_ROWS,
@@ -33,12 +33,13 @@ __export(chunk_YWN3WEPN_exports, {
   findServices: () => findServices,
   followCalls: () => followCalls,
   followEncrypted: () => followEncrypted,
+  privatePeers: () => privatePeers,
   readRow: () => readRow,
   recordsOf: () => recordsOf,
   refusalOf: () => refusalOf,
   stanzaFor: () => stanzaFor
 });
-module.exports = __toCommonJS(chunk_YWN3WEPN_exports);
+module.exports = __toCommonJS(chunk_EU2TAQKI_exports);
 var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
 var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
 var FEATURES = [
@@ -298,6 +299,26 @@ var Archive = class {
     return !isIn("never") && (isIn("always") || rule === "always" || rule === "roster" && isContact);
   }
 };
+async function privatePeers(connection, reader, group) {
+  const peers = /* @__PURE__ */ new Set();
+  for (let after = ""; ; ) {
+    const filter = (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: import_chunk_5ZNTCJZH.MAM, with: group });
+    const max = (0, import_chunk_NBNIUYZZ.export_xml)("max", {}, String(PAGE_ROWS_MAX));
+    const paging = (0, import_chunk_NBNIUYZZ.export_xml)("set", { xmlns: import_chunk_5ZNTCJZH.RSM }, max, after !== "" && (0, import_chunk_NBNIUYZZ.export_xml)("after", {}, after));
+    const { results, fin } = await collect(
+      connection,
+      "set",
+      connection.account,
+      (queryid) => (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.MAM, queryid }, filter, paging)
+    ).catch(import_chunk_5ZNTCJZH.expectReturn);
+    const rows = results.map((result) => readRow(result, reader));
+    for (const { conversation } of recordsOf(rows))
+      if (conversation !== group && (0, import_chunk_NBNIUYZZ.bare)(conversation) === group) peers.add(conversation);
+    const last = rows.at(-1)?.id;
+    if (!last || last === after || (0, import_chunk_NBNIUYZZ.isTrue)(fin?.attrs.complete)) return [...peers];
+    after = last;
+  }
+}
 var recordsOf = (rows) => rows.map((row) => row.record).filter((record) => record !== void 0);
 var RING_MS = 6e4;
 var FEATURES_WITH_CALLS = {
