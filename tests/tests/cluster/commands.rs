@@ -14,6 +14,7 @@ use tokio::task::block_in_place;
 
 use super::homes::{pin, users_at};
 use crate::commands::{ad_hoc, log_in, logged, pages, refused, run, trace};
+use crate::waiting::until;
 
 const ROOM: &str = "team@conference.localhost";
 
@@ -194,20 +195,22 @@ async fn all_members_restart_and_one_is_drained_by_name() -> Result<()> {
     Ok(())
 }
 
-/// Needs `EIDER_OLDER`, with which the second member would show outsiders the room's past.
+/// With `EIDER_OLDER`, the second member would show outsiders the room's past.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_room_is_opened_beside_an_older_member() -> Result<()> {
+async fn a_room_is_opened_unless_a_member_is_older() -> Result<()> {
     const REASON: &str = "upgrade is finished";
-    if older_binary().is_none() {
-        return Ok(());
-    }
-
     let cluster = Cluster::start(2, "")?;
     let server = &*cluster.members[0];
     server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
     pin(&cluster, ROOM, 0).await?;
     let create = format!("room create {ROOM} enablelogging=0 --owner anna@localhost");
     run(server, &create, "").await?;
+    if older_binary().is_none() {
+        // The members need a moment to learn each other's versions.
+        let opening = format!("room set {ROOM} membersonly=0 enablelogging=1");
+        let is_opened = async || Ok(run(server, &opening, "").await.is_ok());
+        return until("the room is opened", is_opened).await;
+    }
 
     for change in ["membersonly=0", "enablelogging=1"] {
         refused(server, &format!("room set {ROOM} {change}"), REASON).await?;
