@@ -237,7 +237,10 @@ async fn correct_old_data(storage: &dyn Storage, config: &Config, peers: &Peers)
             old_retractions::apply(storage, config).await
         };
         let corrected = corrected.await.map(|()| 0);
-        rows_or_warn("correcting earlier links, bookmarks and retractions", corrected);
+        rows_or_warn(
+            "correcting earlier links, bookmarks and retractions",
+            corrected,
+        );
     }
     rows_or_warn("withdrawing earlier listings in the user search", withdrawn);
 }
