@@ -184,6 +184,22 @@ impl Room {
         }
     }
 
+    /// The outcome for a message that is no longer stored. The room cannot check its author, and so cannot retract it in its own
+    /// name. Passing on the retraction of an anonymous message would reveal that author.
+    fn without_message(
+        &self,
+        retraction: &Retraction,
+        position: Position,
+    ) -> Result<Lookup, StanzaError> {
+        let was_anonymous =
+            self.config.anonymity_changes > 0 && position.0 <= self.config.anonymous_up_to;
+        if was_anonymous && !retraction.is_moderated {
+            let text = "the room no longer stores this anonymous message, so a retraction would reveal its author";
+            return Err(refuse(StanzaCondition::ItemNotFound, text));
+        }
+        Ok(Lookup::Found(Redaction::default()))
+    }
+
     /// Replaces the retracted messages in the history too.
     pub(crate) fn replace_in_history(&mut self, redaction: &Redaction) {
         for id in &redaction.ids {
@@ -397,7 +413,7 @@ impl Task {
         // The history may still contain a message that was deleted from the archive.
         let message = stored.or_else(|| room.history.find(&room.jid, &retraction.id).cloned());
         let Some(message) = message else {
-            return Ok(Lookup::Found(Redaction::default()));
+            return room.without_message(retraction, position);
         };
         let account = &retraction.input.from.bare;
         let own = room.occupant_id(account);
