@@ -78,6 +78,11 @@ fn has_expired(
         .iter()
         .filter(|client| is_same_client(&client.resource, resource));
     own.max_by_key(|client| client.last_seen)
-        .and_then(|client| Some((client.last_seen, client.token_expiry?)))
+        .and_then(|client| {
+            Some((
+                client.last_seen,
+                ClientRecord::issued_expiry(client.token_expiry?),
+            ))
+        })
         .is_some_and(|(seen, expiry)| seen < before || (seen..now).contains(&expiry))
 }

@@ -32,6 +32,14 @@ pub struct ClientRecord {
     pub password_tag: Option<i64>,
 }
 
+impl ClientRecord {
+    /// The expiry with which a token was issued. A new password in an account source negates the stored one. The token has then
+    /// expired for every version, but can still be derived, so that its holder learns of a later logout.
+    pub fn issued_expiry(stored: Timestamp) -> Timestamp {
+        Timestamp(stored.0.saturating_abs())
+    }
+}
+
 /// How many logouts are remembered for one account.
 const LOGOUTS_MAX: u32 = 100;
 

@@ -25,11 +25,16 @@ pub trait SourceHistory: Sql {
         at: Timestamp,
         events: &[HookEvent],
     ) -> Result<bool, Error> {
+        // Version 0.6.0 ignores `logins_ended_at`. See `ClientRecord::issued_expiry`.
+        let sql = "UPDATE client SET token_expiry = -token_expiry, previous_expiry = -abs(previous_expiry)
+                   WHERE account = $1 AND token_expiry > 0
+                   AND EXISTS (SELECT 1 FROM account a WHERE a.id = $1 AND a.source_password_at < $2)";
+        let end_tokens = statement!(sql, account, at);
         let sql = "UPDATE account SET source_password_at = $2, logins_ended_at = $2, device_passwords = $3
                    WHERE id = $1 AND source_password_at < $2";
         let update = statement!(sql, account, at, crate::device_passwords::encode(&[]));
         Ok(self
-            .transact(Transaction::of([update]).with_events(events))
+            .transact(Transaction::of([end_tokens, update]).with_events(events))
             .await?
             > 0)
     }

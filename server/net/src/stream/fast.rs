@@ -221,7 +221,8 @@ impl Negotiation<'_> {
         let mut proved = Vec::new();
         for (position, key) in self.parts.keys.token_keys().iter().enumerate() {
             proved.extend(expiries.into_iter().flatten().filter_map(|expiry| {
-                let token = key.token(account, client, Mechanism::Token(binding), expiry);
+                let issued = ClientRecord::issued_expiry(expiry);
+                let token = key.token(account, client, Mechanism::Token(binding), issued);
                 let answer = proof.verify(&token, channel?)?;
                 Some(ProvedToken {
                     expiry,

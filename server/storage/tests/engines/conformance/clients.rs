@@ -154,6 +154,9 @@ pub async fn a_source_ends_logins_only_with_a_later_time(bench: &mut Bench) {
     s.device_passwords_swap(alice, &[], &[device_password(1)])
         .await
         .unwrap();
+    let mut phone = client("phone", 1);
+    phone.previous_expiry = Some(at_second(98));
+    s.client_add(alice, &phone, 2).await.unwrap();
     assert!(!ends(5).await);
     for second in [5, 9] {
         s.account_first_password_time(alice, at_second(second))
@@ -162,7 +165,15 @@ pub async fn a_source_ends_logins_only_with_a_later_time(bench: &mut Bench) {
     }
     assert!(!ends(4).await && !ends(5).await);
     assert_eq!(login().await.device_passwords.len(), 1);
+    assert_eq!(s.client_get(alice, "phone").await.unwrap(), Some(phone));
     assert!(ends(6).await);
+    // Version 0.6.0 sees expired tokens, and a later logout can still derive them.
+    let ended = s.client_get(alice, "phone").await.unwrap().unwrap();
+    for (stored, issued) in [(ended.token_expiry, 99), (ended.previous_expiry, 98)] {
+        let stored = stored.unwrap();
+        assert!(stored.0 < 0);
+        assert_eq!(ClientRecord::issued_expiry(stored), at_second(issued));
+    }
     assert!(login().await.device_passwords.is_empty());
     assert_eq!(login().await.status.logins_ended_at, Some(at_second(6)));
 
