@@ -2,6 +2,9 @@
 //!
 //! The audit log has one entry for a run. An entry for each batch or file would push all others out of it.
 
+use std::time::{Duration, Instant};
+
+use eider_core::peers::FeatureLevel;
 use eider_import::record::{HeldName, Kind, Record, Upload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -9,7 +12,11 @@ use serde_json::{Value, json};
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::groups::other_rooms;
 use crate::migration::import;
-use crate::protocol::Failure;
+use crate::protocol::{Failure, FailureKind};
+
+/// How long an import waits for the members' feature level, which a cluster learns only after it has started.
+const LEVEL_TIMEOUT: Duration = Duration::from_secs(5);
+const LEVEL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ImportStart>(),
@@ -133,8 +140,28 @@ impl Operation for ImportStart {
     audit!(path, host, recreate);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let accounts = context.accounts();
+        let is_upgraded = || accounts.sessions.peers.all_support(FeatureLevel::V0_7);
+        require_upgrade(is_upgraded, LEVEL_TIMEOUT).await?;
         Ok(import::note_hosts(context.storage(), &self.hosts).await?)
     }
+}
+
+/// Each account and room is stored by its home, and an older member would drop privacy settings that it does not know.
+async fn require_upgrade(
+    is_upgraded: impl Fn() -> bool + Send,
+    timeout: Duration,
+) -> Result<(), Failure> {
+    let deadline = Instant::now() + timeout;
+    while !is_upgraded() {
+        if Instant::now() >= deadline {
+            let what = "cannot import while a member may run an older version, which would lose privacy settings";
+            let hint = "upgrade and start all members of the cluster, and run the command again";
+            return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+        }
+        tokio::time::sleep(LEVEL_POLL_INTERVAL).await;
+    }
+    Ok(())
 }
 
 impl Operation for ImportBatch {
@@ -309,4 +336,24 @@ pub struct ImportSkip {
 /// The entry that stands for a group's member in [`ImportGroupMark`].
 pub fn member_entry(jid: &str) -> String {
     format!("member {jid}")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_import_waits_for_the_feature_level_and_refuses_an_older_one() {
+        assert!(require_upgrade(|| false, Duration::ZERO).await.is_err());
+
+        let is_known = AtomicBool::new(false);
+        let from_second_call = || is_known.swap(true, Ordering::Relaxed);
+        assert!(
+            require_upgrade(from_second_call, LEVEL_TIMEOUT)
+                .await
+                .is_ok()
+        );
+    }
 }
