@@ -330,6 +330,36 @@ describe("encryption", { concurrency: 3 }, () => {
     assert.ok((await bert.sees(anna, "from a new device")).encryption);
   });
 
+  test("a new device without encryption sends nothing in the clear to a marked chat, unless the user agrees", async (t) => {
+    const [anna, bert, carl] = await people(t, "anna", "bert", "carl");
+    await anna.omemo.setEncrypted(bert.address, true);
+    await eventually(() => isMarked(anna));
+    const phone = await deviceOf(t, { server, address: anna.address });
+    const isRefused = (to) =>
+      assert.rejects(phone.with(to).send({ text: "secret" }, { waitUntilStored: true }), {
+        code: "cannot-encrypt",
+      });
+    await isRefused(bert);
+    await phone.say(carl, "not yet marked");
+
+    const CHANGE = /<(publish|retract) node=.urn:eider:omemo-conversations:0/;
+    // A later message from the same device arrives after the notification.
+    async function choose(isEncrypted) {
+      const published = anna.sent.length;
+      await anna.omemo.setEncrypted(carl.address, isEncrypted);
+      await eventually(() => anna.sent.slice(published).some((frame) => CHANGE.test(frame)));
+      await anna.say(anna, `chosen: ${isEncrypted}`);
+      await phone.sees(anna, `chosen: ${isEncrypted}`);
+    }
+    await choose(true);
+    await isRefused(carl);
+    assert.ok(!phone.sent.join().includes("secret"));
+    await phone.with(carl).send({ text: "agreed" }, { mayBeUnencrypted: true });
+    await carl.sees(anna, "agreed");
+    await choose(false);
+    await phone.say(carl, "no longer marked");
+  });
+
   test("a choice is shared after a crash, and an old mark does not undo turning encryption off", async (t) => {
     const [anna, bert] = await people(t, "anna", "bert");
     const reloaded = reloadAfterWrite(anna, (key) => key.endsWith("/conversations"));

@@ -9,7 +9,6 @@ import { DEVICE_LIST, Directory } from './directory.js';
 import { EmptyMessages } from './empty-messages.js';
 import { decryptFile, encryptFile } from './files.js';
 import { History } from './history.js';
-import { MARKS } from './marks.js';
 import { OwnDevice } from './own-device.js';
 import { People } from './people.js';
 import { Picomemo } from './picomemo.js';
@@ -40,9 +39,9 @@ import { openVault } from './vault.js';
  * @typedef {{people: People, own: OwnDevice, conversations: Conversations, history: History}} Shared
  */
 
-/** The library's features and the interest in device lists and marks, with their hash (XEP-0115 §5.1). @param {string[]} own */
+/** The library's features and the interest in device lists, with their hash (XEP-0115 §5.1). @param {string[]} own */
 async function features(own) {
-    const names = [...own, `${DEVICE_LIST}+notify`, `${MARKS}+notify`].sort();
+    const names = [...own, `${DEVICE_LIST}+notify`].sort();
     const hash = await crypto.subtle.digest(
         'SHA-1',
         utf8(['client/web//', ...names, ''].join('<')),

@@ -2,12 +2,11 @@
 // There is no mark for "off", so the server cannot turn encryption off.
 
 import { eventOf, publishPrivate, pubsub, readPrivate } from '../src/protocol/items.js';
+import { EIDER_OMEMO_MARKS as MARKS } from '../src/protocol/ns.js';
 import { xml } from '../vendor/xmpp.js';
 
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { Element } from '../vendor/xmpp.js' */
-
-export const MARKS = 'urn:eider:omemo-conversations:0';
 
 /** @param {Element | undefined} item */
 const sinceOf = (item) => Number(item?.getChild('encrypted', MARKS)?.attrs.since) || undefined;

@@ -39,7 +39,7 @@ export const FEATURES_WITH_CALLS = {
         'urn:ietf:rfc:5576',
         'urn:ietf:rfc:5888',
     ].sort(),
-    hash: '6uwwXl3mrOx9aB0YdP/PehHBmqM=',
+    hash: 'YAkvcCV+23J7tl7NhMKry2F3DGk=',
 };
 
 /** @param {Partial<CallMessage>} message @returns {message is CallMessage} */

@@ -1,8 +1,11 @@
 // What the library asks of end-to-end encryption. That is a separate entry point, which no other module imports.
 
+import { xml } from '../vendor/xmpp.js';
 import { ChatError } from './errors.js';
 import { isEncryptedUrl } from './messages/files.js';
 import { compose } from './outbox/compose.js';
+import { eventOf, itemsOf, pubsub } from './protocol/items.js';
+import * as ns from './protocol/ns.js';
 
 /** @import { Element } from '../vendor/xmpp.js' */
 /** @import { MessageRecord } from './messages/record.js' */
@@ -56,14 +59,36 @@ export function decryptRows(cipher, rows, source = 'archive') {
     );
 }
 
+/** The conversations that the user has encrypted on any device. omemo/marks.js writes them. @param {Session} session */
+function followMarks(session) {
+    const node = ns.EIDER_OMEMO_MARKS;
+    /** @type {Set<string | undefined>} */
+    let marked = new Set();
+    session.loaders.push(async (connection) => {
+        const items = await itemsOf(connection.request('get', pubsub(xml('items', { node }))));
+        marked = new Set(items.map(({ attrs }) => attrs.id));
+    });
+    session.stanzas.on((stanza) => {
+        if (!session.isFromAccount(stanza)) return;
+        for (const change of eventOf(stanza, node)?.getChildElements() ?? []) {
+            if (change.is('item')) marked.add(change.attrs.id);
+            else marked.delete(change.attrs.id);
+        }
+    });
+    return (/** @type {string} */ address) => marked.has(address);
+}
+
 /**
- * For a client without encryption: the conversations that an earlier start or another tab encrypts. omemo/vault.js writes them.
+ * For a client without encryption: the marked conversations, and those that an earlier start or another tab encrypts.
+ * omemo/vault.js writes the latter.
  * @param {Session} session
  */
-export async function followEncrypted({ storage }) {
+export async function followEncrypted(session) {
+    const isMarked = followMarks(session);
     const none = /** @type {import('../omemo.js').EncryptedConversation[]} */ ([]);
-    const stored = await storage.add('omemo/conversations', none).catch(console.error);
+    const stored = await session.storage.add('omemo/conversations', none).catch(console.error);
     return (/** @type {string} */ address) =>
+        isMarked(address) ||
         Boolean(stored?.get().some((one) => one.address === address && one.isEncrypted));
 }
 

@@ -63,7 +63,7 @@ export class Session {
     handlers = new Map();
     /** @type {import('./cipher.js').Cipher | undefined} */
     cipher;
-    /** Without a cipher: whether the store has a conversation as encrypted. @type {((address: string) => boolean) | undefined} */
+    /** Without a cipher: whether a conversation is known to be encrypted. @type {((address: string) => boolean) | undefined} */
     lacksCipherFor;
     /** `createChat` sets it at once. @type {import('./people/strangers.js').Strangers} */
     strangers = /** @type {never} */ (undefined);

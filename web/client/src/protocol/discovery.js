@@ -25,10 +25,11 @@ const FEATURES = [
     ns.RETRACT,
     `${ns.BOOKMARKS}+notify`,
     `${ns.DISPLAYED}+notify`,
+    `${ns.EIDER_OMEMO_MARKS}+notify`,
 ].sort();
 
 /** The hash of the identity and `FEATURES` (XEP-0115 §5.1). Phones have no SHA-1, so a test computes it. */
-const FEATURES_HASH = '6St0Tc0r8hZ28cB1e4Z5yc7L2TA=';
+const FEATURES_HASH = '0lyGGrEeEIbkO2hKu+xeFATVZeA=';
 
 export const OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
 

@@ -30,6 +30,7 @@ export const EIDER_MUCSUB = 'urn:eider:mucsub:0';
 export const EIDER_NAMES = 'urn:eider:names:0';
 export const EIDER_NOTIFY = 'urn:eider:notify:0';
 export const EIDER_OFFLINE = 'urn:eider:offline:0';
+export const EIDER_OMEMO_MARKS = 'urn:eider:omemo-conversations:0';
 export const EIDER_PHOTO = 'urn:eider:photo:0';
 export const EIDER_PRIVATE_CHATS = 'urn:eider:private-chats:0';
 export const EIDER_PUSH = 'urn:eider:push:0';
