@@ -108,6 +108,19 @@ section! {
 }
 
 impl crate::Config {
+    /// The nodes of a pubsub service that any host or federation rule names as a ban list.
+    pub fn ban_lists_at(&self, service: &str) -> Vec<String> {
+        let of_rooms = self.hosts.iter().flat_map(|host| &host.rooms.ban_lists);
+        let rules = self.federation.rules.iter();
+        let of_rules = rules.flat_map(|rule| &rule.ban_lists);
+        of_rooms
+            .chain(of_rules)
+            .filter_map(|list| ban_list(list))
+            .filter(|(at, _)| at.as_str() == service)
+            .map(|(_, node)| node.to_owned())
+            .collect()
+    }
+
     /// Whether the texts that a host's accounts delete from their chats are kept for administrators.
     pub fn keeps_deleted_text(&self, host: &Host) -> bool {
         let is_read = host.archive_force == ArchiveForce::On || self.archive.admin_access;

@@ -24,6 +24,8 @@ pub struct Authority {
     pub manages: Option<String>,
     /// The configuration of a new node.
     pub defaults: NodeConfig,
+    /// The service's nodes that this server uses as ban lists. They never drop an item to make room, which would lift a ban.
+    pub ban_lists: Vec<String>,
     /// The limits, which owners cannot raise.
     pub limits: Limits,
 }
@@ -37,6 +39,7 @@ impl Authority {
             may_create: from.bare() == *account,
             manages: None,
             defaults: NodeConfig::default(),
+            ban_lists: Vec::new(),
             limits,
         }
     }
@@ -59,6 +62,10 @@ impl Authority {
             },
             _ => defaults,
         }
+    }
+
+    pub(crate) fn is_ban_list(&self, node: &str) -> bool {
+        self.ban_lists.iter().any(|list| list == node)
     }
 
     /// Whether the entity has owner rights regardless of affiliations.

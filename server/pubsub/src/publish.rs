@@ -327,15 +327,8 @@ impl Engine {
             }
             return Ok(None);
         };
-        if config.publish_node_full == NodeFull::Reject {
-            let heads = self
-                .storage
-                .pubsub_item_heads(service, &node.name, limits.items);
-            let existing = heads.await?;
-            let is_new = !existing.iter().any(|head| head.id == item.id);
-            if existing.len() >= limits.items as usize && is_new {
-                return Err(Problem::NodeFull);
-            }
+        if config.publish_node_full == NodeFull::Reject || call.authority.is_ban_list(&node.name) {
+            self.check_capacity(call, node, item).await?;
         }
         let queued = queued.map(|queued| PubsubNotifications {
             message: queued.into(),
@@ -358,6 +351,26 @@ impl Engine {
         let outcome = written.await?;
         self.record_withdrawal(call, node, item).await;
         Ok(Some(outcome))
+    }
+
+    /// §7.1.3.4: refuses a new item if the node is full. An existing item can still be replaced.
+    async fn check_capacity(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        item: &PubsubItem,
+    ) -> Result<(), Problem> {
+        let count = self.storage.pubsub_item_count(node.id).await?;
+        if count < u64::from(capacity(call, &node.name, &node.config)) {
+            return Ok(());
+        }
+
+        let (service, ids) = (call.service.as_str(), std::slice::from_ref(&item.id));
+        let existing = self.storage.pubsub_items_by_id(service, &node.name, ids);
+        if existing.await?.is_empty() {
+            return Err(Problem::NodeFull);
+        }
+        Ok(())
     }
 
     async fn write_item(
@@ -514,19 +527,29 @@ fn precondition(error: crate::config::Error) -> Problem {
     }
 }
 
-/// The node's retention limits.
-pub(crate) fn retention(call: &Call<'_>, node: &str, config: &NodeConfig) -> PubsubRetention {
+/// The number of items at which the node is full.
+fn capacity(call: &Call<'_>, node: &str, config: &NodeConfig) -> u32 {
+    if !config.persist_items {
+        return 0;
+    }
+
     let mut items_max = call.authority.limits.max_items;
     if !call.authority.is_standalone() {
         items_max = pep_items_max(node, items_max);
     }
+    config.max_items.or_max(items_max)
+}
+
+/// The node's retention limits.
+pub(crate) fn retention(call: &Call<'_>, node: &str, config: &NodeConfig) -> PubsubRetention {
+    let mut items = capacity(call, node, config);
+    // A ban list keeps the excess that a lowered limit or concurrent publications leave.
+    if items > 0 && call.authority.is_ban_list(node) {
+        items = u32::MAX;
+    }
 
     PubsubRetention {
-        items: if config.persist_items {
-            config.max_items.or_max(items_max)
-        } else {
-            0
-        },
+        items,
         seconds: match config.item_expire {
             Amount::Max => None,
             Amount::Of(seconds) => Some(seconds),

@@ -171,9 +171,14 @@ impl Pep {
 
     /// The context in which the pubsub engine runs a request of `from` to the account `service`. `set` is true for an IQ set.
     fn call<'a>(&self, service: &'a BareJid, from: &'a Jid, set: bool) -> Call<'a> {
+        let mut authority = self.parts.engine.account(service, from);
+        if set {
+            authority.ban_lists = self.parts.config.borrow().ban_lists_at(service.as_str());
+        }
+
         Call {
             service,
-            authority: self.parts.engine.account(service, from),
+            authority,
             from,
             set,
             now: now(),

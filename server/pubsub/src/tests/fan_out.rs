@@ -79,6 +79,7 @@ async fn with_call<T>(service: &Service, from: &str, run: impl AsyncFnOnce(&Call
             admins: Vec::new(),
             may_create: true,
             manages: None,
+            ban_lists: Vec::new(),
             defaults: NodeConfig {
                 access_model: AccessModel::Open,
                 max_items: Amount::Max,

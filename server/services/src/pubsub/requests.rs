@@ -218,6 +218,7 @@ impl Shared {
             may_create: may_create || admins.contains(&requester),
             admins,
             defaults: defaults(),
+            ban_lists: config.ban_lists_at(service),
             limits: Limits {
                 max_items: host.pubsub.items,
                 max_payload_bytes: config.limits.stanza_bytes,
