@@ -162,6 +162,48 @@ async fn the_file_keeps_its_hosts_and_no_domain_is_taken_over() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn admins_whom_the_file_left_out_are_paused_until_confirmed() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let admins = "admins=anna@shop.test,bert@shop.test";
+    eider(
+        &server,
+        &format!("host add shop.test max_accounts=7 {admins}"),
+    )
+    .await?;
+
+    // The file leaves both out, then lists Bert again, and then no longer defines the host.
+    for section in [
+        "{ name = 'shop.test' }",
+        "{ name = 'shop.test', admins = ['bert@shop.test'] }",
+        "",
+    ] {
+        server.change_config(&format!("hosts = [{{ name = 'localhost' }}, {section}]"))?;
+        eider(&server, "reload").await?;
+    }
+    eider(&server, "host set shop.test isolated=true").await?;
+    let shown = eider_json(&server, "host show shop.test").await?;
+    ensure!(
+        shown["options"]["admins"] == json!(["bert@shop.test"]),
+        "{shown}"
+    );
+    ensure!(shown["options"]["max_accounts"] == 7, "{shown}");
+    let findings = server.json_rows(&["check", "--no-dns"])?;
+    let names_anna = |one: &Value| {
+        one["id"] == "host-admins-paused" && one["what"].to_string().contains("anna@shop.test")
+    };
+    ensure!(findings.iter().any(names_anna), "{findings:#?}");
+
+    eider(&server, &format!("host set shop.test {admins}")).await?;
+    let shown = eider_json(&server, "host show shop.test").await?;
+    let both = json!(["anna@shop.test", "bert@shop.test"]);
+    ensure!(
+        shown["options"]["admins"] == both && shown["info"]["problem"].is_null(),
+        "{shown}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_host_reports_what_it_lacks() -> Result<()> {
     let dns = UdpSocket::bind("127.0.0.1:0").await?;
     let config = format!("federation.name_server = '{}'", dns.local_addr()?);

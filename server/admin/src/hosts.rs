@@ -3,9 +3,11 @@
 mod change;
 mod erase;
 mod info;
+mod paused;
 pub mod restored;
 mod together;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +19,7 @@ use eider_xmpp::jid::prepare_domain;
 pub use self::change::is_open_to_host_admins;
 pub(crate) use self::change::{add, remove, set};
 pub use self::info::{HostChanged, HostDetails, HostInfo, HostSource, HostState};
+pub(crate) use self::paused::pause_omitted_admins;
 use crate::check;
 use crate::operations::{Context, components};
 use crate::protocol::{Failure, FailureKind};
@@ -53,9 +56,21 @@ pub async fn refresh(storage: &dyn Storage, reloader: &Arc<Reloader>) {
 }
 
 /// Calls [`refresh`] regularly, until it is dropped. A single server needs this after a write whose outcome was unknown.
+/// It also records the administrators whom the file leaves out, at the start and after each reload.
 pub async fn poll(storage: Arc<dyn Storage>, reloader: Arc<Reloader>) {
+    let mut config = reloader.watch();
+    let mut recorded = BTreeMap::new();
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        // Only a change of this member's file counts, or members with different files would keep undoing each other's record.
+        let overriding = reloader.overriding_admins();
+        if overriding != recorded && pause_omitted_admins(&*storage, &reloader).await {
+            recorded = overriding;
+        }
+
+        tokio::select! {
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            Ok(()) = config.changed() => {}
+        }
         refresh(&*storage, &reloader).await;
     }
 }
@@ -135,7 +150,7 @@ impl Snapshot {
             StoredHostState::Erasing => HostState::Erasing,
         };
         Some(HostInfo {
-            problem,
+            problem: problem.or_else(|| paused::describe(self.row(name)?)),
             ..HostInfo::stored(name, state)
         })
     }

@@ -114,7 +114,7 @@ impl Host {
         Ok(host)
     }
 
-    /// Builds a host from its row.
+    /// Builds a host from its row, without its paused administrators.
     ///
     /// # Errors
     /// What is wrong with the stored options.
@@ -122,7 +122,10 @@ impl Host {
         let options = serde_json::from_str(&row.options);
         let options =
             options.map_err(|error| format!("its options are not valid JSON: {error}"))?;
-        Self::from_options(&row.name, &options)
+        let mut host = Self::from_options(&row.name, &options)?;
+        host.admins
+            .retain(|admin| !row.paused_admins.contains(admin));
+        Ok(host)
     }
 
     /// All its options, including defaults.
@@ -218,6 +221,7 @@ mod tests {
             name: name.to_owned(),
             state: StoredHostState::Served,
             options: options.to_owned(),
+            paused_admins: Vec::new(),
         }
     }
 

@@ -70,6 +70,7 @@ mod tests {
             name: "a.example".to_owned(),
             state,
             options: options.to_owned(),
+            paused_admins: Vec::new(),
         };
         let config = from_text("eider.toml".as_ref(), file).unwrap();
         let (config, _) = config.with_stored_hosts(&[row]);

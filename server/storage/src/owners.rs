@@ -202,6 +202,11 @@ pub const META_KEYS: &[MetaKey] = &[
         account: &[],
         host: OfHost::Matching("key = ('old_retractions/' || {host})"),
     },
+    MetaKey {
+        name: "paused_admins/",
+        account: &[InCode("core/src/account/stored_admins.rs")],
+        host: OfHost::Matching("key = ('paused_admins/' || {host})"),
+    },
     // These keys end with a room's JID. Its host is the part after the first dot that follows the `@`.
     MetaKey {
         name: "room_destroyed_by/",

@@ -11,6 +11,10 @@ pub const HOSTS_VERSION_KEY: &str = "hosts_version";
 /// The most entries in a host's `blocklist` or `allowlist`. The configuration refuses more, so a restore must not store more.
 pub const HOST_LIST_ENTRIES_MAX: usize = 1_000;
 
+/// The start of the entry in `meta` with a host's paused administrators, one per line. The host's name follows. They are not in
+/// its options, because 0.6.0 refuses unknown keys there.
+const PAUSED_ADMINS_PREFIX: &str = "paused_admins/";
+
 /// Whether a stored host is to be served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoredHostState {
@@ -38,6 +42,8 @@ pub struct StoredHost {
     pub state: StoredHostState,
     /// A JSON object.
     pub options: String,
+    /// Those of its `admins` whom the configuration file left out while it defined the host. They have no rights.
+    pub paused_admins: Vec<String>,
 }
 
 /// All stored hosts.
@@ -56,7 +62,23 @@ pub trait StoredHosts: Sql {
         let version = statement!("SELECT value FROM meta WHERE key = $1", HOSTS_VERSION_KEY);
         let version: Option<Vec<u8>> = self.select(version).await?.first(|row| row.get(0))?;
         let sql = "SELECT name, state, options FROM stored_host ORDER BY name LIMIT $1";
-        let hosts = self.select(statement!(sql, limit)).await?.all(read_host)?;
+        let mut hosts = self.select(statement!(sql, limit)).await?.all(read_host)?;
+
+        if !hosts.is_empty() {
+            let sql = "SELECT key, value FROM meta WHERE key > $1 AND key < 'paused_admins0'";
+            let rows = self.select(statement!(sql, PAUSED_ADMINS_PREFIX)).await?;
+            let paused: Vec<(String, Vec<u8>)> = rows.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
+            for (key, lines) in paused {
+                let name = key.strip_prefix(PAUSED_ADMINS_PREFIX);
+                let host = hosts
+                    .iter_mut()
+                    .find(|host| name == Some(host.name.as_str()));
+                if let Some(host) = host.filter(|host| host.state != StoredHostState::Erasing) {
+                    let lines = String::from_utf8_lossy(&lines);
+                    host.paused_admins = lines.lines().map(str::to_owned).collect();
+                }
+            }
+        }
         Ok(StoredHostList {
             version: version.unwrap_or_default(),
             hosts,
@@ -85,6 +107,26 @@ pub trait StoredHosts: Sql {
         row: Option<(StoredHostState, &str)>,
         versions: (&[u8], &[u8]),
     ) -> Result<bool, Error>;
+
+    /// Replaces a host's paused administrators, and the list's version, so that all members read the list again.
+    async fn host_pause_admins(
+        &self,
+        host: &str,
+        admins: &[String],
+        version: &[u8],
+    ) -> Result<(), Error> {
+        let key = format!("{PAUSED_ADMINS_PREFIX}{host}");
+        let record = if admins.is_empty() {
+            statement!("DELETE FROM meta WHERE key = $1", key.as_str())
+        } else {
+            let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
+            statement!(sql, key.as_str(), admins.join("\n").into_bytes())
+        };
+        let sql = "UPDATE meta SET value = $1 WHERE key = $2";
+        let announce = statement!(sql, version.to_vec(), HOSTS_VERSION_KEY);
+        let transaction = Transaction::of([announce, record]);
+        self.transact(transaction).await.map(drop)
+    }
 
     /// Records that the erasure of a host has begun, so that it is repeated after a restore. One that is only resumed keeps its
     /// time, because a later time would also cover a host of this name that a later backup has.
@@ -146,5 +188,6 @@ fn read_host(row: &Row) -> Result<StoredHost, Error> {
         name: row.get(0)?,
         state: StoredHostState::of(row.get(1)?),
         options: row.get(2)?,
+        paused_admins: Vec::new(),
     })
 }

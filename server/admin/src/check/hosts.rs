@@ -38,6 +38,15 @@ const SHADOWED: Kind = Kind {
     remedy: "nothing, if the file is meant to define it; otherwise delete its `[[hosts]]` section and run `eider reload`",
 };
 
+const ADMINS_PAUSED: Kind = Kind {
+    id: "host-admins-paused",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "the stored host {host} has paused administrators: {reason}",
+    effect: "they do not administer it, and their tokens stay paused",
+    remedy: "confirm who administers it with `eider host set {host} admins=ADDRESS,ADDRESS`",
+};
+
 const ERASING: Kind = Kind {
     id: "host-erasing",
     severity: Severity::Warning,
@@ -47,10 +56,10 @@ const ERASING: Kind = Kind {
     remedy: "run `eider host remove {host} --erase`",
 };
 
-pub const KINDS: &[&Kind] = &[&INVALID, &SHADOWED, &ERASING];
+pub const KINDS: &[&Kind] = &[&INVALID, &SHADOWED, &ADMINS_PAUSED, &ERASING];
 
 /// Adds the server's stored hosts to a configuration that was read from the file, so that all checks cover them. Also returns a
-/// finding for each stored host that is invalid, partly erased, or overridden by the file.
+/// finding for each stored host that is invalid, partly erased or overridden by the file, or has paused administrators.
 pub(super) async fn with_stored_hosts(
     server: &dyn Server,
     config: &Config,
@@ -79,7 +88,11 @@ pub(super) async fn with_stored_hosts(
                         .hosts
                         .extend(Host::from_options(&info.host, &details.options).ok());
                 }
-                continue;
+                // The only problem that the list reports for a served host is that administrators are paused.
+                if info.problem.is_none() {
+                    continue;
+                }
+                &ADMINS_PAUSED
             }
             _ => continue,
         };

@@ -87,7 +87,8 @@ pub(crate) async fn add(
             }
         }
     };
-    let mut changed = change(context, &name, &edit).await?.result;
+    let changed = change(context, &name, &edit).await?.result;
+    let mut changed = confirm_admins(context, options, changed).await?;
     tracing::info!(host = name, "host added by command");
     // The host has been stored, so a failure here must not be reported as a failure of the command.
     if let Ok(snapshot) = Snapshot::read(context).await {
@@ -132,9 +133,35 @@ pub(crate) async fn set(
         }
     };
     let changed = change(context, &name, &edit).await?.result;
+    let changed = confirm_admins(context, options, changed).await?;
     let options = Vec::from_iter(options.keys().map(String::as_str)).join(", ");
     tracing::info!(host = name, options, "host changed by command");
     Ok(changed)
+}
+
+/// Ends the pause of a host's administrators if the stored change has set `admins`. A crash before this leaves them paused.
+async fn confirm_admins(
+    context: &Context,
+    options: &HostOptions,
+    changed: HostChanged,
+) -> Result<HostChanged, Failure> {
+    if !options.contains_key("admins") {
+        return Ok(changed);
+    }
+    let (storage, name) = (context.storage(), &changed.info.host);
+    let rows = storage.host_list(HOSTS_MAX).await?.hosts;
+    if rows
+        .iter()
+        .all(|row| row.name != *name || row.paused_admins.is_empty())
+    {
+        return Ok(changed);
+    }
+
+    let version = token();
+    storage
+        .host_pause_admins(name, &[], version.as_bytes())
+        .await?;
+    Ok(apply(context, changed.info).await.result)
 }
 
 /// Stops serving a host, and optionally erases its data. This runs on the keeper, so that one lock in that process can keep two
@@ -342,6 +369,7 @@ pub(super) fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostI
         name: name.to_owned(),
         state,
         options,
+        paused_admins: Vec::new(),
     });
     let (after, mut problems) = before.config.clone().with_stored_hosts(&rows);
     match problems

@@ -125,6 +125,7 @@ fn reservation(name: &str) -> StoredHost {
         name: name.to_owned(),
         state: StoredHostState::Erasing,
         options: NO_OPTIONS.to_owned(),
+        paused_admins: Vec::new(),
     }
 }
 

@@ -170,6 +170,8 @@ impl Operation for Reload {
         let reload = reloader
             .reload()
             .map_err(|e| Failure::new(FailureKind::Configuration, e.to_string()))?;
+        // After a failure, `hosts::poll` tries again.
+        crate::hosts::pause_omitted_admins(context.storage(), reloader).await;
         let mut waiting = None;
         if !reload.changes.applied.is_empty() {
             // A reload must also work while the database is down.

@@ -1,6 +1,7 @@
 //! Reloads the configuration: reads all its sources again and replaces it as a whole.
 //! If the new configuration is invalid, the old one stays in effect.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use eider_config::{
@@ -257,6 +258,21 @@ impl Reloader {
     /// The version of the stored hosts that is in effect.
     pub fn hosts_version(&self) -> Vec<u8> {
         self.stored_hosts.lock().version.clone()
+    }
+
+    /// The `admins` of each host that the file defines and that also has a served row.
+    pub(crate) fn overriding_admins(&self) -> BTreeMap<String, Vec<String>> {
+        let config = self.current();
+        let stored = self.stored_hosts.lock();
+        let served = stored
+            .hosts
+            .iter()
+            .filter(|row| row.state == StoredHostState::Served);
+        served
+            .filter_map(|row| config.host(&row.name))
+            .filter(|host| !host.is_stored)
+            .map(|host| (host.name.clone(), host.admins.clone()))
+            .collect()
     }
 
     /// Replaces the hosts that were added by command. This reads certificates, so it blocks.

@@ -20,8 +20,8 @@ pub async fn dismiss(storage: &dyn Storage, is_former: IsFormer<'_>) -> Result<V
     'attempts: for _ in 0..ATTEMPTS {
         let list = storage.host_list(u32::MAX).await?;
         let mut version = list.version;
-        for row in list.hosts {
-            let Some((options, former)) = without_former(&row, is_former) else {
+        for row in &list.hosts {
+            let Some((options, former)) = without_former(row, is_former) else {
                 continue;
             };
             let new_version = random::bytes::<16>().to_vec();
@@ -32,7 +32,18 @@ pub async fn dismiss(storage: &dyn Storage, is_former: IsFormer<'_>) -> Result<V
             }
             tracing::warn!(host = row.name, former, "taken out of the stored admins");
             version = new_version;
-            changed.push(row.name);
+            changed.push(row.name.clone());
+        }
+
+        for row in list.hosts {
+            let mut paused = row.paused_admins.clone();
+            paused.retain(|admin| !is_former(&row.name, admin));
+            if paused != row.paused_admins {
+                let version = random::bytes::<16>();
+                storage
+                    .host_pause_admins(&row.name, &paused, &version)
+                    .await?;
+            }
         }
         return Ok(changed);
     }

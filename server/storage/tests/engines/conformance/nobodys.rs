@@ -90,6 +90,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("channel_newcomers", "internal"),
     ("groups_with_removed", "internal"),
     ("host_list", "internal"),
+    ("host_pause_admins", "internal"),
     ("host_put", "administrators only"),
     ("host_services", "administrators only"),
     ("host_erase_step", "administrators only"),
